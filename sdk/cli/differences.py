@@ -3,15 +3,19 @@
 import copy
 import difflib
 import json
+import re
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
-from konik.api.pb.wf_spec_pb2 import Node, WfSpec
+from konik.api.pb.wf_spec_pb2 import Node, SourceText, WfSpec
 from konik.sdk.cli.outline import policy_text
 from konik.sdk.client.deployment.descriptions import type_text
 from konik.sdk.client.deployment.specs import ANNOTATIONS, nodes_of, task_calls
 
 Version = PutWfSpecRequest | WfSpec
+
+_MASK = "*****"
 
 
 def changed_lines(old: Sequence[str], new: Sequence[str]) -> list[str]:
@@ -21,31 +25,76 @@ def changed_lines(old: Sequence[str], new: Sequence[str]) -> list[str]:
 
 
 def workflow_difference(old: Version, new: Version) -> list[str]:
-    """Compares the source, constants, classes and task options.
+    """Compares the source, classes, task options and constants.
 
-    If those are equal, it lists the statements that were compiled differently, as after a change of an imported value.
+    If those do not explain the change, as with a masked constant, it lists the code that was compiled differently.
     """
     if not (old.sources and new.sources):
         return [f"# The {'new' if old.sources else 'current'} version has no Python source to compare."]
     before, after = _sections(old), _sections(new)
     names = [*after, *(name for name in before if name not in after)]
-    parts = filter(None, (changed_lines(before.get(name, []), after.get(name, [])) for name in names))
-    if lines := [line for part in parts for line in ("", *part)][1:]:
-        return lines
+    parts = [changed_lines(before.get(name, []), after.get(name, [])) for name in names]
+    constants = _changed_constants(old, new)
+    # A constant that only one version lists explains nothing, because earlier releases listed fewer.
+    is_explained = any(parts) or {line[0] for line in constants} == {"-", "+"}
+    parts += [constants, [] if is_explained else _recompiled(old, new)]
+    return [line for part in parts if part for line in ("", *part)][1:]
+
+
+class _Constant(NamedTuple):
+    name: str
+    value: str
+
+
+def _constants(spec: Version) -> dict[_Constant, str]:
+    """Reads the lines that `constant_listing.py` has written. A line of an earlier release has no place."""
+    lines = (line for each in spec.sources if _lists_constants(each) for line in each.text.split("\n"))
+    found = (re.fullmatch(r"(.*?) = (.*?)(  # [^#]+:\d+)?", line) for line in lines)
+    return {_Constant(each[1], each[2]): each[0] for each in found if each}
+
+
+def _lists_constants(source: SourceText) -> bool:
+    return (source.name, source.file) == ("constants", "")
+
+
+def _changed_constants(old: Version, new: Version) -> list[str]:
+    before, after = _constants(old), _constants(new)
+    masked = {each.name for each in (*before, *after) if _MASK in each.value}
+    changed = [(each, f"-{line}") for each, line in before.items() if each not in after]
+    changed += [(each, f"+{line}") for each, line in after.items() if each not in before]
+    changed.sort(key=lambda pair: pair[0].name)
+    # One version may list in plain text what the other one masks.
+    return [line for each, line in changed if each.name not in masked or _MASK in each.value]
+
+
+def _recompiled(old: Version, new: Version) -> list[str]:
     unchanged = {_behaviour(node) for node in nodes_of(old)}
-    changed = (node.source or node.nop.source for node in nodes_of(new) if _behaviour(node) not in unchanged)
-    statements = dict.fromkeys(line for source in changed for line in source.splitlines())
-    return ["# A value or a type has changed that these statements use:", *statements] if statements else []
+    lines = list[str]()
+    for node in (node for node in nodes_of(new) if _behaviour(node) not in unchanged):
+        if statements := (node.source or node.nop.source).splitlines():
+            lines += [*statements[:-1], "  # ".join([statements[-1], *node.places[-1:]])]
+    before, after = (json.loads(spec.module)["functions"] for spec in (old, new))
+    lines += [f"def {name}" for name, code in after.items() if before.get(name) != code]
+    defaults = _defaults(old)
+    lines += [f"{name} = ..." for name, value in _defaults(new).items() if defaults.get(name, value) != value]
+    return ["# A value or a type has changed that this code uses:", *dict.fromkeys(lines)] if lines else []
+
+
+def _defaults(spec: Version) -> dict[str, object]:
+    declared = spec.thread_specs[spec.entrypoint_thread_name].variable_defs
+    return {each.var_def.name: each.var_def.default_value for each in declared}
 
 
 def _sections(spec: Version) -> dict[str, list[str]]:
     sections: dict[str, list[str]] = {}
     for source in spec.sources:
-        sections.setdefault(f"def {source.name}", []).extend(source.text.splitlines())
+        if not _lists_constants(source):
+            sections.setdefault(f"def {source.name}", []).extend(source.text.splitlines())
     sections |= dict(_classes(spec.module))
     for call in (call for node in nodes_of(spec) for call in task_calls(node)):
         name = call.task_def_id.name
-        if (line := f"# {name}: {policy_text(call)}") not in sections.setdefault(name, []):
+        queue = f", queue {call.queue.literal_value.str}" if call.queue.literal_value.str else ""
+        if (line := f"# {name}: {policy_text(call)}{queue}") not in sections.setdefault(name, []):
             sections[name].append(line)
     return sections
 

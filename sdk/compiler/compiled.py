@@ -23,6 +23,7 @@ from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef
 from konik.sdk.client.machine_version import EXCEPTIONS, LANGUAGE, LOCALS, MASKS, RESTARTS, with_language
 from konik.sdk.compiler import catalog, decimals, graph, ir, zones
 from konik.sdk.compiler.children import Traits, compiling, descendants
+from konik.sdk.compiler.constant_listing import constant_lines
 from konik.sdk.compiler.constructs import blocks, calls, compensation, deadlines, members, names, patterns, restarts
 from konik.sdk.compiler.constructs.concurrency import exit_step
 from konik.sdk.compiler.constructs.functions import new_scope
@@ -144,7 +145,8 @@ def compile_source(
     request = assembler.request(name)
     request.input_index.CopyFrom(input_index(request, {each.name: each.type for each in inputs}, searchable))
     found = to.definitions
-    request.sources.extend(source_texts([source, *found.sources], found.declarations, request))
+    constants = constant_lines([source, *found.sources], request, found.tasks, found.limits.values())
+    request.sources.extend(source_texts([source, *found.sources], found.declarations, constants))
     # Last, so that the number and the paths disclose no constant.
     module = zones.with_zones(_with_locals(_with_exceptions(request.module, to), to, inputs), assembler.zones)
     if assembler.has_masks or to.masking.declared:

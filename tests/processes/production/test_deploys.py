@@ -148,7 +148,7 @@ def test_the_commands_show_what_changes_and_refuse_what_would_break(cluster, tmp
         for part in (
             "+def cli_charge(order: Order, amount: float, currency: str = ...) -> str\n",
             "-    return cents - discount\n",
-            "+DISCOUNT = 10\n",
+            "+DISCOUNT = 10  # ",
             "It calls the new signature of the task cli-charge.",
             "It calls the new version of the workflow cli-price.",
             "1 live run will continue unchanged",
@@ -159,7 +159,7 @@ def test_the_commands_show_what_changes_and_refuse_what_would_break(cluster, tmp
 
         later = client.start(new.buy, new.Order("b", 100), wait=True)
         shown = konik("rollback", "cli-buy", "--yes")
-        assert "-DISCOUNT = 10\n+DISCOUNT = 30\n" in shown and "Keep a worker with the code of 0.1 for 1 live" in shown
+        assert "+DISCOUNT = 30  # " in shown and "Keep a worker with the code of 0.1 for 1 live" in shown
         assert "cli-buy 0.2 is registered, with the code of 0.0" in shown
         assert client.rollback(old.buy, "0.1").id.revision == 3 and client.deploy(old.buy)[0].id.revision == 4
 

@@ -24,9 +24,12 @@ interface Part {
   name: string;
   thread?: string;
   node?: string;
+  place?: string;
   isCode?: boolean;
   /** Whether it is a node that has no counterpart in the source. */
   isHidden?: boolean;
+  /** Whether it is a variable whose default must not be shown. */
+  isMasked?: boolean;
   source?: string[];
   holds: unknown;
 }
@@ -39,6 +42,32 @@ export interface Difference {
 
 export function changesBetween(before: WfSpec, after: WfSpec): Difference[] {
   return [...compared(variablesOf(before), variablesOf(after)), ...compared(nodesOf(before), nodesOf(after))];
+}
+
+/** The changes outside the graph: of the workflow's options, and of the defaults and members of its classes. */
+export function changedSettings(before: WfSpec, after: WfSpec): Difference[] {
+  return compared(settingsOf(before), settingsOf(after));
+}
+
+function classesOf(spec: WfSpec): Record<string, { members?: object; fields?: { name: string }[] }> {
+  try {
+    return JSON.parse(spec.module ?? "").classes ?? {};
+  } catch {
+    return {}; // A workflow from the builder has no module.
+  }
+}
+
+function settingsOf(spec: WfSpec): Part[] {
+  return [
+    { name: "options", holds: spec.retentionPolicy },
+    ...Object.entries(classesOf(spec))
+      .toSorted(([one], [other]) => one.localeCompare(other))
+      .map(([id, { members, fields = [] }]) => ({
+        name: `class ${id}`,
+        isHidden: true,
+        holds: { ...members, ...Object.fromEntries(fields.map(({ name, ...rest }) => [name, rest])) },
+      })),
+  ];
 }
 
 /** The nodes that both versions have, each with its names before and after. */
@@ -56,6 +85,7 @@ function variablesOf(spec: WfSpec): Part[] {
     .filter((each) => !isGenerated(each.varDef?.name ?? ""))
     .map((each) => ({
       name: `variable ${variableName(each.varDef?.name ?? "", spec)}`,
+      isMasked: each.varDef?.typeDef?.masked,
       holds: { ...each, varDef: { ...each.varDef, name: undefined } },
     }));
 }
@@ -82,6 +112,7 @@ function partOf(thread: string, name: string, node: Node): Part {
     name: described(node),
     thread,
     node: name,
+    place: node.places?.[0],
     isCode: !!nop,
     isHidden: !!nop && source.length === 0,
     source,
@@ -104,7 +135,10 @@ function compared(before: Part[], after: Part[]): Difference[] {
       const part = (was ?? is)!;
       return part.isHidden ? [] : [{ change: is ? "new" : "gone", part, details: part.source ?? [] }];
     }
-    const all = leaves(was.holds, is.holds);
+    const isMasked = was.isMasked || is.isMasked;
+    const all = leaves(was.holds, is.holds).map((detail) =>
+      isMasked && detail.startsWith("varDef.defaultValue") ? "its masked default has changed" : detail,
+    );
     const hasOtherSource = all.some((detail) => detail.startsWith("source"));
     const details = all.filter((detail) => !(hasOtherSource && /program: /.test(detail)));
     return details.length > 0 ? [{ change: "changed", part: is, details }] : [];

@@ -2,8 +2,9 @@
 
 import { structuredPatch } from "diff";
 import { Panel } from "../../components/layout";
-import type { SourceText, WfSpec } from "../../contract";
-import { changesBetween } from "./changes";
+import type { WfSpec } from "../../contract";
+import { changedSettings, changesBetween } from "./changes";
+import { changedConstants, listsConstants } from "./constants";
 import { versionOf } from "./versions";
 
 const DETAILS_SHOWN = 6;
@@ -12,26 +13,39 @@ export const CHANGE_MOODS = { new: "good", changed: "still", gone: "bad" };
 
 export function Differences({ before, after }: { before: WfSpec; after: WfSpec }) {
   const hasSource = !!before.sources?.length && !!after.sources?.length;
-  const changes = changesBetween(before, after).filter(({ part }) => !(hasSource && part.isCode));
-  const names = hasSource ? [...new Set([...after.sources!, ...before.sources!].map((each) => each.name))] : [];
-  const named = (spec: WfSpec, name?: string) => spec.sources?.find((each) => each.name === name);
-  const edited = names.filter((name) => named(before, name)?.text !== named(after, name)?.text);
+  const texts = hasSource ? [...after.sources!, ...before.sources!].filter((each) => !listsConstants(each)) : [];
+  const edited = [...new Set(texts.map((each) => each.name))].filter(
+    (name) => textOf(before, name) !== textOf(after, name),
+  );
+  const constants = hasSource ? changedConstants(before, after) : [];
+  const settings = changedSettings(before, after);
+  // Compiled code is listed only if nothing more readable explains its change, as with a masked constant.
+  const isExplained = edited.length > 0 || new Set(constants.map((line) => line[0])).size === 2;
+  const changes = [...changesBetween(before, after).filter(({ part }) => !(isExplained && part.isCode)), ...settings];
+  const hasPatch = edited.length > 0 || constants.length > 0;
   return (
     <Panel title="Differences" note={`from ${versionOf(before.id)} to ${versionOf(after.id)}`}>
-      <div class={edited.length > 0 ? "split" : ""}>
+      <div class={hasPatch ? "split" : ""}>
         <div>
           {edited.map((name) => (
-            <Patch before={named(before, name)} after={named(after, name)} />
+            <Patch before={textOf(before, name)} after={textOf(after, name)} />
           ))}
+          {constants.length > 0 && <Lines lines={constants} />}
         </div>
         <div>
-          {changes.length === 0 && <p class="faint">No step or variable has changed.</p>}
+          {changes.length === 0 && !hasPatch && before.module === after.module && (
+            <p class="faint">
+              {before.fingerprint && before.fingerprint === after.fingerprint
+                ? "Both versions have the same code."
+                : "They have the same steps. Their order, or a definition that they use, may differ."}
+            </p>
+          )}
           {before.module !== after.module && <p>Its classes, helper functions or input types have changed.</p>}
           <ul class="differences">
             {changes.map(({ change, part, details }) => (
               <li>
                 <span class={`status ${CHANGE_MOODS[change]}`}>{change === "gone" ? "removed" : change}</span>{" "}
-                {part.name}
+                {part.name} {part.place && <span class="faint">{part.place}</span>}
                 {details.slice(0, DETAILS_SHOWN).map((detail) => (
                   <code>{detail}</code>
                 ))}
@@ -45,21 +59,32 @@ export function Differences({ before, after }: { before: WfSpec; after: WfSpec }
   );
 }
 
-function Patch({ before, after }: { before?: SourceText; after?: SourceText }) {
-  const [old, now] = [before, after].map((each) => (each ? `${each.text?.trimEnd()}\n` : ""));
-  const { hunks } = structuredPatch("", "", old!, now!, "", "", { context: CONTEXT_LINES });
+/** Methods of several classes can have one name. */
+function textOf(spec: WfSpec, name?: string): string {
+  const named = spec.sources!.filter((each) => each.name === name && !listsConstants(each));
+  return named.map((each) => `${each.text?.trimEnd()}\n`).join("");
+}
+
+function Patch({ before, after }: { before: string; after: string }) {
+  const { hunks } = structuredPatch("", "", before, after, "", "", { context: CONTEXT_LINES });
   return (
     <>
       {hunks.map(({ lines }) => (
-        <div class="listing patch">
-          {lines.map((line) => (
-            <code class={{ "+": "good", "-": "bad" }[line[0]!]}>
-              <i>{line[0]}</i>
-              <span>{line.slice(1)}</span>
-            </code>
-          ))}
-        </div>
+        <Lines lines={lines} />
       ))}
     </>
+  );
+}
+
+function Lines({ lines }: { lines: string[] }) {
+  return (
+    <div class="listing patch">
+      {lines.map((line) => (
+        <code class={{ "+": "good", "-": "bad" }[line[0]!]}>
+          <i>{line[0]}</i>
+          <span>{line.slice(1)}</span>
+        </code>
+      ))}
+    </div>
   );
 }

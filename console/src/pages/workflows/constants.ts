@@ -1,0 +1,34 @@
+/** Compares the constants of two versions. The compiler lists and masks them, in `constant_listing.py`. */
+
+import type { SourceText, WfSpec } from "../../contract";
+
+const MASK = "*****";
+/** A line of an earlier release has no place. */
+const LINE = /^((.*?) = .*?)(?: {2}# [^#]+:\d+)?$/;
+
+export function listsConstants(source: SourceText): boolean {
+  return source.name === "constants" && !source.file;
+}
+
+/** The lines of a patch. A constant whose line has only moved is left out. */
+export function changedConstants(before: WfSpec, after: WfSpec): string[] {
+  const [old, now] = [constantsOf(before, "-"), constantsOf(after, "+")];
+  const all = [...old.values(), ...now.values()];
+  // One version may list in plain text what the other one masks.
+  const masked = new Set(all.filter((each) => each.isMasked).map((each) => each.name));
+  return all
+    .filter(({ assignment }) => !(old.has(assignment) && now.has(assignment)))
+    .filter(({ name, isMasked }) => isMasked || !masked.has(name))
+    .sort((one, other) => one.name.localeCompare(other.name))
+    .map((each) => each.line);
+}
+
+function constantsOf(spec: WfSpec, sign: string) {
+  const lines = spec.sources?.find(listsConstants)?.text?.split("\n") ?? [];
+  return new Map(
+    lines.map((line) => {
+      const [, assignment = line, name = line] = LINE.exec(line) ?? [];
+      return [assignment, { assignment, name, isMasked: assignment.includes(MASK), line: sign + line }];
+    }),
+  );
+}

@@ -1,0 +1,226 @@
+"""Lists the constants that a workflow reads, so that `konik deploy` and the console can compare two versions.
+
+Each line is `PRICE = 1900  # billing.py:21`, with the place of the first read. A record or a long collection has a line
+for each of its parts. The value of a masked constant is `*****`.
+"""
+
+import ast
+import enum
+import inspect
+import json
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
+from pathlib import PurePath
+from types import MappingProxyType
+from typing import Any, Final, cast
+from uuid import UUID
+from zoneinfo import ZoneInfo
+
+from konik.api.pb.limits_pb2 import PutLimitRequest
+from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
+from konik.sdk.client.deployment.specs import nodes_of, task_calls
+from konik.sdk.compiler.source import Source, bindings_of, body_of, parameters_of
+from konik.sdk.language.tasks import Task
+from konik.sdk.values import schema
+from konik.sdk.values.records import is_record, record_of
+
+_MASK: Final = "*****"
+_LINE_CHARACTERS_MAX: Final = 200
+_PARTS_MAX: Final = 500
+"""A larger constant is not listed, nor is one that contains itself."""
+
+_UNKNOWN: Final = object()
+_MASKED: Final = object()
+_NUMBERS: Final = (int, float, bool)
+_PUBLIC: Final = (Decimal, timedelta, date, time, datetime, ZoneInfo, range, type(None))
+
+
+def constant_lines(
+    sources: Iterable[Source],
+    request: PutWfSpecRequest,
+    tasks: Mapping[str, Task[Any]],
+    limits: Iterable[PutLimitRequest],
+) -> list[str]:
+    listing, places = _Listing(request, tasks), dict[str, str]()
+    for source in sources:
+        local = {*bindings_of(body_of(source.tree)), *parameters_of(source.tree)}
+        outside = {name: value for name, value in source.outside.items() if name not in local}
+        for node, value in sorted(_reads(source.tree, outside), key=lambda read: read[0].lineno):
+            for line in listing.lines(ast.unparse(node), value):
+                places.setdefault(line, f"{PurePath(source.file).name}:{node.lineno}")
+    lines = [f"{line}  # {place}" for line, place in places.items()]
+    return sorted([*lines, *(line for limit in limits for line in _limit_lines(limit))])
+
+
+def _limit_lines(limit: PutLimitRequest) -> Iterator[str]:
+    name, settings = f"Limit({limit.name!r})", limit.settings
+    if settings.HasField("concurrent"):
+        yield f"{name}.concurrent = {settings.concurrent}"
+    yield from (f"{name}.rate.{field.name} = {value}" for field, value in settings.rate.ListFields())
+
+
+def _reads(tree: ast.AST, outside: Mapping[str, object]) -> Iterator[tuple[ast.expr, object]]:
+    """Yields the longest expressions that name a value, so `RATES["pen"]` does not list the other rates."""
+    pending = [tree]
+    while pending:
+        node = pending.pop()
+        value = _value_of(node, outside)
+        if isinstance(node, ast.expr) and value is not _UNKNOWN and not callable(value):
+            yield node, value
+        else:
+            pending += ast.iter_child_nodes(node)
+
+
+def _value_of(node: ast.AST, outside: Mapping[str, object]) -> object:
+    """The value of `LIMIT`, `settings.limit` or `LIMITS[REGION]`, or else _UNKNOWN. It calls no property."""
+    match node:
+        case ast.Name(id=name):
+            return outside.get(name, _UNKNOWN)
+        case ast.Attribute(value=owner) | ast.Subscript(value=owner):
+            found: Any = _value_of(owner, outside)
+        case _:
+            return _UNKNOWN
+    if found is _UNKNOWN or found is _MASKED:
+        return found
+    if isinstance(node, ast.Attribute):
+        if issubclass(type(found), enum.Enum) and node.attr == "value":
+            return found.value
+        value = _fields(found).get(node.attr, inspect.getattr_static(found, node.attr, _UNKNOWN))
+        return _UNKNOWN if hasattr(type(value), "__get__") else value
+    key = node.slice.value if isinstance(node.slice, ast.Constant) else _value_of(node.slice, outside)
+    with suppress(LookupError, TypeError):
+        return found[key] if type(found) in (dict, MappingProxyType, list, tuple) else _UNKNOWN
+    return _UNKNOWN
+
+
+def _fields(value: object) -> dict[str, object]:
+    """The fields of a record. It is empty for other values, and for a record whose masks cannot be read."""
+    with suppress(Exception):  # An annotation can be any expression, and the workflow may not need this class.
+        fields = record_of(type(value)).fields if is_record(type(value)) else {}
+        return {
+            name: _MASKED if schema.is_masked(field.type) else getattr(value, name, _UNKNOWN)
+            for name, field in fields.items()
+        }
+    return {}
+
+
+def _parts(value: Any) -> list[object]:
+    """The values directly inside a collection or a record, with the keys of a dict."""
+    kind = type(cast(object, value))
+    if kind in (dict, MappingProxyType):
+        return [*value, *value.values()]
+    return list(value if kind in (list, tuple, set, frozenset) else _fields(value).values())
+
+
+def _elements(code: object) -> list[Any]:
+    """All expressions and literals of a program."""
+    found = [code]
+    for each in found:
+        found += _parts(each) if type(each) in (list, dict) else []
+    return found
+
+
+def _secrets(request: PutWfSpecRequest, tasks: Mapping[str, Task[Any]]) -> set[str]:
+    """The literals that reach masked parameters, the defaults of masked inputs, and the strings of masked code."""
+    found, arguments = set[str](), list[Any]()
+    for each in request.thread_specs[request.entrypoint_thread_name].variable_defs:
+        if each.var_def.type_def.masked:
+            found.update(str(value) for _, value in each.var_def.default_value.ListFields())
+    for node in nodes_of(request):
+        if node.nop.masked:
+            found.update(each for each in _elements(json.loads(node.nop.program)) if isinstance(each, str))
+        for call in task_calls(node):
+            pairs = zip(call.variables, tasks[call.task_def_id.name].definition().input_vars, strict=False)
+            arguments += [json.loads(given.program or "[]") for given, wanted in pairs if wanted.type_def.masked]
+    assigned, pending = _assignments(request) if arguments else {}, _elements(arguments)
+    while pending:
+        match pending.pop():
+            case ["var" | "local", str(name)]:
+                pending += _elements(assigned.pop(name, []))
+            case str() | int() | float() as literal:
+                found.add(str(literal))
+            case _:
+                pass
+    return found
+
+
+def _assignments(request: PutWfSpecRequest) -> dict[str, list[object]]:
+    found: dict[str, list[object]] = {}
+    for each in _elements([json.loads(node.nop.program or "[]") for node in nodes_of(request)]):
+        match each:
+            case ["assign", ["var" | "local", str(name)], code]:
+                found.setdefault(name, []).append(code)
+            case _:
+                pass
+    return found
+
+
+class _Listing:
+    """Writes the lines of the constants that the readers of a workflow may see."""
+
+    def __init__(self, request: PutWfSpecRequest, tasks: Mapping[str, Task[Any]]) -> None:
+        self._compiled, self._secrets = request.SerializeToString(), _secrets(request, tasks)
+
+    def lines(self, name: str, value: object) -> Iterator[str]:
+        """A number that is read by itself is always listed, since `timedelta(days=TRIAL_DAYS)` may compile it away."""
+        with suppress(ValueError):  # Python refuses to print a huge integer.
+            if type(value) in _NUMBERS or self._is_disclosed(value):
+                yield from self._lines(name, value)
+
+    def _is_disclosed(self, value: object) -> bool:
+        """Whether the programs contain the value. The rest of a setting that is read in part may be a secret."""
+        every = [value]
+        for each in every:
+            every += (parts := _parts(each))
+            if len(every) > _PARTS_MAX or not (parts or self._is_disclosed_leaf(each)):
+                return False
+        return True
+
+    def _is_disclosed_leaf(self, value: object) -> bool:
+        if type(value) in (str, UUID):  # It can be a part of a longer string, in JSON or in an option.
+            return any(
+                text.encode(errors="replace") in self._compiled for text in (json.dumps(str(value))[1:-1], str(value))
+            )
+        if type(value) in _NUMBERS:
+            return json.dumps(value).encode() in self._compiled
+        is_empty = type(value) in (dict, list, tuple, set, frozenset)
+        return value is _MASKED or is_empty or type(value) in _PUBLIC or issubclass(type(value), enum.Enum)
+
+    def _is_secret(self, text: str) -> bool:
+        """The compiler may have joined it with other strings. A short text would be found in those by chance."""
+        return text in self._secrets or (len(text) > 3 and any(text in each for each in self._secrets))
+
+    def _lines(self, name: str, value: Any) -> Iterator[str]:
+        kind, text = type(cast(object, value)), self._text(value)
+        is_long = len(f"{name} = {text}") > _LINE_CHARACTERS_MAX
+        if fields := _fields(value):
+            parts = [(f"{name}.{field}", part) for field, part in fields.items()]
+        elif is_long and kind in (dict, MappingProxyType):
+            parts = [(f"{name}[{self._text(key)}]", part) for key, part in value.items()]
+        elif is_long and kind in (list, tuple):
+            parts = [(f"{name}[{index}]", part) for index, part in enumerate(value)]
+        else:
+            parts = []
+            if text != name:  # `Plan.PRO = Plan.PRO` would say nothing.
+                yield f"{name} = {text}"
+        for part in parts:
+            yield from self._lines(*part)
+
+    def _text(self, value: Any) -> str:
+        """Like `repr`, but with masks, with sets in order, and without a `__repr__` of the user."""
+        kind = type(cast(object, value))
+        if value is _MASKED or (kind in (str, int, float, Decimal, UUID) and self._is_secret(str(value))):
+            return _MASK
+        if isinstance(value, enum.Enum):
+            return f"{kind.__name__}.{value.name}"
+        if fields := _fields(value):
+            return f"{kind.__name__}({', '.join(f'{name}={self._text(part)}' for name, part in fields.items())})"
+        if kind in (dict, MappingProxyType):
+            return f"{{{', '.join(f'{self._text(key)}: {self._text(part)}' for key, part in value.items())}}}"
+        if not (items := [self._text(each) for each in _parts(value)]):
+            return repr(value)
+        if kind is tuple:
+            return f"({', '.join(items)}{',' * (len(items) == 1)})"
+        return f"[{', '.join(items)}]" if kind is list else f"{{{', '.join(sorted(items))}}}"
