@@ -63,16 +63,18 @@ class RetracingProgress(_message.Message):
         request: _wf_spec_pb2.Node
         def __init__(self, thread: _Optional[int] = ..., position: _Optional[int] = ..., request: _Optional[_Union[_wf_spec_pb2.Node, _Mapping]] = ...) -> None: ...
     class Mismatch(_message.Message):
-        __slots__ = ("name", "made", "asked", "is_read")
+        __slots__ = ("name", "made", "asked", "is_read", "is_displaced")
         NAME_FIELD_NUMBER: _ClassVar[int]
         MADE_FIELD_NUMBER: _ClassVar[int]
         ASKED_FIELD_NUMBER: _ClassVar[int]
         IS_READ_FIELD_NUMBER: _ClassVar[int]
+        IS_DISPLACED_FIELD_NUMBER: _ClassVar[int]
         name: str
         made: bytes
         asked: bytes
         is_read: bool
-        def __init__(self, name: _Optional[str] = ..., made: _Optional[bytes] = ..., asked: _Optional[bytes] = ..., is_read: bool = ...) -> None: ...
+        is_displaced: bool
+        def __init__(self, name: _Optional[str] = ..., made: _Optional[bytes] = ..., asked: _Optional[bytes] = ..., is_read: bool = ..., is_displaced: bool = ...) -> None: ...
     class ThreadsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]

@@ -126,7 +126,7 @@ class VersionComparison(Pass):
                 self.add(finding)
         if before.request is not None and after.request is not None:
             if after.findings and findings.arguments(self.new.node(new)) in after.findings:
-                reordering.note(self.progress, self.new, new, before.request, after.request)
+                reordering.note(self.progress, self.own, self.new, record.thread, before.request, after.request)
             if record.plan.kind == "user_task":
                 arguments.equate_reminders(self.own, self.new, record.thread.number)
             self._compare_shields(record, self.own.node(own), self.new.node(new))

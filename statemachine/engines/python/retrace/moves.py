@@ -27,6 +27,7 @@ from konik.statemachine.engines.python.retrace import (
     passes,
     readers,
     reordering,
+    skips,
     switch,
     workspace,
 )
@@ -221,6 +222,7 @@ def _conclude(compared: VersionComparison) -> bool:
             compared.add(finding)
         for finding in open_steps.missed_events(compared.new, lasts):
             compared.add(finding)
+    skips.check_undos_ahead(compared.progress, compared.own, compared.new)
     _compare_interrupts(compared)
     _compare_values(compared, present)
     return True
@@ -371,7 +373,7 @@ def _compare_values(compared: VersionComparison, present: list[ThreadRun]) -> No
         if stacks[0] != stacks[1]:
             had, has = (Counter(str(entry[0]) for entry in each) for each in stacks)
             if compared.progress.has_skipped and has - had:
-                raise Untraceable("a new `undo` could compensate a step that it has not taken")
+                raise Untraceable(skips.COULD_COMPENSATE)
             compared.add(findings.change("the pending compensations change"))
     compared.run.context.fuel += own.meter.used + new.meter.used
 

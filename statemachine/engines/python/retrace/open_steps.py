@@ -23,8 +23,8 @@ from konik.statemachine.engines.python.live.steps import STEPS, task, waits
 from konik.statemachine.engines.python.retrace import alignment, findings, history, outcomes
 from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
 from konik.statemachine.engines.python.retrace.tracer import AT_STEP, Tracer
+from konik.statemachine.plan import reachability
 from konik.statemachine.plan.compiled import NodePlan, Plan
-from konik.statemachine.plan.dataflow import branches_of
 from konik.statemachine.plan.labels import label
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.tasks import changes
@@ -210,28 +210,24 @@ def _effects(run: Run, step: NodePlan) -> Iterator[NodePlan]:
                 run.context.fuel += limits.FUEL_PER_PROGRAM * len(pending)
 
 
+def positions_ahead(tracer: Tracer) -> list[reachability.Position]:
+    """Returns the graph nodes that the threads can still reach. A step that has started counts only in a loop."""
+    starts = []
+    for cursor in tracer.cursors.values():
+        has_started, position = cursor.state == AT_STEP and not cursor.replaces, (cursor.thread_spec, cursor.node)
+        starts += reachability.successors(tracer.plan, *position) if has_started else [position]
+    reached = reachability.reachable(tracer.plan, starts)
+    tracer.run.context.fuel += limits.FUEL_PER_PROGRAM * len(reached)
+    return reached
+
+
 def _steps_ahead(tracer: Tracer) -> list[tuple[NodePlan, bool]]:
     """Returns the steps with an effect that the threads can still reach. An open one counts only in a loop.
 
     A loop reaches all its steps, so those below a thread's place in the code are listed once more, with True.
     """
-    threads, reached, pending = tracer.plan.threads, set[tuple[str, str]](), []
-
-    def following(spec: str, step: NodePlan) -> list[tuple[str, str]]:
-        sinks = [each.sink for each in step.edges] + [each.sink_node_name for each in step.node.failure_edges]
-        return [(spec, each) for each in sinks] + [(each, threads[each].entrypoint) for each in branches_of(step.node)]
-
-    for cursor in tracer.cursors.values():
-        has_started = cursor.state == AT_STEP and not cursor.replaces
-        pending += (
-            following(cursor.thread_spec, tracer.node(cursor)) if has_started else [(cursor.thread_spec, cursor.node)]
-        )
-    while pending:
-        if (found := pending.pop()) not in reached:
-            reached.add(found)
-            pending += following(found[0], threads[found[0]].nodes[found[1]])
-    tracer.run.context.fuel += limits.FUEL_PER_PROGRAM * len(reached)
-    steps = [(spec, at, step) for spec, at in sorted(reached) for step in _effects(tracer.run, threads[spec].nodes[at])]
+    threads, reached = tracer.plan.threads, positions_ahead(tracer)
+    steps = [(spec, at, step) for spec, at in reached for step in _effects(tracer.run, threads[spec].nodes[at])]
     places = sorted({(each.thread_spec, _rank(each.node)) for each in tracer.cursors.values()})
     tracer.run.context.fuel += len(steps) * len(places)
     below = [step for spec, at, step in steps for own, rank in places if own == spec and rank < _rank(at)]
