@@ -74,7 +74,7 @@ def doubts(old: Any, new: Any) -> Iterator[Doubt]:
     """Finds renamed fields and changed defaults in the JSON of two modules. A new class may be a renamed one."""
     before, after = (
         {
-            id: {entry.get("key", entry["name"]): entry for entry in cls["fields"]}
+            id: {entry.get("key", entry["name"]): _with_digest(entry, id, each) for entry in cls["fields"]}
             for id, cls in each.get("classes", {}).items()
             if cls["kind"] == "record"
         }
@@ -92,7 +92,7 @@ def doubts(old: Any, new: Any) -> Iterator[Doubt]:
                 text = f", whose position the new code gives to `{successors[key]}`"
             elif key not in heir and (added := [each for each in heir if each not in fields]):
                 text = f", which the new field `{added[0]}` would not get"
-            elif key in required or _default(heir.get(key, {}), new) in (None, _default(entry, old)):
+            elif (default := _default(entry, old)) is None or _default(heir.get(key, {}), new) in (None, default):
                 continue
             elif "default" in entry:
                 text, only_if = " with the old default", {key: entry["default"]}
@@ -102,11 +102,18 @@ def doubts(old: Any, new: Any) -> Iterator[Doubt]:
             yield Doubt(name, f"it has received `{name}`{text}", required | {key}, only_if, positions, id, is_misread)
 
 
+def _with_digest(field: dict[str, Any], class_id: str, module: Any) -> dict[str, Any]:
+    """A factory that only clients and workers can run has a digest instead of code."""
+    digests = module.get("factories")
+    return field | {"digest": digests.get(f"{class_id}.{field['name']}") if type(digests) is dict else None}
+
+
 def misread_members(writer: Classes, reader: Classes) -> Iterator[EnumMember]:
     """Yields the members whose values the reader takes for other members, as after an insertion among `auto()`."""
-    for class_id in sorted(writer.keys() & reader.keys()):
-        before, after = writer[class_id], reader[class_id]
-        if isinstance(before, EnumClass) and isinstance(after, EnumClass):
+    added = [each for id, each in sorted(reader.items()) if id not in writer and isinstance(each, EnumClass)]
+    for before in (each for _, each in sorted(writer.items()) if isinstance(each, EnumClass)):
+        renamed = (each for each in added if not each.members.keys().isdisjoint(before.members))
+        if isinstance(after := reader.get(before.id) or next(renamed, None), EnumClass):
             for member in before.by_value.values():
                 if (read := after.find(member.value)) is not None and not means_the_same(member, read, reader):
                     yield member
@@ -121,7 +128,7 @@ def may_encode(text: str, member: EnumMember) -> bool:
 def _default(field: dict[str, Any], module: Any) -> object:
     """Returns the constant, or the code of the factory and of the functions that it calls. None if it has neither."""
     if "default" in field or "factory" not in field:
-        return [field["default"]] if "default" in field else None
+        return [field["default"]] if "default" in field else field.get("digest")
     ids, texts = [field["factory"]], []
     for id in ids:
         texts.append(re.sub(r'\["at", \d+\]', "", json.dumps(module["functions"].get(id), ensure_ascii=False)))

@@ -5,13 +5,15 @@ from contextlib import suppress
 from functools import partial
 from itertools import chain
 
+from konik.api.pb.enums_pb2 import TASK_RUNNING
 from konik.api.pb.repairs_pb2 import Finding, Verdict
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine import version
+from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live import inputs, masks
-from konik.statemachine.engines.python.live.steps import child_wf
+from konik.statemachine.engines.python.live.steps import child_wf, task
 from konik.statemachine.engines.python.retrace import findings, history, outcomes
 from konik.statemachine.engines.python.retrace.history import Incomplete
+from konik.statemachine.plan import reachability
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.dataflow import lists_in, names_in, programs_of
 from konik.statemachine.plan.value_flows import Source
@@ -27,7 +29,9 @@ from konik.statemachine.runs.wf_runs import Run
 def judge_inputs(run: Run, plan: Plan, verdict: Verdict) -> None:
     """Adds to the verdict. It needs no history, so it also holds for the unchecked handover."""
     for finding in (
-        chain(_of_inputs(run, plan), _of_awaited_results(run, plan)) if verdict.kind != Verdict.STAYS else ()
+        chain(_of_inputs(run, plan), _of_awaited_results(run, plan), _of_values_in_flight(run, plan))
+        if verdict.kind != Verdict.STAYS
+        else ()
     ):
         if finding.kind == Verdict.STAYS:
             verdict.CopyFrom(findings.staying(finding.text))
@@ -87,15 +91,52 @@ def _misread(child: Plan, parent: Plan) -> set[str]:
     """Returns the fields and enum members of the child's result that would not arrive as themselves."""
     if not (child.semantics.can_be_retraced and parent.semantics.can_be_retraced):
         return set()
-    written, read = (each.programs.module.definitions.classes for each in (child, parent))
     exits = (each.node for each in child.entrypoint.nodes.values() if each.kind == "exit")
-    shared = _classes_in(child, chain.from_iterable(map(programs_of, exits))) & read.keys()
-    fields = class_changes.doubts(child.programs.document, parent.programs.document)
-    members = class_changes.misread_members(written, read)
+    return _misread_types(child, chain.from_iterable(map(programs_of, exits)), parent, ["wait_for_child_wf"])
+
+
+def _of_values_in_flight(run: Run, plan: Plan) -> Iterator[Finding]:
+    """A worker with the old code may have a call. An event may wait at its key, which a run cannot look at."""
+    own = run.plan
+    if own.programs.document.get("classes") == plan.programs.document.get("classes"):
+        return
+    starts, awaited = reachability.entrypoints(own, own.entrypoint.interrupts.values()), set()
+    for last in history.last_records(run, is_complete=True):
+        position = last.thread.thread_spec_name, last.plan.name
+        # A failed or cancelled wait can start again, and has not taken the events that have come since.
+        starts += [position] if last.node_run.failures else reachability.successors(own, *position)
+        if last.node_run.task.HasField("task_run_id") and task.task_of(last).task_run.status == TASK_RUNNING:
+            awaited.add(position)
+    ahead = reachability.reachable(own, starts)
+    run.context.fuel += limits.FUEL_PER_PROGRAM * len(ahead)
+    awaited.update((spec, name) for spec, name in ahead if own.threads[spec].nodes[name].kind == "external_event")
+    for name in sorted(_misread_types(own, output_types(own, awaited), plan, ["task", "external_event"])):
+        yield _finding(name, f"it would misread `{name}` in a queued event or a result that the old code has written")
+
+
+def _misread_types(writer: Plan, types: Iterable[object], reader: Plan, kinds: Sequence[str]) -> set[str]:
+    """Only the classes that the reader gets from these kinds of steps count, also as renamed ones."""
+    if not (written := _classes_in(writer, types)):
+        return set()
+    steps = ((spec, it.name) for spec, each in reader.threads.items() for it in each.nodes.values() if it.kind in kinds)
+    read, document = sorted(_classes_in(reader, output_types(reader, steps))), reader.programs.document
+    old, new = (each.programs.module.definitions.classes for each in (writer, reader))
+    fields = class_changes.doubts(
+        writer.programs.document, document | {"classes": {id: document["classes"][id] for id in read}}
+    )
+    members = class_changes.misread_members(old, {id: new[id] for id in read})
     return {
-        *(each.name for each in fields if each.is_misread and each.class_id in shared),
-        *(f"{each.cls.name}.{each.name}" for each in members if each.cls.id in shared),
+        *(each.name for each in fields if each.is_misread and each.class_id in written),
+        *(f"{each.cls.name}.{each.name}" for each in members if each.cls.id in written),
     }
+
+
+def output_types(plan: Plan, steps: Iterable[reachability.Position]) -> Iterator[object]:
+    """Yields the types as which the code reads the outputs of these steps."""
+    for spec, name in steps:
+        nodes = plan.threads[spec].nodes
+        for edge in nodes[name].edges:
+            yield from (each for each in lists_in([*programs_of(nodes[edge.sink].node)]) if each[:1] == ["output"])
 
 
 def _classes_in(plan: Plan, code: Iterable[object]) -> set[str]:

@@ -23,7 +23,6 @@ from konik.statemachine.engines.python.retrace.history import PastStep, Untracea
 from konik.statemachine.engines.python.retrace.tracer import Tracer
 from konik.statemachine.engines.python.retrace.workspace import Workspace
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.dataflow import lists_in, programs_of
 from konik.statemachine.plan.labels import label
 from konik.statemachine.plan.value_flows import Source
 from konik.statemachine.rejection import Rejection
@@ -93,9 +92,7 @@ class IdentityComparison(VersionComparison):
             self.add(finding)
 
     def _output_types(self, thread_spec: str, step: str) -> Iterator[object]:
-        nodes = self.own.plan.threads[thread_spec].nodes
-        for edge in nodes[step].edges:
-            yield from (each for each in lists_in([*programs_of(nodes[edge.sink].node)]) if each[:1] == ["output"])
+        return given_values.output_types(self.own.plan, [(thread_spec, step)])
 
     def _variable_types(self, name: str) -> Iterator[object]:
         name, module = kept.name_in(self.run.plan, self.run, name), self.run.plan.programs.document
