@@ -64,8 +64,13 @@ def _start_of_backoff(task: Task) -> int | None:
     previous = task_run.attempts[-2]
     is_due = attempt.status == TASK_SCHEDULED or attempt.paused or attempt.awaits_permit
     was_lost = previous.status == TASK_TIMEOUT and previous.HasField("error")
-    was_skipped = milliseconds(previous.end_time) + backoff_ms > task.context.now_ms
-    return milliseconds(previous.end_time) if is_due and not was_lost and not was_skipped else None
+    # The end of an attempt is dated by its worker, so it counts only within the bounds of the cluster's own times.
+    queued_ms = milliseconds(attempt.schedule_time) if attempt.status == TASK_SCHEDULED else task.context.now_ms
+    earliest_ms, latest_ms = milliseconds(previous.start_time), queued_ms - backoff_ms
+    was_skipped = latest_ms < earliest_ms
+    if not is_due or was_lost or was_skipped:
+        return None
+    return min(max(milliseconds(previous.end_time), earliest_ms), latest_ms)
 
 
 def _withdraw(task: Task) -> None:

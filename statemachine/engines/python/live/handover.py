@@ -8,6 +8,7 @@ from dataclasses import replace
 from itertools import islice, product
 
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.api.pb.wf_spec_pb2 import Node
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live import masks, migration, threads, transitions, wakeups
 from konik.statemachine.engines.python.live.control import interrupts
@@ -16,7 +17,9 @@ from konik.statemachine.engines.python.live.host import ReadOnlyHost
 from konik.statemachine.engines.python.live.steps import task
 from konik.statemachine.plan import pairing
 from konik.statemachine.plan.carryover import WAITS, Carryover, Mismatch, carryover, carryover_during
-from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.plan.compiled import NodePlan, Plan
+from konik.statemachine.plan.dataflow import UNASSIGNED, names_in, programs_of
+from konik.statemachine.plan.programs import Programs
 from konik.statemachine.programs import class_changes
 from konik.statemachine.programs.session import Session
 from konik.statemachine.rejection import Rejection, failed_precondition
@@ -41,6 +44,8 @@ def hand_over(run: Run, plan: Plan, *, is_dry: bool) -> None:
     _require_readable_values(run, plan, found)
     if version.VALUE_IDENTITY.is_active(run.context.txn) and run.plan.programs.has_masks:
         _require_masks(at, plan, target.name, found)
+    if target.kind == "task" and version.WHOLE_REQUESTS.is_active(run.context.txn):
+        found = replace(found, temporaries=_computed_options(at, plan, target) | found.temporaries)
     if is_dry:
         return
     run.context.fuel += limits.FUEL_PER_NODE * (1 + len(members))
@@ -62,9 +67,45 @@ def hand_over(run: Run, plan: Plan, *, is_dry: bool) -> None:
     wakeups.wake_all(run, wakeups.LIVE)  # A condition watches the names of temporaries.
 
 
+def _computed_options(at: At, plan: Plan, target: NodePlan) -> dict[str, str]:
+    """Returns the old name of each temporary that the call's options read. Both versions must compute it alike."""
+    old, new, kept = at.run.plan.programs, plan.programs, {}
+    held = {
+        _computation(old, at.plan, name): name for name in _read_by_options(at.plan) if name in old.dataflow.temporaries
+    }
+    for name in _read_by_options(target):
+        if name not in new.dataflow.temporaries:
+            if (
+                not old.dataflow.origins(at.plan.name, name) - {UNASSIGNED}
+                and name not in new.module.definitions.inputs
+            ):
+                raise failed_precondition(f"it has no value for the new variable `{name}`")
+        elif (same := held.get(_computation(new, target, name))) is not None:
+            kept[name] = same
+        else:
+            raise failed_precondition(
+                "the new code computes an option of the current call differently; try again after that call"
+            )
+    return kept
+
+
+def _read_by_options(call: NodePlan) -> list[str]:
+    options = Node(task=call.node.task)
+    options.task.ClearField("variables")
+    return names_in(programs_of(options))
+
+
+def _computation(programs: Programs, call: NodePlan, name: str) -> tuple[object, ...]:
+    """Origins omit the code of functions and of other temporaries, so all functions or the whole statement count."""
+    origins = programs.dataflow.origins(call.name, name)
+    has_call = any('["function",' in each for each in origins)
+    has_parts = any(each.count('["temporary", ""]') > 1 for each in origins)
+    return origins, has_call and str(programs.document["functions"]), has_parts and call.node.source
+
+
 def _change_options(at: At) -> None:
     try:
-        task.adapt_unchecked(at)
+        task.adapt(at, task.task_of(at))
     except failures.NODE_ERRORS:
         raise failed_precondition("the new options of the current call are invalid, or name a deleted limit") from None
 

@@ -53,10 +53,10 @@ def _change(old: At, at: At) -> None:
         if argument.WhichOneof("source") is None:
             argument.literal_value.CopyFrom(stored.value)
     if task.task_run.status != TASK_SUCCESS:
-        _adapt(at, task, with_call=changes.is_unseen(task))
+        adapt(at, task, with_call=changes.is_unseen(task))
 
 
-def _adapt(at: At, task: Task, *, with_call: bool = False) -> None:
+def adapt(at: At, task: Task, *, with_call: bool = False) -> None:
     """Gives the task the node's options."""
     wanted, node, scope = _with_policy(at), at.plan.node.task, Scope(at.run, at.thread)
     if with_call:
@@ -64,12 +64,6 @@ def _adapt(at: At, task: Task, *, with_call: bool = False) -> None:
     creation.fill_route(at.run, wanted, node, scope)
     task.task_run.source.wf_spec_id.CopyFrom(at.node_run.wf_spec_id)
     changes.apply(task, wanted)
-
-
-def adapt_unchecked(at: At) -> None:
-    """Like `_adapt`, after an unchecked handover. That drops temporaries, and the task may then keep its options."""
-    with suppress(NodeFailed):
-        _adapt(at, task_of(at))
 
 
 def repeat_or_replace(at: At, earlier: TaskRun) -> None:
@@ -96,9 +90,10 @@ def repeat(at: At, earlier: TaskRun, *, is_recomputed: bool = False) -> None:
     task.task_run.source.task_node.node_run_id.CopyFrom(at.node_run.id)
     if version.WHOLE_REQUESTS.is_active(at.run.context.txn):
         if is_recomputed:
-            _adapt(at, task)
+            adapt(at, task)
         elif earlier.source.wf_spec_id != at.node_run.wf_spec_id:
-            adapt_unchecked(at)
+            with suppress(NodeFailed):  # An earlier release's handover has dropped the values of computed options.
+                adapt(at, task)
     task.task_run.source.wf_spec_id.CopyFrom(at.node_run.wf_spec_id)
     if task.task_run.status != TASK_SUCCESS:
         attempts.reopen(task)
