@@ -110,3 +110,23 @@ def test_a_failed_compensation_of_the_child_stays_an_incident():
     run.set(cents=5)
     run.rewind(to=owing)
     assert (run.result, [each.step for each in cluster.incidents()]) == (5, ["undo charge"])
+
+
+@pytest.mark.parametrize("days, moves", [(1, True), (3, False)])
+def test_the_dry_run_knows_that_the_time_limit_of_the_parent_has_passed(days, moves):
+    def sharing(least):
+        @workflow
+        def share(seats: int) -> int:
+            return charge(check("a") // max(seats, least))
+
+        def flow() -> int:
+            return share(0)
+
+        return flow, share
+
+    old, share = sharing(0)
+    cluster, _ = started(old, deadline=2 * DAY)
+    (child,) = cluster.runs(share)
+    cluster.skip(days * DAY)
+    deploy(cluster, sharing(1)[0], deadline=2 * DAY)
+    assert [child.migrate(dry_run=each).groups[0].moves for each in (True, False)] == [moves, moves]

@@ -26,6 +26,7 @@ from konik.statemachine.runs.incidents import compensations, holds, membership
 from konik.statemachine.runs.node_type import At, at_node
 from konik.statemachine.runs.wf_runs import FAILED, Run
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds
 
 
 def is_possible(at: At) -> bool:
@@ -146,6 +147,9 @@ def obstacle_in_parents(run: Run) -> str | None:
     for waiting in _failed_parents(run):
         if waiting.thread.number or waiting.thread.status != ERROR or abort.is_pending(waiting.thread):
             return "it has failed a branch of its parent workflow; rewind the parent instead"
+        is_late = waiting.node_run.HasField("deadline") and milliseconds(waiting.node_run.deadline) <= run.now_ms
+        if is_late and version.WHOLE_REQUESTS.is_active(run.context.txn):
+            return "it has failed, and the time limit of its parent workflow has passed"
         run = waiting.run
     if wf_runs.awaiting_parent(run) is None or at_node(run.context, run.wf_run.parent_trigger.waiting_node_run):
         return None
