@@ -56,7 +56,10 @@ MASKS: Final = "masks"
 RESTARTS: Final = "restarts"
 """The key of a module that has digests of the code that computes the arguments of `restart`."""
 
-_SINCE: Final = {EXCEPTIONS: 3, LOCALS: 3, ZONES: 3, MASKS: 4, RESTARTS: 4}
+FACTORIES: Final = "factories"
+"""The key of a module that has digests of the default factories that cannot be compiled."""
+
+_SINCE: Final = {EXCEPTIONS: 3, LOCALS: 3, ZONES: 3, MASKS: 4, RESTARTS: 4, FACTORIES: 4}
 """The first language version that has each of these keys."""
 
 _ACTIVATION_WAIT_S, _POLL_S = 10.0, 0.05

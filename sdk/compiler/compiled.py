@@ -20,13 +20,14 @@ from konik.api.pb.limits_pb2 import PutLimitRequest
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef
-from konik.sdk.client.machine_version import EXCEPTIONS, LANGUAGE, LOCALS, MASKS, RESTARTS, with_language
+from konik.sdk.client.machine_version import EXCEPTIONS, FACTORIES, LANGUAGE, LOCALS, MASKS, RESTARTS, with_language
 from konik.sdk.compiler import catalog, decimals, graph, ir, zones
 from konik.sdk.compiler.children import Traits, compiling, descendants
 from konik.sdk.compiler.constant_listing import constant_lines
 from konik.sdk.compiler.constructs import blocks, calls, compensation, deadlines, members, names, patterns, restarts
 from konik.sdk.compiler.constructs.concurrency import exit_step
 from konik.sdk.compiler.constructs.functions import new_scope
+from konik.sdk.compiler.factory_digests import factory_digests
 from konik.sdk.compiler.identity import Identities
 from konik.sdk.compiler.input_index import input_index
 from konik.sdk.compiler.ir import Place, Thread, Variable
@@ -151,6 +152,8 @@ def compile_source(
     module = zones.with_zones(_with_locals(_with_exceptions(request.module, to), to, inputs), assembler.zones)
     if assembler.has_masks or to.masking.declared:
         module = json.dumps(json.loads(module) | {MASKS: mask_table(to, inputs, assembler.programs)})
+    if factories := factory_digests(to.module):
+        module = json.dumps(json.loads(module) | {FACTORIES: factories})
     if to.restarts:
         module = json.dumps(json.loads(module) | {RESTARTS: restart_digests(to, inputs, request)})
     request.module = with_language(module, LANGUAGE)
