@@ -101,5 +101,14 @@ def deliver(addresses: list[Address]) -> None:
     renewed.wait(len(addresses))
 
 
-WORKFLOWS = (subscribe, renew, share, bill_monthly, deliver)
+@workflow
+def settle(customer: str) -> None:
+    try:
+        charge(customer, Decimal(5))
+    finally:
+        close_account(customer)
+    renewed.wait(customer)
+
+
+WORKFLOWS = (subscribe, renew, share, bill_monthly, deliver, settle)
 TASKS = (open_account, close_account, charge, check_fraud)

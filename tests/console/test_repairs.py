@@ -242,3 +242,15 @@ def test_a_caller_without_the_permission_to_repair_sees_that_reason(page):
         assert "anonymous lacks the permission REPAIR" in refusal(page, action)
     ask(page, "Let it fail")
     look(page, "denied")
+
+
+def test_a_rescue_after_cleanup_asks_for_its_consent(page):
+    declined.add("Zoe")
+    page.goto(f"/#/runs/{begin(page, 'settle', customer={'str': 'Zoe'})}")
+    dialog = ask(page, "Rescue")
+    dialog.locator("[type=submit]").click()
+    expect(dialog.get_by_role("alert")).to_contain_text("accept cleanup:close-account")
+    declined.discard("Zoe")
+    dialog.get_by_label("Consents").fill("cleanup:close-account")
+    confirm(dialog)
+    expect(step(page, "event renewed, running")).to_be_visible()

@@ -10,7 +10,7 @@ import { hasFailed, mood } from "../../components/status";
 import type { WfRun, WfSpec } from "../../contract";
 import { link } from "../../routes";
 import { Migrate } from "../repairs/migration";
-import { useRunTarget } from "../repairs/target";
+import { Retracing, useRunTarget } from "../repairs/target";
 import { newestFirst, versionOf, VERSIONS_MAX } from "../workflows/versions";
 import { RunAgain } from "./again";
 
@@ -56,6 +56,7 @@ export function Actions({ run, spec }: { run: WfRun; spec?: WfSpec }) {
   const id = run.id!;
   const state = mood(run.status ?? "STARTING");
   const isOpen = state === "busy" || state === "still";
+  const mayHaveCleanedUp = !!spec?.module && run.status === "ERROR" && !run.rescuable && !run.compensations?.length;
   return (
     <>
       {state === "busy" && spec && <SendEvent run={run} spec={spec} />}
@@ -69,7 +70,7 @@ export function Actions({ run, spec }: { run: WfRun; spec?: WfSpec }) {
       {state === "still" && (
         <Action isPrimary name="Resume" question="The run continues where it was paused." act={() => resume(id)} />
       )}
-      {hasFailed(run.status) && (
+      {hasFailed(run.status) && !mayHaveCleanedUp && (
         <Action
           name="Rescue"
           isPrimary
@@ -78,6 +79,7 @@ export function Actions({ run, spec }: { run: WfRun; spec?: WfSpec }) {
           act={() => rescue(id)}
         />
       )}
+      {mayHaveCleanedUp && <RescueAfterCleanup run={run} spec={spec} />}
       {(isOpen || run.status === "ERROR") && spec?.module && <MigrateRun run={run} spec={spec} />}
       {!isOpen && spec && <RunAgain run={run} spec={spec} />}
       {isOpen && spec && (
@@ -105,6 +107,32 @@ export function Actions({ run, spec }: { run: WfRun; spec?: WfSpec }) {
         done={() => (location.hash = link("runs"))}
       />
     </>
+  );
+}
+
+/** A move to the run's own version continues it. Without consents, the cluster's refusal names those that it needs. */
+function RescueAfterCleanup({ run, spec }: { run: WfRun; spec: WfSpec }) {
+  const target = useRunTarget(run, spec);
+  const [consents, consent] = useState("");
+  const accept = consents.split(/[\s,]+/).filter((each) => each.includes(":"));
+  return (
+    <Action
+      name="Rescue"
+      isPrimary
+      question="If only finally blocks have run since a step failed, that step is retried, and they run again later. Otherwise deploy a fix and migrate the run, or rewind it."
+      opened={() => consent("")}
+      act={() =>
+        accept.length
+          ? target.apply({ migrate: { wfSpecId: run.wfSpecId, accept, failed: true } })
+          : call("littlehorse.LittleHorse/RescueThreadRun", { wfRunId: run.id })
+      }
+    >
+      <label>
+        Consents, if a refusal has asked for any
+        <input value={consents} placeholder="cleanup:release" onInput={(event) => consent(event.currentTarget.value)} />
+      </label>
+      <Retracing of={target} />
+    </Action>
   );
 }
 
