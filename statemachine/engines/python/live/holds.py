@@ -23,13 +23,15 @@ def on_held(at: At) -> None:
 
 
 def precedes_turns(at: At) -> bool:
-    """Returns whether the step has ended during a handler under version 2, which records no turns.
+    """Returns whether the step has ended or was aborted during a handler under version 2, which records no turns.
 
-    The thread goes first when the handler ends. Waking it earlier would put it at the end of the line.
+    The thread goes first when the handler ends. Waking it earlier would put it at the end of the line, or pass the
+    abort on before that.
     """
     if version.ORDERED_TURNS.is_in(at.run.wf_run.machine_version) or at.node_run.turn or at.plan.kind == "nop":
         return False
-    return wakeups.contains(at.run, wakeups.INTERRUPTED, at.thread.number) and bool(_turn_if_over(at))
+    is_held = wakeups.contains(at.run, wakeups.INTERRUPTED, at.thread.number)
+    return is_held and (abort.is_pending(at.thread) or bool(_turn_if_over(at)))
 
 
 def pass_abort_on(at: At) -> None:
