@@ -98,7 +98,10 @@ def _register(compensation: _Compensation, thread: Thread) -> str:
     same = (key for key, each in known.items() if each.shape == compensation.shape)
     key = next(same, None) or unique(compensation.call.configured.task.name, known)
     for each in lineage:
-        each.compensations.setdefault(key, compensation)
+        first = each.compensations.setdefault(key, compensation)
+        # The calls share a node, so an argument is a default only if none of them passes it.
+        defaults = min(first.call.defaults, compensation.call.defaults)
+        each.compensations[key] = replace(first, call=replace(first.call, defaults=defaults))
     return key
 
 
@@ -133,6 +136,7 @@ def _unwinding(thread: Thread, stack: Variable, to: Translator) -> ir.While:
             step = to.step(given.task.name, Node(task=TaskNode(), compensates=True), each.node)
             call = tasks.TaskCall(_with_options(replace(given, retries=retries, timeout=timeout), items), arguments)
             tasks.fill(step, step.node.task, call, each.node, to)
+            step.node.defaults = each.call.defaults
         is_this = ["compare", "==", ["item", entry, 0], key]
         calls += [each.place, *(block if key == last else [ir.If(is_this, [*block, ir.Continue()])])]
     # The engine records a compensation that fails. The remaining ones still run.
