@@ -5,6 +5,7 @@ Each covers a backward slice of the IR, without the names of local variables and
 """
 
 import json
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from hashlib import blake2b
@@ -76,6 +77,8 @@ def _task_defaults(lines: list[_Line]) -> Iterator[tuple[str, Code]]:
 class _Slicer:
     def __init__(self, to: Translator) -> None:
         self._to, self._lines, self._step = to, list[_Line](), _Line(None, {})
+        self._limits: dict[_Line, _Line] = {}
+        """The `limit` of each group. It decides when the lines of the branches run, and so in which order."""
         self._add_block(to.threads[0].body, {})
         exits = [ir.Return(each.left) for each in to.restarts]
         self._restarts = [each for each in self._lines if each.statement in exits]
@@ -89,6 +92,22 @@ class _Slicer:
             self._lines.append(handler := _Line(["handler", head], {}, reads={_CLOCK}))
             self._step = handler
             self._add_block(thread.body, {handler: 0})
+        self._drop_options()
+
+    def _drop_options(self) -> None:
+        """Removes the lines that only save a computed option. Inside `try`, they would count like any other line."""
+        steps = (each.statement for each in self._lines if isinstance(each.statement, ir.Step))
+        options = self._reads([each.code for step in steps for each in step.arguments])
+        uses = Counter(it for each in self._lines for it in each.reads)
+        uses.update(self._reads([each.inputs for each in self._to.restarts]))
+        for line in self._lines[:]:
+            match line.code:
+                case ["assign", Variable(name=name) as saved, value] if saved in options and name.startswith("%kept-"):
+                    # The assignment itself is one use.
+                    if uses[saved] == 1 and not any(self._writes(value)):
+                        self._lines.remove(line)
+                case _:
+                    pass
 
     def is_copy(self, code: Code, variable: Variable) -> bool:
         """Whether the expression always gives the unchanged input."""
@@ -146,10 +165,15 @@ class _Slicer:
     def _add(self, statement: Any, parents: dict[_Line, int]) -> None:
         self._lines.append(line := _Line(code := _head(statement, parents), parents, statement, self._reads(code)))
         line.writes.update(self._writes(code), (each for each in parents if _decides(line, each)))
+        line.reads.update(self._limits[each] for each in parents if each in self._limits)
         blocks = ir.blocks_of(statement)
         if isinstance(statement, ir.Step):
             node, group = statement.node, statement.node.start_multiple_threads
             blocks = [it.body for it in self._to.threads if it.name in (group.thread_spec_name, *group.group.branches)]
+            if group.group.HasField("limit"):
+                limit = [each.code for each in statement.arguments if each.field is group.group.limit]
+                self._limits[line] = _Line(["limit", limit], parents, reads=self._reads(limit))
+                self._lines.append(self._limits[line])
             if event := node.external_event.external_event_def_id.name:
                 line.reads.add(event)
                 line.writes.add(event)
