@@ -11,6 +11,7 @@ from typing import Any, Final, NamedTuple
 
 from konik.api.pb.wf_spec_pb2 import Node, WfSpec
 from konik.statemachine.plan.dataflow import lists_in, programs_of
+from konik.statemachine.plan.structure import leading_to
 
 Place = tuple[str, str]
 """The names of a ThreadSpec and of one of its nodes."""
@@ -49,6 +50,13 @@ class Conditions:
         """The names that any program can assign."""
         places = ((name, node) for name, thread in self._spec.thread_specs.items() for node in thread.nodes)
         return frozenset(name for place in places for name in self._of(place).assigned)
+
+    def assigned_before(self, step: str) -> set[str]:
+        """Returns the names that can have been assigned while the body stands at this step."""
+        threads, body = self._spec.thread_specs, self._spec.entrypoint_thread_name
+        places = [(name, node) for name, thread in threads.items() if name != body for node in thread.nodes]
+        places += [(body, node) for node in leading_to(threads[body], [step])]
+        return {name for place in places for name in self._of(place).assigned}
 
     def _reachable(self, blocked: Collection[Place]) -> Iterator[Place]:
         threads = self._spec.thread_specs

@@ -12,6 +12,7 @@ from konik.statemachine.plan.conditions import Conditions
 from konik.statemachine.plan.dataflow import Dataflow
 from konik.statemachine.plan.labels import Label, label
 from konik.statemachine.plan.restart_arguments import RestartArguments
+from konik.statemachine.plan.structure import WorkflowStructure
 from konik.statemachine.plan.usages import Usages
 from konik.statemachine.plan.value_flows import ValueFlows
 from konik.statemachine.programs.class_names import ClassNames
@@ -79,6 +80,10 @@ class Programs:
     @cached_property
     def restart_arguments(self) -> RestartArguments:
         return RestartArguments(self._spec, self.document)
+
+    @cached_property
+    def structure(self) -> WorkflowStructure:
+        return WorkflowStructure(self._spec, self.document)
 
     @cached_property
     def usages(self) -> Usages:

@@ -4,34 +4,38 @@ from collections.abc import Container
 from typing import Any
 
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.statemachine.plan.dataflow import programs_of
-from konik.statemachine.programs import language
+from konik.statemachine.plan.structure import WorkflowStructure, leading_to
 
 
 class RestartArguments:
+    """A module before language version 4 has no digests, so all code that can run before a restart counts."""
+
     def __init__(self, spec: WfSpec, module: dict[str, Any]) -> None:
-        threads = sorted(spec.thread_specs.items())
-        nodes = [item for _, thread in threads for item in sorted(thread.nodes.items())]
-        self._passed = {name for _, node in nodes for name in node.exit.restart.inputs}
+        body = spec.thread_specs[spec.entrypoint_thread_name]
+        exits = {name: node.exit.restart for name, node in body.nodes.items() if node.exit.HasField("restart")}
+        self._passed = {name for each in exits.values() for name in each.inputs}
         self._inputs: Container[str] = module.get("inputs", ())
         self._digests = module.get("restarts")
-        self._sleeps = [node.sleep for _, node in nodes]
-        self._code = (
-            [(name, list(programs_of(node)), node.failure_edges[:]) for name, node in nodes],
-            [thread.variable_defs[:] for _, thread in threads],
-            module.get("functions", {}) | {language.FUNCTION: None},
-            [module.get("classes"), module.get("decimal")],
-        )
+        self._code = WorkflowStructure(spec, module, leading_to(body, exits))
+        self._parameters = [each.var_def.name for each in body.variable_defs if each.var_def.name in self._inputs]
+
+    def _is_kept_by(self, new: "RestartArguments") -> bool:
+        """The structure knows parameters by position, but a value stays with a name that both versions have."""
+        pairs = zip(self._parameters, new._parameters, strict=False)
+        return all(old == name or name not in self._inputs for old, name in pairs) and self._code.is_kept_by(new._code)
 
     def may_differ_in_time(self, new: "RestartArguments") -> bool:
+        if self._is_kept_by(new):
+            return False
         if type(self._digests) is not dict or type(new._digests) is not dict:
-            return self._code != new._code or self._sleeps != new._sleeps
+            return True
         return self._digests.get("") != new._digests.get("")
 
     def may_differ(self, new: "RestartArguments", name: str) -> bool:
-        """A module before language version 4 has no digests, so all its code counts."""
+        if self._is_kept_by(new):
+            return False
         if type(self._digests) is not dict or type(new._digests) is not dict:
-            return name in self._passed | new._passed and self._code != new._code
+            return name in self._passed | new._passed
         if name not in self._inputs:
             return name in new._passed and not str(new._digests.get(name)).startswith("=")
         keys = [name, *(key for key in self._digests if key.startswith(f"{name} "))]

@@ -27,6 +27,9 @@ class Usages:
         declared = spec.thread_specs[spec.entrypoint_thread_name].variable_defs
         self._uses = {each.var_def.name: frozenset(uses[each.var_def.name].items()) for each in declared}
 
+    def is_used(self, name: str) -> bool:
+        return bool(self._uses.get(name))
+
     def name_in(self, other: "Usages", name: str) -> str:
         """Returns the name that another version has for the variable. In doubt, that is the same name."""
         if (uses := self._uses.get(name)) == other._uses.get(name):

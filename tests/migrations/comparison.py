@@ -32,6 +32,8 @@ _EDITS_OF_COMPUTATIONS = {
     "change_task_argument",
 }
 """Only running the code over a run's history shows that these edits change nothing for that run."""
+_EDITS_OF_NO_PROGRAM = {"rename"} | {each for each in _EDITS_OF_CALLS if each.startswith("task(")}
+"""The stored code shows that these change no mask and no argument of `restart`, even if it has no record of those."""
 MASKED = repr("*****")
 
 
@@ -257,6 +259,7 @@ class Comparison:
                 worst = max(verdict.findings, key=lambda each: each.kind)
                 self.counts[f"stay although no past step has changed: {worst.text}"] += 1
             lacks_mask_table = cluster.has_done("upgrade") and "which records its masks" in _reasons(verdict)
+            lacks_mask_table = lacks_mask_table and _edit_name(old, new) not in _EDITS_OF_NO_PROGRAM
             if must_move and not lacks_mask_table and not _doubts_only_its_restart(old, new, verdict):
                 raise Violation("a run that the edit has not reached moves", _reasons(verdict))
             self._check_consents(migrations, before, index)
@@ -378,8 +381,10 @@ class Comparison:
         if cluster.has_done("assign") and {"rename", "extract_helper"} & {each.name for each in old.edits ^ new.edits}:
             return False
         if cluster.has_done("upgrade") and "add_task_parameter" in {each.name for each in old.edits ^ new.edits}:
-            return False  # The code was registered before version 4, which stores the arguments that are defaults.
-        if cluster.has_done("upgrade") and root.restarts:
+            # For the twin, the new code too was registered before version 4, which stores the arguments that are
+            # defaults. `test_earlier_releases.py` moves runs to code that is registered after the upgrade.
+            return False
+        if cluster.has_done("upgrade") and root.restarts and _edit_name(old, new) not in _EDITS_OF_NO_PROGRAM:
             return False  # Such code has no digests of the arguments of `restart` either.
         stage = inf if cluster.has_done("rewind") else int(cluster.variables().get("stage", 0))
         is_unreached = stage < (changed := _first_changed_stage(old, new)) or changed == inf

@@ -243,7 +243,9 @@ class Records:
             return rest[:1] in (b"\x03", b"\x09") or (rest[:1] == b"\x06" and self._has_offer(keys.last_number(key)))
         if table == "PART_KEPT_VALUE":  # The first value of an input that still has it, or that the code lacks.
             variable = self.rows["PART_VARIABLE"].get(run + rest)
-            return rest[:1] == keys.PART_VARIABLE and (variable is None or variable.value == record.value)
+            is_redundant = variable is None or variable.value == record.value
+            # A run of version 2 keeps its first values only from its first repair on.
+            return rest[:1] == keys.PART_VARIABLE and (is_redundant or self.is_of_version_2)
         # A finished branch or handler keeps the variables of its own version.
         thread = self.rows["PART_INACTIVE_THREAD_RUN"].get(run + keys.PART_INACTIVE_THREAD_RUN + rest[:4])
         return thread is not None and thread.thread_run.HasField("end_time")

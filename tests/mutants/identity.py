@@ -32,7 +32,14 @@ MUTANTS = (
         PYTHON + "retrace.given_values",
         "name in old and (added :=",
         "False and (added :=",
-        TESTS + "test_inputs.py::test_a_run_stays_if_a_parameter_that_it_has_passed_is_renamed",
+        TESTS + "test_inputs.py::test_a_run_stays_if_a_renamed_parameter_may_have_another_meaning",
+    ),
+    Mutant(
+        "identity: an input follows a new name only in the same code",
+        PYTHON + "retrace.outcomes",
+        "run.plan.programs.structure.is_kept_by(plan.programs.structure)",
+        "True",
+        TESTS + "test_inputs.py::test_a_run_stays_if_a_renamed_parameter_may_have_another_meaning",
     ),
     Mutant(
         "identity: swapped parameters are a finding",

@@ -1,13 +1,13 @@
 """A move keeps each value with the parameter or field for which it was given."""
 
 from dataclasses import field, make_dataclass
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 from uuid import uuid4
 
 import pytest
 from typer.testing import CliRunner
 
-from konik.sdk import restart, spawn, task, workflow
+from konik.sdk import Var, restart, spawn, task, workflow
 from konik.sdk.cli.main import app
 from konik.statemachine import version
 from konik.testing import Cluster
@@ -122,11 +122,75 @@ def in_euros() -> None:
 
 @pytest.mark.parametrize("options", [{}, {"keep_steps": 10}], ids=["retraced", "unchecked"])
 @pytest.mark.parametrize("given", [(), ("USD",)])
-def test_a_run_stays_if_a_parameter_that_it_has_passed_is_renamed(given, options):
+def test_a_passed_input_follows_its_renamed_parameter_only_if_the_run_is_retraced(given, options):
     cluster, run = started(in_cur, *given, **options)
     deploy(cluster, in_currency, **options)
-    assert run.migrate(accept=["value:cur", "unchecked"]).moved == (not given)
+    assert run.migrate(accept=["value:cur", "unchecked"] if options else []).moved == (not (given and options))
     assert finish(cluster) == ["note USD" if given else "note EUR"]
+
+
+def test_a_renamed_input_is_indexed_and_survives_a_new_default_and_a_rollback():
+    def in_francs(currency: str = "CHF") -> None:
+        in_currency(currency)
+
+    cluster, run = started(in_cur, "USD", searchable=["cur"])
+    for flow, name in ((in_currency, "currency"), (in_cur, "cur"), (in_currency, "currency"), (in_francs, "currency")):
+        deploy(cluster, flow, searchable=[name])
+        assert run.migrate().moved and run.variables[name] == run.variables(at=0)["cur"] == "USD"
+        assert [each.id for each in cluster.runs(workflow(name="flow")(flow), where={name: "USD"})] == [run.id]
+    assert finish(cluster) == ["note USD"]
+
+
+def test_a_run_stays_if_a_renamed_parameter_may_have_another_meaning():
+    def old(dollars: int = 0) -> None:
+        amount = dollars
+        paid.wait("key")
+        note(str(amount * 100))
+
+    def new(cents: int = 0) -> None:
+        amount = cents
+        paid.wait("key")
+        note(str(amount))
+
+    cluster, run = started(old, 5)
+    deploy(cluster, new)
+    assert not run.migrate(accept=["value:dollars"]).moved and finish(cluster) == ["note 500"]
+
+
+def test_the_old_name_of_an_input_does_not_give_its_value_to_a_new_parameter():
+    def with_cursor(currency: str = "EUR", cur: str = "") -> None:
+        in_currency(currency)
+        note(cur)
+
+    cluster, run = started(in_cur, "USD")
+    deploy(cluster, in_currency)
+    assert run.migrate().moved
+    deploy(cluster, with_cursor)
+    assert not run.migrate(accept=["value:cur"]).moved
+
+
+def test_a_mask_follows_a_renamed_input():
+    def with_token(masked):
+        def flow(token: Annotated[str, Var(masked=masked)]) -> str:
+            paid.wait("key")
+            return token
+
+        return flow
+
+    def with_secret(masked):
+        def flow(secret: Annotated[str, Var(masked=masked)]) -> str:
+            paid.wait("key")
+            return secret
+
+        return flow
+
+    cluster, run = started(with_token(False), "s3cret")
+    deploy(cluster, with_secret(False))
+    assert run.migrate().moved
+    for flow, moves in ((with_secret(True), True), (with_token(False), False), (with_token(True), True)):
+        deploy(cluster, flow)
+        assert run.migrate().moved == moves
+        assert "s3cret" not in [*run.variables.values(), *run.variables(at=0).values()]
 
 
 def test_a_passed_input_is_removed_only_with_a_consent_and_returns_with_its_parameter():

@@ -113,7 +113,16 @@ def test_an_argument_depends_on_those_of_the_previous_restart():
     assert findings(run.migrate()) == ["value:total", "value:rate"]
 
 
-@pytest.mark.parametrize("edit, moves", [({}, True), ({"factor": 7}, False), ({"first": 7}, False)])
+@pytest.mark.parametrize(
+    "edit, moves",
+    [
+        ({}, True),
+        ({"call": check.options(retries=9, timeout=DAY, queue="other")}, True),
+        ({"call": wider_check}, True),
+        *(({name: 7}, False) for name in ("factor", "floor", "bonus", "first", "item")),
+        ({"text": "7"}, False),
+    ],
+)
 def test_a_version_of_an_earlier_release_must_have_the_same_programs(monkeypatch, edit, moves):
     with monkeypatch.context() as patch:
         patch.setattr("konik.sdk.client.machine_version.LANGUAGE", 3)
@@ -203,3 +212,63 @@ def test_other_waits_or_loops_before_a_past_restart_need_a_consent(monkeypatch, 
     deploy(cluster, polling(**edit), retention=DAY)
     assert findings(run.migrate(dry_run=True)) == ["timing:restart"] * len(edit)
     assert run.migrate(accept=["timing:restart"] * len(edit)).moved
+
+
+@pytest.mark.parametrize("language", [3, 4])
+def test_new_names_and_edits_after_the_restart_need_no_consent(monkeypatch, language):
+    def old(total: int) -> None:
+        if amount := paid.wait("key"):
+            restart(total + amount)
+        note("old")
+
+    def renamed(balance: int) -> None:
+        if cents := paid.wait("key"):
+            restart(balance + cents)
+        note("old")
+
+    def edited(total: int) -> None:
+        if cents := paid.wait("key"):
+            restart(total + cents)
+        note("new")
+
+    for new, name in ((renamed, "balance"), (edited, "total")):
+        with monkeypatch.context() as patch:
+            patch.setattr("konik.sdk.client.machine_version.LANGUAGE", language)
+            cluster, run = restarted(old, 4)
+        deploy(cluster, new)
+        assert run.migrate().moved and run.variables[name] == 5
+
+
+def test_a_computed_option_inside_try_needs_no_consent():
+    def retrying(more):
+        def flow(total: int) -> None:
+            paid.wait("key")
+            try:
+                total += check.options(retries=total + more)("a")
+            except Exception:
+                total = 0
+            restart(total)
+
+        return flow
+
+    cluster, run = restarted(retrying(1), 0)
+    deploy(cluster, retrying(2))
+    assert run.migrate().moved
+
+
+@pytest.mark.parametrize("collects", [False, True])
+def test_an_argument_depends_on_the_limit_of_the_branches_that_change_it(collects):
+    def limited(limit):
+        def flow(sizes: list[int]) -> None:
+            paid.wait("key")
+            for text in parallel(["a", "bb"], limit=limit):
+                size = check(text)
+                if collects:
+                    sizes.append(size)
+            restart(sizes)
+
+        return flow
+
+    cluster, run = restarted(limited(1), [])
+    deploy(cluster, limited(2))
+    assert findings(run.migrate()) == ["value:sizes"] * collects

@@ -73,9 +73,9 @@ def lost_declaration(run: Run, plan: Plan) -> str | None:
         return refusal.message
     if before.table is None or (after.table is None and plan.programs.has_masks):
         is_doubtful = before.has_masked_helper and after.unmasked_code - before.unmasked_code
-        return (
-            f"a helper's variable may be masked, and the new code may show it. {_RECORD_FIRST}" if is_doubtful else None
-        )
+        if not is_doubtful or run.plan.programs.structure.keeps_masks_in(plan.programs.structure):
+            return None
+        return f"a helper's variable may be masked, and the new code may show it. {_RECORD_FIRST}"
     old, new = (each.programs.module.definitions.classes.keys() for each in (run.plan, plan))
     removed = old - new if new <= old else ()
     for name in mask_tables.lost_declarations(before.table, after.table):

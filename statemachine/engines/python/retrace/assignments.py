@@ -11,7 +11,7 @@ from konik.statemachine.engines.python.live.evaluation import evaluator
 from konik.statemachine.engines.python.live.host import RunHost
 from konik.statemachine.engines.python.live.recomputation import Recomputation
 from konik.statemachine.engines.python.live.steps import STEPS
-from konik.statemachine.engines.python.retrace import cleanups, history, readers, rewinds
+from konik.statemachine.engines.python.retrace import cleanups, history, outcomes, readers, rewinds
 from konik.statemachine.plan.labels import label
 from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.programs.session import ProgramFailed
@@ -51,6 +51,7 @@ def assign(run: Run, request: RepairAction.Assign) -> list[str]:
             )
     is_faithful = version.FAITHFUL_REPAIRS.is_active(run.context.txn)
     during_failure = is_faithful and bool(run.wf_run.threads_held or run.wf_run.status in FAILED)
+    outcomes.keep_intact_inputs(run)
     repairs.record(run, run.node_run(run.threads[0]), Repair(kind=Repair.ASSIGNMENT, variables=names))
     previous = {name: _previous(run, name, values[name]) for name in names if is_faithful}
     with evaluator(run, 0) as programs:

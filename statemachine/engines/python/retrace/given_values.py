@@ -28,11 +28,11 @@ from konik.statemachine.runs.wf_runs import Run
 
 def judge_inputs(run: Run, plan: Plan, verdict: Verdict) -> None:
     """Adds to the verdict. It needs no history, so it also holds for the unchecked handover."""
-    for finding in (
-        chain(_of_inputs(run, plan), _of_awaited_results(run, plan), _of_values_in_flight(run, plan))
-        if verdict.kind != Verdict.STAYS
-        else ()
-    ):
+    if verdict.kind == Verdict.STAYS:
+        return
+    is_retraced = all(each.consent != findings.UNCHECKED for each in verdict.findings)
+    renamed = outcomes.renamed_inputs(run, plan) if is_retraced else {}
+    for finding in chain(_of_inputs(run, plan, renamed), _of_awaited_results(run, plan)):
         if finding.kind == Verdict.STAYS:
             verdict.CopyFrom(findings.staying(finding.text))
             return
@@ -41,17 +41,22 @@ def judge_inputs(run: Run, plan: Plan, verdict: Verdict) -> None:
             verdict.kind = Verdict.DIFFERS
 
 
-def _of_inputs(run: Run, plan: Plan) -> Iterator[Finding]:
+def _of_inputs(run: Run, plan: Plan, renamed: dict[str, str]) -> Iterator[Finding]:
     first = run.plan
     with suppress(Incomplete):
         first = outcomes.first_version(run)
-    old, new, fields = _parameters(run.plan), _parameters(plan), FieldChanges(run, plan)
-    for name in _parameters(first):
+    old, new, fields = outcomes.parameters(run.plan), outcomes.parameters(plan), FieldChanges(run, plan)
+    started_with, new_names = outcomes.parameters(first), {name: new_name for new_name, name in renamed.items()}
+    carried = sorted(set(run.wf_run.passed_inputs) - set(started_with))
+    for name in (each for each in (*started_with, *carried) if each not in renamed):
         if (given := outcomes.stored_input(run, name)) is None or run.wf_run.passed_inputs.get(name) is False:
             continue
-        if name in new:
-            source = Source("input", name)
-            if reason := masks.disclosure(run, source, plan, source, is_masked=given.masked):
+        if carried and name in new and name not in old:
+            text = f"it has a value for `{name}` from an earlier version"
+            yield Finding(kind=Verdict.STAYS, text=f"{text}; use another name, or deploy the rename by itself")
+        elif (new_name := new_names.get(name, name)) in new:
+            before, after = Source("input", name), Source("input", new_name)
+            if reason := masks.disclosure(run, before, plan, after, is_masked=given.masked):
                 yield Finding(kind=Verdict.STAYS, text=reason)
             if name not in old and (problem := inputs.misreading(run.context, first, plan, name, given.value)):
                 yield Finding(kind=Verdict.STAYS, text=f"the input `{name}` {problem}")
@@ -61,11 +66,11 @@ def _of_inputs(run: Run, plan: Plan) -> Iterator[Finding]:
                 yield _finding(
                     name, f"it has the old default of `{name}`, and has not recorded whether that was passed"
                 )
-            elif name in old and (other := _displaced(name, run.plan, plan)):
+            elif name in old and name in new and (other := _displaced(name, run.plan, plan)):
                 yield _finding(name, f"it has passed `{name}`, which may be the new name of `{other}`")
         elif name in old and (added := [each for each in new if each not in old]):
-            text = f"it has a value for `{name}`, which the new parameter `{added[0]}` would not get; keep the old name"
-            yield Finding(kind=Verdict.STAYS, text=text)
+            text = f"it has a value for `{name}`, which the new parameter `{added[0]}` would not get"
+            yield Finding(kind=Verdict.STAYS, text=f"{text}; keep the old name, or deploy the rename by itself")
         elif name in old:
             yield _finding(name, f"it has a value for the parameter `{name}`, which the new code lacks")
     if reason := masks.lost_declaration(run, plan):
@@ -156,10 +161,10 @@ def of_restart(run: Run, plan: Plan) -> Iterator[Finding]:
     if not run.wf_run.restarts:
         return
     if not version.VALUE_IDENTITY.is_active(run.context.txn):
-        yield from [findings.restarted()] if _parameters(plan) else ()
+        yield from [findings.restarted()] if outcomes.parameters(plan) else ()
         return
     old, new = run.plan.programs.restart_arguments, plan.programs.restart_arguments
-    for name in (doubtful := [name for name in _parameters(plan) if old.may_differ(new, name)]):
+    for name in (doubtful := [name for name in outcomes.parameters(plan) if old.may_differ(new, name)]):
         yield _finding(name, f"it has restarted with a `{name}` that the new code may have computed differently")
     if not doubtful and old.may_differ_in_time(new):
         text = "it has restarted, and the new code may have waited or looped differently before that"
@@ -183,10 +188,6 @@ def _finding(name: str, text: str) -> Finding:
     return Finding(kind=Verdict.DIFFERS, text=text, consent=f"value:{name}")
 
 
-def _parameters(plan: Plan) -> list[str]:
-    return [name for name in plan.entrypoint.variables if name in plan.programs.module.definitions.inputs]
-
-
 def _default(plan: Plan, name: str) -> VariableValue | None:
     declared = plan.entrypoint.variables.get(name)
     return None if declared is None or declared.required else declared.var_def.default_value
@@ -194,7 +195,7 @@ def _default(plan: Plan, name: str) -> VariableValue | None:
 
 def _displaced(name: str, before: Plan, after: Plan) -> str | None:
     """Returns the parameter whose position `name` has taken, unless the code uses the two as it did before."""
-    old, new = _parameters(before), _parameters(after)
+    old, new = outcomes.parameters(before), outcomes.parameters(after)
     other = next(iter(old[new.index(name) :]), name)
     pair = {name, other}.__contains__
 

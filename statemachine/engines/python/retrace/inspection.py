@@ -90,6 +90,10 @@ class _Inspection(Pass):
             return False
         now, then = self.run.plan.programs.flows, self._tracer.plan.programs.flows
         hidden = {(each.kind, each.name) for each, fields in now.masked.items() if fields and "" not in now.shown[each]}
+        present = self.run.plan.programs.module.definitions.inputs
+        earlier = self._tracer.plan.programs.module.definitions.inputs
+        if any(("input", each) in hidden and self.run.wf_run.passed_inputs.get(each) for each in present - earlier):
+            hidden |= {("input", each) for each in earlier - present}  # One of them was renamed, and then masked.
         return any((each.kind, each.name) in hidden for each in then.sources(name))
 
     def _note_before(self) -> None:

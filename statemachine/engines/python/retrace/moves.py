@@ -169,9 +169,10 @@ def _check_inputs(run: Run, plan: Plan, *, takes_defaults: bool) -> None:
     module, old = plan.programs.module, run.plan.programs.module
     host = ScratchHost(run, plan, ScratchHeap(1), {})
     before, after = Session(old, ScratchHost(run, run.plan, ScratchHeap(0), {})), Session(module, host)
+    renamed = outcomes.renamed_inputs(run, plan)
     for name in sorted(module.definitions.inputs):
         host.variable(0, name)
-        _require_mask(name, run.plan.entrypoint, plan.entrypoint)
+        _require_mask(renamed.get(name, name), run.plan.entrypoint, plan.entrypoint.types[name].masked)
         if takes_defaults and outcomes.has_default(run, name):
             continue
         before.meter.refill()
@@ -183,9 +184,9 @@ def _check_inputs(run: Run, plan: Plan, *, takes_defaults: bool) -> None:
     run.context.fuel += before.meter.used + after.meter.used
 
 
-def _require_mask(name: str, before: ThreadPlan, after: ThreadPlan) -> None:
+def _require_mask(name: str, before: ThreadPlan, is_masked: bool) -> None:
     """The compiler decides what is masked, so new code without the mask would pass the value on in the clear."""
-    if name in before.types and before.types[name].masked and not after.types[name].masked:
+    if name in before.types and before.types[name].masked and not is_masked:
         raise Untraceable(masks.would_show(f"`{name}`"))
 
 
@@ -365,7 +366,7 @@ def _compare_values(compared: VersionComparison, present: list[ThreadRun]) -> No
         continues = compared.new.cursors[number].HasField("cut")  # Its code assigns what the failed code never reached.
         for name in filter(before.variables.__contains__, after.variables):
             if (old := own.show(number, name)) is not None:
-                _require_mask(name, before, after)
+                _require_mask(name, before, after.types[name].masked)
             if old != new.show(number, name) and not (old is None and continues):
                 compared.add(findings.change(f"`{name}` changes", compared.new.trace.assigned.get(name, "")))
             passes.require_fuel(new)
@@ -392,6 +393,7 @@ def _move(compared: VersionComparison) -> None:
     lasts = [history.last_record(run, thread) for thread in present]
     is_retry = new.plan.spec.id == run.wf_run.wf_spec_id
     repair = Repair(kind=Repair.RESCUE) if is_retry else Repair(kind=Repair.MIGRATION, wf_spec_id=new.plan.spec.id)
+    outcomes.keep_intact_inputs(run)
     repairs.record(run, lasts[0].node_run, repair)
     undisturbed = {last.thread.number for last in lasts if _keeps_precedence(last, cursors[last.thread.number])}
     for last in lasts:

@@ -1,5 +1,8 @@
 """What the programs of a run have read: its inputs, and how each of its steps has ended."""
 
+from collections.abc import Set
+from contextlib import suppress
+
 from konik.api.pb.enums_pb2 import COMPLETED, TASK_SUCCESS
 from konik.api.pb.internal_pb2 import KeptValue
 from konik.api.pb.node_run_pb2 import Failure, Repair
@@ -24,6 +27,7 @@ _EXPIRED = "it has received an event that has since expired"
 
 def first_input(run: Run, plan: Plan, name: str) -> VariableValue:
     """Returns what a run of `plan` that was started like this one would have got for a parameter."""
+    name = renamed_inputs(run, plan).get(name, name)
     if has_default(run, name):
         if (declared := plan.entrypoint.variables[name]).required:
             is_new = name not in run.wf_run.passed_inputs
@@ -40,9 +44,55 @@ def first_input(run: Run, plan: Plan, name: str) -> VariableValue:
 
 def has_default(run: Run, name: str) -> bool:
     """Returns whether the run is known to have started without this input."""
-    return name not in first_version(run).programs.module.definitions.inputs or not run.wf_run.passed_inputs.get(
-        name, True
-    )
+    return not run.wf_run.passed_inputs.get(name, name in first_version(run).programs.module.definitions.inputs)
+
+
+def parameters(plan: Plan) -> list[str]:
+    return [name for name in plan.entrypoint.variables if name in plan.programs.module.definitions.inputs]
+
+
+def renamed_inputs(run: Run, plan: Plan) -> dict[str, str]:
+    """Returns the present name of each passed input to which `plan` provably gives a new name, by that new name."""
+    old, new = (each.programs.module.definitions.inputs for each in (run.plan, plan))
+    if new <= old or not version.VALUE_IDENTITY.is_active(run.context.txn):
+        return {}
+    pairs = zip(parameters(plan), parameters(run.plan), strict=False)
+    changed = {name: present for name, present in pairs if name != present}
+    if not (old.isdisjoint(changed) and new.isdisjoint(changed.values())):
+        return {}
+    return {name: present for name, present in changed.items() if _is_renamed(run, plan, present, name)}
+
+
+def _is_renamed(run: Run, plan: Plan, present: str, name: str) -> bool:
+    if has_default(run, present) or (given := stored_input(run, present)) is None:
+        return False
+    if present not in run.wf_run.passed_inputs:
+        declared = first_version(run).entrypoint.variables[present]
+        if not declared.required and given.value == declared.var_def.default_value:
+            return False  # An earlier release has not recorded whether it was passed.
+    earlier = stored_input(run, name)
+    if has_default(run, name):
+        if earlier is not None:
+            return False  # The past of another variable needs that name.
+    elif earlier is None or earlier.value != given.value:
+        return False
+    elif plan.spec.id in run.wf_run.old_wf_spec_versions:
+        return True  # The run has had this value in that version.
+    # Any other edit could change what the value means, such as its unit. An unused parameter has no known meaning.
+    return run.plan.programs.usages.is_used(present) and run.plan.programs.structure.is_kept_by(plan.programs.structure)
+
+
+def carry_inputs(run: Run, plan: Plan) -> None:
+    """Call it before a move. A renamed input also keeps its old name, under which earlier versions read it."""
+    for name, present in renamed_inputs(run, plan).items():
+        _keep(run, present, name)
+        run.wf_run.passed_inputs[name] = True
+
+
+def _keep(run: Run, name: str, under: str) -> None:
+    key = run.prefix + first_input_part(under)
+    if run.context.load(KEPT_VALUES, key) is None and (given := stored_input(run, name)) is not None:
+        run.context.save(KEPT_VALUES, key, KeptValue(value=given.value, masked=given.masked))
 
 
 def stored_input(run: Run, name: str) -> KeptValue | Variable | None:
@@ -52,15 +102,41 @@ def stored_input(run: Run, name: str) -> KeptValue | Variable | None:
 
 def require_first_inputs(run: Run) -> None:
     """Raises Incomplete if a run of an earlier release may have overwritten an input."""
-    if version.RETRACEABLE_HISTORY.is_in(run.wf_run.machine_version):
-        return
-    overwritten = set(kept.assigned_since(run, 0))
+    if not version.RETRACEABLE_HISTORY.is_in(run.wf_run.machine_version) and (lost := _overwritten(run)):
+        raise _lost(min(lost))
+
+
+def keep_intact_inputs(run: Run) -> None:
+    """Call it before a repair. A run of an earlier release keeps no input by itself when it overwrites one."""
+    is_old = not version.RETRACEABLE_HISTORY.is_in(run.wf_run.machine_version)
+    if is_old and version.VALUE_IDENTITY.is_active(run.context.txn):
+        with suppress(Incomplete):
+            for name in sorted(first_version(run).programs.module.definitions.inputs - _overwritten(run)):
+                _keep(run, name, name)
+
+
+def _overwritten(run: Run) -> set[str]:
+    """Returns the inputs whose first values a run of an earlier release may have lost."""
+    names = set(kept.assigned_since(run, 0))
     for id in (*run.wf_run.old_wf_spec_versions, run.wf_run.wf_spec_id):
         plan = history.version_of(run, id)
-        overwritten |= plan.programs.conditions.assigned | set(plan.entrypoint.indexed_documents)
-    for name in sorted(overwritten & first_version(run).programs.module.definitions.inputs):
-        if run.context.txn.get(run.prefix + keys.PART_HEAP + name_key(0, name)) is not None:
-            raise _lost(name)
+        names |= _assigned(run, plan) | set(plan.entrypoint.indexed_documents)
+    return {
+        name
+        for name in sorted(names & first_version(run).programs.module.definitions.inputs)
+        if run.context.txn.get(run.prefix + keys.PART_HEAP + name_key(0, name)) is not None
+        and not (version.VALUE_IDENTITY.is_active(run.context.txn) and isinstance(stored_input(run, name), KeptValue))
+    }
+
+
+def _assigned(run: Run, plan: Plan) -> Set[str]:
+    """A run that has only followed the edges of one version has run no code that lies after its open step."""
+    is_repaired = run.wf_run.repairs_made or run.wf_run.old_wf_spec_versions
+    if not is_repaired and version.VALUE_IDENTITY.is_active(run.context.txn):
+        last = history.last_record(run, run.threads[0])
+        if last.node_run.status not in TERMINAL and last.plan.kind not in ("entrypoint", "nop", "exit"):
+            return plan.programs.conditions.assigned_before(last.plan.name)
+    return plan.programs.conditions.assigned
 
 
 def _lost(name: str) -> Incomplete:

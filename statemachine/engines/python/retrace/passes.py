@@ -5,7 +5,7 @@ from abc import ABC, abstractmethod
 from konik.api.pb.repairs_pb2 import RepairResult
 from konik.api.pb.retracing_pb2 import KeptRepair
 from konik.api.pb.wf_run_pb2 import ThreadRun
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.host import RunHost
 from konik.statemachine.engines.python.retrace import history, outcomes
 from konik.statemachine.engines.python.retrace.history import Ended, Incomplete, PastStep, Untraceable, Walk
@@ -29,6 +29,8 @@ class Pass(ABC):
             outcomes.require_first_inputs(run)
             for _ in plans:
                 self.progress.traces.add()
+        elif version.VALUE_IDENTITY.is_active(run.context.txn):
+            outcomes.require_first_inputs(run)  # The run can overwrite one between two slices.
         self.tracers = [Tracer(run, *each) for each in zip(plans, self.progress.traces, workspace.heaps, strict=False)]
         self.is_over = False
         self._walk = Walk(run, self.progress, as_of)

@@ -38,6 +38,7 @@ from konik.statemachine.engines.python.retrace import (
     history,
     losses,
     matching,
+    outcomes,
     passes,
     readers,
     switch,
@@ -307,6 +308,7 @@ def _compensations(rewinding: _Rewinding) -> tuple[int, str]:
 def _begin(rewinding: _Rewinding, kept_count: int, *, has_owed: bool) -> None:
     run, main = rewinding.run, rewinding.run.threads[0]
     last = history.last_record(run, main)
+    outcomes.keep_intact_inputs(run)
     repairs.record(run, last.node_run, Repair(kind=Repair.REWIND, position=rewinding.progress.target))
     for thread in rewinding.present():
         since = 0 if thread.number else rewinding.progress.target

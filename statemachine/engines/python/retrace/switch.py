@@ -151,6 +151,7 @@ def install(new: Tracer, present: list[ThreadRun]) -> None:
     new.commit()
     workspace.write_part(run, keys.PART_HEAP, new.heap.cells())
     inputs = {name: outcomes.first_input(run, plan, name) for name in sorted(plan.programs.module.definitions.inputs)}
+    outcomes.carry_inputs(run, plan)
     for name in sorted(old.programs.module.definitions.inputs - inputs.keys()):
         if (variable := run.context.load(VARIABLES, run.prefix + variable_part(0, name))) is not None:
             kept.keep_first_input(run, variable)
