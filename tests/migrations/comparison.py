@@ -273,7 +273,8 @@ class Comparison:
             ]:
                 broken.append(("a verdict lists each change", f"it is SAME, although {changed} change"))
         # A thread that gets past an old failure starts its next step now, even if no step has ended since.
-        is_late = has_waited and after.records.abandoned != before.records.abandoned
+        is_late = _continues_late(before.records, after.records, cluster.engine.now_ms)
+        has_waited |= is_late
         has_other_past = is_late or (after.past, after.grants) != (twin.past, twin.grants)
         reason = has_other_past and _why_no_twin(before, twin, has_waited)
         if not reason and before.holds != twin.holds and _has_other_holds(old, new, verdict):
@@ -555,6 +556,14 @@ def _until(moment, time_ms):
 def _has_other_holds(old, new, verdict):
     periods = [re.findall(r"hold_failures=.*?\)", each.source) for each in (old, new)]
     return periods[0] != periods[1] or any(re.search("deadline.* hold", each.text) for each in verdict.findings)
+
+
+def _continues_late(before, after, now_ms):
+    """Whether the move has taken a thread past an earlier failure. A hold or a slow sibling delays the run's end."""
+    given_up = after.abandoned - before.abandoned
+    caught = {(run, thread, position - 1) for run, thread, position in given_up - before.steps.keys()}
+    failed = [step for at, step in before.steps.items() if step.failures and at in given_up | caught]
+    return any(each.end_time.ToMilliseconds() < now_ms for each in failed)
 
 
 def _why_no_twin(run, twin, has_waited):

@@ -30,6 +30,22 @@ with timeout(timedelta(minutes=20)):
     with parallel():
         flaky(2)
         note(key)"""
+SLOW_HANDLER = """\
+@interrupt(poked)
+def on_poked(content: str) -> None:
+    slow(1)
+with parallel():
+    paid.wait(key)
+    own.wait(key)"""
+FAILURE_BEFORE_HANDLER = """\
+label, seats = "", 0
+@interrupt(nudged, pauses=False)
+def on_nudged(content: str) -> None:
+    nonlocal seats
+    {}
+label = paid.wait(key)
+share = 12 // seats
+note(str(share))"""
 RECOMPUTED_CALL = "total = 2\ntotal += flaky(total)\npaid.wait(key)\nnote(str(total))"
 
 CASES = {
@@ -82,6 +98,20 @@ CASES = {
         )
         for number, upgrade in {3: [(240, "upgrade", 3)], 4: []}.items()
     },
+    "an abort that version 2 has not passed on, because a handler is ending": (
+        SLOW_HANDLER,
+        f"{SLOW_HANDLER}\nnote(key)",
+        [(60, "interrupt", "poked", "wait"), (120, "abort"), (120, "upgrade", 2), (180, MOVE)],
+    ),
+    **{
+        f"a hold during which a handler runs {statement}": (
+            FAILURE_BEFORE_HANDLER.format(statement),
+            FAILURE_BEFORE_HANDLER.format(statement) + "\nnote(key)",
+            [(0, "send", "paid", "first"), (60, "interrupt", "nudged", "read"), (120, MOVE), (180, "rescue")],
+        )
+        for statement in ("seats = compute(len(label))", "note(str(1 // len(label)))")
+    },
+    "a fix at the end of a hold": ("note(key[9])", "paid.wait(key)", [(3_600, MOVE)]),
     "a wait that takes the place of a hold": ("note(key[9])", "paid.wait(key)", [(60, MOVE)]),
     **{
         f"a lower limit for {group}": (

@@ -57,7 +57,9 @@ def _match(
     if not _is_same(tracer, record, node, request, reference):
         difference = alignment.explain(tracer.plan, node, record)
         is_gone = alignment.lacks(tracer.plan, record)
-        if (is_gone or difference is Difference.ARGUMENTS) and _can_replace(record, node, request, reference):
+        if difference is Difference.ARGUMENTS and _stands_in_retry(tracer, record, request, reference):
+            difference = None
+        elif (is_gone or difference is Difference.ARGUMENTS) and _can_replace(record, node, request, reference):
             difference, cursor.replaces = None, True
         elif may_cut and (
             difference in (Difference.ARGUMENTS, Difference.EXTRA)
@@ -89,6 +91,20 @@ def _match(
     del cursor.alarms[:]
     cursor.alarms.extend(request.alarms)
     return True
+
+
+def _stands_in_retry(tracer: Tracer, record: PastStep, request: Request, reference: Request | None) -> bool:
+    """When failed code runs again, the steps that other threads have taken since keep their arguments.
+
+    `_is_same` grants that to the steps of the present version. An earlier move must make no difference.
+    """
+    run, plan_id = tracer.run, tracer.plan.spec.id
+    if plan_id != run.wf_run.wf_spec_id or plan_id == record.node_run.wf_spec_id:
+        return False
+    if reference is None or request.failure is not None or request.arguments == reference.arguments:
+        return False
+    is_allowed = _may_differ(record, Difference.ARGUMENTS, request, reference)
+    return is_allowed and version.WHOLE_REQUESTS.is_active(run.context.txn)
 
 
 def _can_replace(record: PastStep, node: NodePlan, request: Request, reference: Request | None) -> bool:

@@ -149,7 +149,29 @@ def _judge(
         each.kind == Verdict.RECOMPUTED or (each.kind == Verdict.DIFFERS and each.consent in request.accept)
         for each in verdict.findings
     )
+    if space.progress.HasField("refusal"):
+        verdict = verdict if verdict.kind in (Verdict.SAME, Verdict.RECOMPUTED) else space.progress.refusal
+    elif compared is not None and not verdict.moves and (held := _held_in_code(compared)):
+        space.progress.still_failing.extend(held)
+        space.start_again()
+        space.progress.refusal.CopyFrom(verdict)
+        return compared.unfinished(), compared
     return RepairResult(is_done=True, steps=space.progress.steps, verdict=verdict), compared
+
+
+def _held_in_code(compared: VersionComparison) -> list[int]:
+    """Returns the threads that a further pass is to leave at their held failures.
+
+    Failed code that runs again does so at the present time, so other threads no longer find what it had assigned. That
+    is no reason to stay if the new code would have failed in the same way.
+    """
+    run, failing = compared.run, compared.progress.still_failing
+    if not (run.wf_run.threads_held and run.wf_run.greatest_threadrun_number):
+        return []
+    if compared.new.plan.spec.id == run.wf_run.wf_spec_id or not version.WHOLE_REQUESTS.is_active(run.context.txn):
+        return []
+    held = filter(comparison.awaits_repair, history.last_records(run, is_complete=True))
+    return [each.thread.number for each in held if not outcomes.has_started(each) and each.thread.number not in failing]
 
 
 def _unchecked(run: Run, plan: Plan, reason: Incomplete) -> Verdict:
