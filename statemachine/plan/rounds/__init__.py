@@ -1,1 +1,17 @@
-"""Decides how a run switches from one version to another at the start of a round of a loop."""
+"""Decides how a run switches from one version to another at the start of a round of a loop.
+
+It reads only the stored graphs and programs. Each line below is a layer, which imports only the lines under it.
+
+    comparison.py                 the verdict for each loop of the old version
+    transfer.py                   the renaming and the program that a switch applies to the heap
+    variables.py                  which names are kept, computed or dropped
+    counterparts.py               the old name for each new one
+    kept_values.py                whether the new code can read a kept value
+    compensations.py steps.py     owed compensations; steps that a switch would repeat or skip
+    matching.py                   the new loop for each old one
+    first_values.py               the statements that give a name its value before a loop
+    loops.py                      the loops of one version
+    objects.py                    which names share objects, and which statements change them
+    graph.py                      the control flow between statements, and liveness
+    code.py budget.py carry.py    programs as trees; the limit on work; the result
+"""

@@ -1,0 +1,21 @@
+"""Bounds the time of a comparison, with the same result on every replica."""
+
+from typing import Final
+
+VISITS_MAX: Final = 2_000_000
+DEPTH_MAX: Final = 100
+"""How deeply expressions, the functions that they call, types and branches are followed."""
+
+
+class TooComplex(Exception):
+    """The analysis has reached a limit, or has met a graph that the compiler does not generate."""
+
+
+class Budget:
+    def __init__(self) -> None:
+        self.spent = 0
+
+    def spend(self, visits: int, depth: int = 0) -> None:
+        self.spent += visits
+        if self.spent > VISITS_MAX or depth > DEPTH_MAX:
+            raise TooComplex

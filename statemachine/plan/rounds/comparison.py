@@ -1,0 +1,158 @@
+"""Compares the loops of two versions of a workflow."""
+
+from collections.abc import Iterator
+from typing import Final
+from weakref import WeakKeyDictionary
+
+from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.plan.rounds import matching, steps
+from konik.statemachine.plan.rounds.budget import VISITS_MAX, Budget, TooComplex
+from konik.statemachine.plan.rounds.carry import Carry, Comparison, LoopVerdict, Remark
+from konik.statemachine.plan.rounds.compensations import Compensations
+from konik.statemachine.plan.rounds.first_values import FirstValues
+from konik.statemachine.plan.rounds.graph import Point, with_branches
+from konik.statemachine.plan.rounds.loops import Loop, Version, heading
+from konik.statemachine.plan.rounds.transfer import Transfer
+from konik.statemachine.plan.rounds.variables import Variables
+from konik.statemachine.programs.errors import InvalidProgram
+from konik.statemachine.rejection import Rejection
+
+_INSTEAD: Final = "Let these runs finish, or move them with `--migrate`"
+_CACHED_PER_PAIR_MAX: Final = 16
+_CACHE: Final = WeakKeyDictionary[Plan, WeakKeyDictionary[Plan, dict[frozenset[str], Comparison]]]()
+
+
+def compare(old: Plan, new: Plan, pinned: frozenset[str] = frozenset()) -> Comparison:
+    """`pinned` has the variables that an operator has set in one run. The result is cached with the Plans."""
+    cached = _CACHE.setdefault(old, WeakKeyDictionary()).setdefault(new, {})
+    if (found := cached.get(pinned)) is None:
+        if len(cached) >= _CACHED_PER_PAIR_MAX:
+            cached.clear()
+        try:
+            found = _compare(old, new, pinned)
+        except (TooComplex, Rejection, InvalidProgram):
+            text = f"the workflow is too complex for its loops to be compared. {_INSTEAD}"
+            found = Comparison({}, (Remark(text),), (), VISITS_MAX)
+        cached[pinned] = found
+    return found
+
+
+def _compare(old_plan: Plan, new_plan: Plan, pinned: frozenset[str]) -> Comparison:
+    if not (old_plan.spec.module and new_plan.spec.module):
+        return Comparison({}, (Remark("only runs of a @workflow function can switch. Use a migration plan"),), (), 0)
+    budget = Budget()
+    old, new = Version(old_plan, pinned, budget), Version(new_plan, pinned, budget)
+    matches = matching.match(old.loops, new.loops)
+    pairs = {loop: found[0] for loop, found in matches.items() if len(found) == 1}
+    loops = {
+        loop.head.node.name: _verdict(loop, pairs) if loop in pairs else _refusal(loop, _unmatched(loop, found, pairs))
+        for loop, found in matches.items()
+    }
+    reasons = tuple(dict.fromkeys((*(x for each in loops.values() for x in each.obstacles), *_concurrent_loops(old))))
+    if any(each.carry for each in loops.values()):
+        return Comparison(loops, (), reasons, budget.spent)
+    no_loop = Remark(f"the old code has no loop with a step, so its runs have no next round. {_INSTEAD}")
+    return Comparison(loops, reasons or (no_loop,), (), budget.spent)
+
+
+def _refusal(loop: Loop, *obstacles: Remark) -> LoopVerdict:
+    return LoopVerdict(loop.place, loop.source, None, tuple(dict.fromkeys(obstacles)))
+
+
+def _unmatched(loop: Loop, candidates: list[Loop], pairs: dict[Loop, Loop]) -> Remark:
+    if candidates:
+        places = " or ".join(dict.fromkeys(each.place for each in candidates))
+        text = f"several loops are alike, so it is not clear whether `{loop.source}` has become the one at {places}"
+        return Remark(f"{text}. Keep the number of these loops, or let the new one call another task", loop.place)
+    outer = [each for each in loop.enclosing if each in pairs]
+    advice = f"A run in it waits for the next round of `{outer[-1].source}`" if outer else "Keep the loop in its place"
+    return Remark(f"the new code has no loop that continues `{loop.source}`. {advice}", loop.place)
+
+
+def _concurrent_loops(version: Version) -> Iterator[Remark]:
+    """A loop in a branch of a round needs no remark, because the run switches after that round."""
+    groups = [x for x in version.graph.points if x.branches and not any(x in loop.body for loop in version.loops)]
+    for point in with_branches(groups):
+        if point.kind == "head" and heading(point).startswith(("while ", "for ")):
+            text = f"`{heading(point)}` is in a concurrent branch, and a run switches only while it has no branches"
+            yield Remark(f"{text}. {_INSTEAD}. A loop in a child workflow can switch", point.place)
+
+
+def _verdict(old: Loop, pairs: dict[Loop, Loop]) -> LoopVerdict:
+    new = pairs[old]
+    for loop in (old, new):
+        if all(each.node.node.shielded or each.node.node.HasField("shielded_if") for each in loop.steps):
+            text = f"`{loop.source}` is clean-up, in `finally` or after a cancellation, where no run switches"
+            return _refusal(old, Remark(f"{text}. {_INSTEAD}", loop.place))
+    names, owed = Variables(old, new, pairs), Compensations(old, new)
+    obstacles = [*_split_rounds(old, pairs, names)] or [*names.obstacles, *owed.obstacles, *_lost_constants(old, new)]
+    if obstacles:
+        return _refusal(old, *obstacles)
+    remarks = [*names.remarks, *owed.notes, *_alternatives(new, pairs)]
+    for loop in (old, *(each for each in old.enclosing if each in pairs)):
+        remarks += [*steps.crossings(loop, pairs[loop]), *steps.moves(loop, pairs[loop])]
+    transfer = Transfer(names, owed.statements)
+    new.version.plan.programs.module.statements(transfer.setup.program)  # It may exceed the limits of a program.
+    carry = Carry(
+        target=new.head.node.name,
+        place=new.place,
+        source=new.source,
+        variables=names.report,
+        unbound=transfer.unbound,
+        renamed=transfer.renamed,
+        inputs=_retyped_inputs(old.version, new.version),
+        setup=transfer.setup,
+        notes=tuple(dict.fromkeys(each for each in remarks if not each.consent)),
+        consents=tuple({each.consent: each for each in remarks if each.consent}.values()),
+        waits=steps.first_waits(old, new),
+    )
+    return LoopVerdict(old.place, old.source, carry)
+
+
+def _split_rounds(inner: Loop, pairs: dict[Loop, Loop], names: Variables) -> Iterator[Remark]:
+    """A switch in an inner loop must not give the rest of the outer round half old and half new code.
+
+    An inner loop that only an exception ends is exempt, because the next outer round may never come.
+    """
+
+    def rest(outer: Loop, first: FirstValues) -> list[Point]:
+        sequence = first.latest(first.loop.iterator) if first.loop.iterator else None
+        return [x for x in outer.body if x not in first.loop.body and x is not sequence and not x.is_idle]
+
+    ahead = inner.version.graph.reach([inner.head], lambda point: point.following)
+    for outer in inner.enclosing:
+        if outer in pairs and outer.head in ahead:
+            before, after = rest(outer, names.before), rest(pairs[outer], names.after)
+            old, new = outer.version, pairs[outer].version
+            is_same = (*map(old.shape, before), old.edges(before)) == (*map(new.shape, after), new.edges(after))
+            if not is_same or any(each.reads & names.changed for each in before):
+                text = f"the code around `{inner.source}` has changed too"
+                yield Remark(f"{text}, so a run in it first finishes its round of `{outer.source}`", inner.place)
+                return
+
+
+def _alternatives(new: Loop, pairs: dict[Loop, Loop]) -> Iterator[Remark]:
+    for other in new.version.loops:
+        if other not in pairs.values() and other.head not in new.past and other.head not in new.future:
+            text = f"a live run continues in the loop at {new.place}, even if the new code would have chosen this one"
+            yield Remark(text, other.place)
+
+
+def _lost_constants(old: Loop, new: Loop) -> Iterator[Remark]:
+    """A run keeps an object of the module under a digest of its first value, so an edit would reset it."""
+    before, after = old.version.objects, new.version.objects
+    keys = after.tagged("shared", after.tags)
+    for point in with_branches([*old.future, *old.version.handlers]):
+        named = frozenset(before.constants[point])
+        if before.inside(named) & old.version.anywhere.objects and not before.tagged("shared", named) <= keys:
+            text = "a run can have changed the object of the module that this line uses, and would lose that change"
+            yield Remark(f"{text}. Keep the object's first value, and the code that changes it", point.place)
+
+
+def _retyped_inputs(old: Version, new: Version) -> tuple[str, ...]:
+    def described(version: Version, name: str) -> object:
+        ids = version.objects.tagged("class", version.objects.of(name, version.graph.points[0]))
+        classes = version.module.get("classes", {})
+        return version.module.get("variables", {}).get(name), [classes.get(each) for each in sorted(ids)]
+
+    return tuple(name for name in sorted(old.inputs & new.inputs) if described(old, name) != described(new, name))

@@ -1,0 +1,142 @@
+"""Keeps the compensations that a run owes.
+
+An entry of the stack is a tuple: a key that selects the graph node, retries, a timeout, the arguments, and further
+computed options. The key of a task that is registered with several sets of options has a number, which can change.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable
+from typing import Final
+
+from konik.api.pb.expressions_pb2 import TaskNode
+from konik.statemachine.plan.rounds.carry import Remark
+from konik.statemachine.plan.rounds.code import Code, forms_in, shape
+from konik.statemachine.plan.rounds.graph import Point, expressions_in, with_branches
+from konik.statemachine.plan.rounds.loops import Loop, Version
+from konik.statemachine.programs.class_changes import includes
+
+_FIRST_ARGUMENT: Final = 3
+_ENTRY: Final = ("local", "%entry")
+
+
+class Compensations:
+    """`statements` turn the old version's stack into the new one's."""
+
+    def __init__(self, old: Loop, new: Loop) -> None:
+        self.obstacles: list[Remark] = []
+        self.notes: list[Remark] = []
+        self._new, self._pushed = new, _entries(new.version, new.version.points)
+        self._olds, self._news = _calls(old.version), _calls(new.version)
+        owed, conversions = _entries(old.version, old.past), {}
+        for key, task in self._olds.items():
+            found = self._converted(key, task)
+            if type(found) is str:
+                if key in owed:
+                    self.obstacles.append(Remark(found, owed[key][0][0]))
+                # A run can also owe it from an earlier version. The KeyError then keeps that run from switching.
+                found = "item", ("dict",), found
+            if found != _ENTRY:
+                conversions[key] = found
+        self._note_additions(old)
+        stack = "var", new.version.stack
+        self.statements: list[Code] = []
+        if conversions:
+            clauses = [
+                ("if", ("compare", "==", ("local", "%key"), key), [("assign", _ENTRY, entry)], [])
+                for key, entry in conversions.items()
+            ]
+            body = [("assign", ("local", "%key"), ("item", _ENTRY, 0)), *clauses]
+            self.statements += [
+                ("assign", ("unpack", ("local", "%owed"), stack), ("tuple", stack, ("list",))),
+                ("for", _ENTRY, ("local", "%owed"), [*body, ("do", ("method", stack, "append", [_ENTRY], {}))], []),
+            ]
+        if new.version.stack in new.version.names - old.version.names:
+            self.statements.append(("assign", stack, ("list",)))
+
+    def _converted(self, key: str, old: TaskNode) -> Code:
+        """Returns the expression for the new entry, or a string with the obstacle."""
+        self._new.version.budget.spend(100 + 10 * len(self._news))
+        name, count = old.task_def_id.name, len(old.variables)
+        owes = f"a run may owe the compensation {name}"
+        keys = [each for each, task in self._news.items() if task.task_def_id.name == name]
+        if not keys:
+            advice = "Keep one until these runs have finished, if need be under a condition that no input meets"
+            return f"{owes}, and the new code has no `undo` with that task. {advice}"
+        heir = max(keys, key=lambda each: (_policy(self._news[each]) == _policy(old), each == key))
+        new = self._news[heir]
+        added = [list(entry[_FIRST_ARGUMENT:][count : len(new.variables)]) for _, entry in self._pushed[heir]] or [[]]
+        is_filled = count + len(added[0]) == len(new.variables) and len(set(map(shape, added))) == 1
+        types = zip(expressions_in(*new.variables), expressions_in(*old.variables), strict=False)
+        if not is_filled or any(forms_in(added)) or not all(includes(a[2], b[2]) for a, b in types):
+            return f"{owes}, whose parameters have changed. Keep them, and give the changed task another name"
+        if _computed_options(new) not in (_computed_options(old), _computed_options(TaskNode())):
+            return f"{owes}, whose computed queue or limit has changed. Keep an `undo` with the old options"
+        if any(a.masked and not b.masked for a, b in zip(old.variables, new.variables, strict=False)):
+            return f"{owes} with a masked argument, and the new code would show it. Keep the mask"
+        if added[0]:
+            text = f"an owed compensation {name} gets its new argument from this `undo`"
+            self.notes.append(Remark(text, self._pushed[heir][0][0]))
+        elif heir == key:
+            return _ENTRY
+        end = _FIRST_ARGUMENT + count
+        given, options = (("star", ("item", _ENTRY, ("slice", *bounds, None))) for bounds in ((1, end), (end, None)))
+        return "tuple", heir, given, *added[0], options
+
+    def _note_additions(self, old: Loop) -> None:
+        known = Counter[str]()
+        for key, entries in _entries(old.version, old.approach).items():
+            known[self._olds.get(key, TaskNode()).task_def_id.name] += len(entries)
+        for key, entries in _entries(self._new.version, self._new.approach).items():
+            name = self._news.get(key, TaskNode()).task_def_id.name
+            known[name] -= len(entries)
+            if known[name] < 0:
+                text = f"the `undo` with {name} is new before the loop, so a run that switches does not owe it"
+                self.notes.append(Remark(text, entries[-1][0]))
+
+
+def _entries(version: Version, points: Iterable[Point]) -> dict[str, list[tuple[str, list[Code]]]]:
+    """Returns the place and the items of each entry that the points push, by its key."""
+    found = defaultdict[str, list[tuple[str, list[Code]]]](list)
+    for point in with_branches(points) if version.stack in version.names else ():
+        version.budget.spend(point.size // 4)
+        for form in forms_in(point.code):
+            match form:
+                case ("method", ("var", stack), "append", [("tuple", str(key), *rest)], _) if "%undo-" in stack:
+                    found[key].append((point.place, [key, *rest]))
+    return found
+
+
+def _calls(version: Version) -> dict[str, TaskNode]:
+    """The code that unwinds the stack tests for each key but the last."""
+    found, pushed = {}, _entries(version, version.points)
+    steps = [each for each in version.graph.points if each.kind == "step" and each.node.node.compensates]
+    for step in steps:
+        way = step
+        while (fork := version.graph.predecessors[way][0]).kind not in ("test", "head") and fork.number:
+            way = fork
+        match fork.code:
+            case ("compare", "==", ("item", _, 0), str(key)) if way is fork.following[0]:
+                found[key] = step
+    for step in steps:
+        if step not in found.values():
+            found[min(pushed.keys() - found.keys(), default=step.node.name)] = step
+    return {key: step.node.node.task for key, step in found.items()}
+
+
+def _policy(task: TaskNode) -> TaskNode:
+    policy = TaskNode()
+    policy.CopyFrom(task)
+    policy.ClearField("variables")
+    policy.ClearField("task_def_revision")
+    return policy
+
+
+def _computed_options(task: TaskNode) -> list[tuple[str, str]]:
+    """Returns what the items after the arguments mean."""
+    options = [
+        (permit.limit, field.name)
+        for permit in task.permits
+        for field, value in permit.ListFields()
+        if getattr(value, "program", "")
+    ]
+    return [("", "queue")] * bool(task.queue.program) + options

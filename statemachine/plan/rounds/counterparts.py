@@ -1,0 +1,99 @@
+"""Finds the name of the old version whose value each name of the new version continues."""
+
+from collections import defaultdict
+from collections.abc import Callable, Hashable, Iterable, Iterator
+
+from konik.statemachine.plan.labels import label
+from konik.statemachine.plan.rounds.code import digest, names_in, plain_name
+from konik.statemachine.plan.rounds.first_values import FirstValues
+from konik.statemachine.plan.rounds.graph import with_branches
+from konik.statemachine.plan.rounds.loops import Loop
+
+
+def variables(old: FirstValues, new: FirstValues) -> dict[str, str]:
+    """Pairs variables by their names in the source, also across a helper's boundary, and then the renamed ones."""
+    found: dict[str, str] = {}
+    olds = _grouped(old.loop.variables, plain_name)
+    for plain, names in _grouped(new.loop.variables, plain_name).items():
+        found |= _namesakes(old.loop, olds[plain], new.loop, names)
+    taken = set(found.values()) | old.loop.version.inputs
+    gone = [name for name in old.loop.variables if name not in taken and name in old.loop.live]
+    added = [
+        name for name in new.loop.variables if name not in found and name in new.loop.live - new.loop.version.inputs
+    ]
+    if gone and added:
+        found |= _equals(gone, lambda name: _role(old, name), added, lambda name: _role(new, name))
+    return found
+
+
+def _namesakes(old: Loop, olds: list[str], new: Loop, news: list[str]) -> dict[str, str]:
+    """A helper's variable can have the name of its caller's, and the loop can have moved from one to the other."""
+    olds, news = (sorted(names, key=lambda name: (len(name), name)) for names in (olds, news))  # The outermost first.
+    found = {}
+    if len(olds) != len(news):
+        before, after = list(filter(old.is_state, olds)), list(filter(new.is_state, news))
+        if before and after:
+            found[after[-1]] = before[-1]
+        elif len(olds) > len(news):
+            olds = [name for name in olds if name in old.version.inputs or _is_used(old, name)] or olds
+    pairs = zip([x for x in news if x not in found], [x for x in olds if x not in found.values()], strict=False)
+    return found | dict(pairs)
+
+
+def _is_used(loop: Loop, name: str) -> bool:
+    return any(name in point.reads for point in loop.body)
+
+
+def _role(first: FirstValues, name: str) -> Hashable:
+    """A variable that changes counts as renamed only if the same statements use it, in a round of the same outline."""
+    loop, version = first.loop, first.loop.version
+    if first.is_constant(name) and not version.pinned:
+        return loop, name  # Equal constants need not be related, and a new one is computed anyway.
+    points = [each for each in with_branches([*loop.body, *version.handlers]) if not each.is_idle]
+    if not version.affects(version.changes(points), name, loop.head):
+        return first[name].signature
+    outline: list[object] = []
+    for point in points:
+        version.budget.spend(10 + point.size)
+        is_changed = version.affects(version.changes([point]), name, loop.head)
+        is_decisive = is_changed or point.kind == "test"
+        uses = version.shape(point, name.__eq__) if is_decisive else name in names_in(point.code)
+        outline.append([label(point.node.node), uses])
+    return digest(first[name].signature, outline, version.edges(points))
+
+
+def temporaries(old: FirstValues, olds: Iterable[str], new: FirstValues, news: Iterable[str]) -> dict[str, str]:
+    """Pairs operands that wait for a helper's result, caught exceptions and the keys of limits, by their code."""
+    olds, news = _in_order(old, olds), _in_order(new, news)
+    return dict(_equals(olds, lambda name: _expression(old, name), news, lambda name: _expression(new, name)))
+
+
+def _in_order(first: FirstValues, names: Iterable[str]) -> list[str]:
+    return sorted(names, key=lambda name: ([point.number for point in reversed(first[name].points)], name))
+
+
+def _expression(first: FirstValues, name: str) -> str:
+    """Returns a digest of the statements that compute a temporary from variables and steps."""
+    needed, shapes = {name}, []
+    for point, changed in reversed(first[name].points.items()):
+        if changed & needed:
+            shapes.append(label(point.node.node).name if point.kind == "step" else first.loop.version.shape(point))
+            needed -= set() if first.loop.guards[point] else point.certain
+            needed |= {each for each in point.reads if not plain_name(each) and point.kind != "step"}
+    return digest(shapes)
+
+
+def _grouped(names: Iterable[str], key: Callable[[str], Hashable]) -> dict[Hashable, list[str]]:
+    groups = defaultdict[Hashable, list[str]](list)
+    for name in names:
+        groups[key(name)].append(name)
+    return groups
+
+
+def _equals(
+    olds: list[str], old_key: Callable[[str], Hashable], news: list[str], new_key: Callable[[str], Hashable]
+) -> Iterator[tuple[str, str]]:
+    offered = _grouped(olds, old_key)
+    for key, names in _grouped(news, new_key).items():
+        if len(names) == len(offered[key]):
+            yield from zip(names, offered[key], strict=True)

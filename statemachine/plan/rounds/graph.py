@@ -1,0 +1,264 @@
+"""The control flow between the statements and steps of one thread, with the names that are live and bound at each."""
+
+import json
+import re
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, field, replace
+from typing import Final, Literal
+
+from google.protobuf.message import Message
+
+from konik.api.pb.expressions_pb2 import VariableAssignment
+from konik.statemachine.plan.compiled import NodePlan, Plan
+from konik.statemachine.plan.dataflow import OUTCOME, branches_of
+from konik.statemachine.plan.rounds.budget import Budget, TooComplex
+from konik.statemachine.plan.rounds.code import Accesses, Code, forms_in, names_in, parse, plain_name
+from konik.statemachine.values.walk import walk
+
+HEAD: Final = re.compile(r"[0-9]+-loop(-[0-9]+)?-NOP")
+"""The compiler's name for the program with which each round of a loop starts."""
+
+
+@dataclass(eq=False, slots=True)
+class Point:
+    """A step or a statement. A loop or `try` without steps is one statement, and a `join` does nothing."""
+
+    kind: Literal["join", "head", "test", "statement", "step"]
+    node: NodePlan
+    place: str
+    code: Code = None
+    """For a step, its arguments."""
+    size: int = 1
+    reads: set[str] = field(default_factory=set)
+    writes: set[str] = field(default_factory=set)
+    certain: set[str] = field(default_factory=set)
+    """The names that it assigns whenever it succeeds."""
+    following: list["Point"] = field(default_factory=list)
+    """A test has two: the first for a true condition or an exhausted iterator."""
+    failing: list["Point"] = field(default_factory=list)
+    branches: list["Graph"] = field(default_factory=list)
+    number: int = 0
+    """Every edge leads to a higher number, unless it starts the next round of a loop."""
+
+    @property
+    def successors(self) -> list["Point"]:
+        return self.following + self.failing
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether it corresponds to nothing in the source."""
+        return self.kind == "join" or self.form == "forget"
+
+    @property
+    def form(self) -> str:
+        """Such as `assign`, for a statement."""
+        return str(self.code[0]) if self.kind == "statement" else ""
+
+
+def expressions_in(*messages: Message) -> list[Code]:
+    parts = (part for message in messages for _, part in walk(message, ""))
+    return [parse(json.loads(each.program)) for each in parts if isinstance(each, VariableAssignment) and each.program]
+
+
+def with_branches(points: Iterable[Point]) -> Iterator[Point]:
+    for point in points:
+        yield point
+        for branch in point.branches:
+            yield from with_branches(branch.points)
+
+
+class Graph:
+    """`shared` has the names that handlers can read during any step."""
+
+    def __init__(self, plan: Plan, thread: str, budget: Budget, shared: Iterable[str] = (), depth: int = 0) -> None:
+        self._plan, self._budget, self._shared, self._depth = plan, budget, set(shared), depth
+        nodes = plan.threads[thread].nodes
+        budget.spend(30 * len(nodes), depth)
+        self._entries = {
+            name: Point("head" if HEAD.fullmatch(name) else "join", node, "".join(node.places[:1]))
+            for name, node in nodes.items()
+        }
+        for entry in self._entries.values():
+            self._add_node(entry)
+        self._order(self._entries[plan.threads[thread].entrypoint])
+        self._separate_finally_clauses()
+        self.predecessors: dict[Point, list[Point]] = {point: [] for point in self.points}
+        for point in self.points:
+            for successor in point.successors:
+                self.predecessors[successor].append(point)
+        self.live = self._liveness(lambda point: point.reads)
+        self.bound = self._boundness()
+        """The names that the thread has assigned on every way to each point."""
+        self.reads = self.live[self.points[0]] - {OUTCOME}
+        self.writes = {name for point in self.points for name in point.writes} - {OUTCOME}
+
+    def reach(self, starts: Iterable[Point], onward: Callable[[Point], Iterable[Point]]) -> dict[Point, None]:
+        """Returns the starts and all that `onward` leads to, in the order of their numbers."""
+        pending = list(found := dict.fromkeys(starts))
+        while pending:
+            for point in onward(pending.pop()):
+                self._budget.spend(1)
+                if point not in found:
+                    found[point] = None
+                    pending.append(point)
+        return dict.fromkeys(sorted(found, key=lambda point: point.number))
+
+    def _add_node(self, entry: Point) -> None:
+        node = entry.node
+        if node.kind in ("nop", "entrypoint"):
+            self._budget.spend(len(node.program) // 4)
+            tails = self._add_block(parse(json.loads(node.program or "[]"), "l"), entry)
+        else:
+            tails = [self._add_step(entry)]
+        for tail in tails:
+            tail.following += (self._entries[edge.sink] for edge in node.edges[:1])
+
+    def _add_step(self, entry: Point) -> Point:
+        node = entry.node.node
+        step = self._add("step", expressions_in(getattr(node, entry.node.kind), node.timeout), [entry], entry.place)
+        step.reads |= self._shared.union(names_in(expressions_in(node.deadline, node.shielded_if, *node.blocks)))
+        step.branches = [Graph(self._plan, name, self._budget, depth=self._depth + 4) for name in branches_of(node)]
+        group, owned = node.start_multiple_threads.group, self._plan.programs.owned
+        for name, branch in zip(branches_of(node), step.branches, strict=True):
+            step.reads |= branch.reads - owned[name]
+            step.writes |= (writes := branch.writes - owned[name])
+            # The compiler reads the temporary with a branch's result only if that branch has finished.
+            step.certain |= {each for each in writes if not plain_name(each)}
+            if group.branches and not (group.first or group.counts):
+                step.certain |= writes.intersection(*(branch.bound[x] for x in branch.points if x.node.kind == "exit"))
+        step.writes.add(OUTCOME)
+        step.certain.add(OUTCOME)
+        return step
+
+    def _add_block(self, block: list[Code], start: Point) -> list[Point]:
+        """Returns the points that lead to the statement after the block."""
+        tails, node, place = [start], start.node, start.place
+        for statement in (part for each in block for part in _separate_assignments(each)):
+            if not tails:
+                break
+            match statement:
+                case ("at", number):
+                    place = node.places[number]
+                case ("exit", edge):
+                    for tail in tails:
+                        tail.following.append(self._entries[node.edges[edge].sink])
+                    tails = []
+                case ("if", test, *blocks):
+                    fork = self._add("test", test, tails, place)
+                    tails = [end for x in blocks for end in self._add_block(x, self._add("join", None, [fork], place))]
+                case ("advance", target, iterator, exhausted):
+                    fork = self._add("test", iterator, tails, place)
+                    tails = self._add_block(exhausted, self._add("join", None, [fork], place))
+                    tails.append(self._add("statement", ("advance", target, iterator, []), [fork], place))
+                case _:
+                    point = self._add("statement", statement, tails, place)
+                    tails = [] if point.form == "raise" else [point]
+        return tails
+
+    def _add(
+        self, kind: Literal["join", "test", "statement", "step"], code: Code, tails: list[Point], place: str
+    ) -> Point:
+        node, size = tails[0].node, 5 + (len(json.dumps(code)) // 4 if code else 0)
+        self._budget.spend(3 * size + len(node.node.failure_edges))
+        if any(form[0] == "exit" for form in forms_in(code)):
+            raise TooComplex
+        found = Accesses(code)
+        point = Point(kind, node, place, code, size, found.reads, found.writes, found.certain)
+        if _can_fail(point):
+            point.failing = [self._entries[edge.sink_node_name] for edge in node.node.failure_edges]
+        for tail in tails:
+            tail.following.append(point)
+        return point
+
+    def _order(self, start: Point) -> None:
+        order, seen, path = [], {start}, [(start, reversed(start.successors))]
+        while path:
+            if (following := next((each for each in path[-1][1] if each not in seen), None)) is None:
+                order.append(path.pop()[0])
+            else:
+                seen.add(following)
+                path.append((following, reversed(following.successors)))
+        self.points = order[::-1]
+        for number, point in enumerate(self.points):
+            point.number = number
+
+    def _separate_finally_clauses(self) -> None:
+        """Copies a `finally` clause for each way into it. Otherwise a failure would seem to continue after it."""
+        if not any(map(_tested_reason, self.points)):
+            return
+        tested = self._liveness(lambda point: set(_tested_reason(point)))
+        copies: dict[tuple[Point, frozenset[tuple[str, int]]], Point] = {}
+        pending: list[tuple[Point, dict[str, int]]] = []
+
+        def copy_of(point: Point, known: dict[str, int]) -> Point:
+            self._budget.spend(5 + len(known))
+            known = {name: known[name] for name in known if name in tested[point] and point.kind != "head"}
+            if (key := (point, frozenset(known.items()))) not in copies:
+                self._budget.spend(point.size + sum(each.size for each in with_branches([point])))
+                copies[key] = replace(point)
+                pending.append((copies[key], known))
+            return copies[key]
+
+        start = copy_of(self.points[0], {})
+        for point, known in pending:
+            known = {name: known[name] for name in known if name not in point.writes}
+            for name, reason in _tested_reason(point).items():
+                if name in known:
+                    point.kind, point.following = "join", [point.following[known[name] != reason]]
+            match point.code:
+                case ("assign", ("var", name), int(reason)):
+                    known[name] = reason
+            point.following = [copy_of(each, known) for each in point.following]
+            point.failing = [copy_of(each, known) for each in point.failing]
+        self._order(start)
+
+    def _liveness(self, reads: Callable[[Point], set[str]]) -> dict[Point, set[str]]:
+        live, size = {point: set(reads(point)) for point in self.points}, -1
+        while size != (size := sum(map(len, live.values()))):
+            for point in reversed(self.points):
+                for each in point.following:
+                    live[point] |= live[each] - point.certain
+                for each in point.failing:
+                    live[point] |= live[each]
+                self._budget.spend(len(point.successors) * (1 + len(live[point]) // 30))
+        return live
+
+    def _boundness(self) -> dict[Point, set[str]]:
+        bound, size = {self.points[0]: set[str]()}, -1
+        while size != (size := len(bound) + sum(map(len, bound.values()))):
+            for point in self.points:
+                before = after = bound[point]
+                if point.writes:
+                    # The variables of a helper, such as `%3.x`, end with the assignment of its result to `%3`.
+                    after = {name for name in before if name.partition(".")[0] not in point.certain} | point.certain
+                    after -= point.writes if point.form in ("forget", "delete") else set()
+                for names, successors in ((after, point.following), (before, point.failing)):
+                    for each in successors:
+                        bound[each] = bound.get(each, names) & names
+                self._budget.spend(len(point.successors) * (1 + len(after) // 15))
+        return bound
+
+
+def _tested_reason(point: Point) -> dict[str, int]:
+    """The compiler numbers the ways into a `finally` clause, and tests that number at its end."""
+    match point.kind, point.code:
+        case "test", ("compare", "==", ("var", name), int(reason)) if not plain_name(name):
+            return {name: reason}
+    return {}
+
+
+def _can_fail(point: Point) -> bool:
+    match point.code:
+        case ("assign", ("var", _), value):
+            return type(value) is tuple and len(value) > 1 and value[0] != "var"
+    return point.kind != "join" and point.form != "forget" and not _tested_reason(point)
+
+
+def _separate_assignments(statement: Code) -> list[Code]:
+    """Splits `a, b = 0, now()`, so that `a` does not depend on the clock."""
+    match statement:
+        case ("assign", ("unpack", *targets), ("tuple", *values)) if len(targets) == len(values):
+            is_plain = all(each[0] == "var" for each in targets) and all(x[0] != "star" for x in forms_in(values))
+            if is_plain and set(names_in(targets)).isdisjoint(names_in(values)):
+                return [("assign", *pair) for pair in zip(targets, values, strict=True)]
+    return [statement]

@@ -1,0 +1,238 @@
+"""The loops of one version, and what the code before, in and after each of them can change."""
+
+from collections.abc import Callable, Iterable
+from functools import cached_property
+from typing import NamedTuple
+
+from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.plan.labels import label
+from konik.statemachine.plan.rounds.budget import Budget, TooComplex
+from konik.statemachine.plan.rounds.code import Code, digest, names_in, plain_name, shape
+from konik.statemachine.plan.rounds.graph import HEAD, Graph, Point, expressions_in, with_branches
+from konik.statemachine.plan.rounds.objects import Objects
+
+
+def is_head(node: str) -> bool:
+    """Returns whether a round of a loop starts at the graph node with this name."""
+    return HEAD.fullmatch(node) is not None
+
+
+def heading(head: Point) -> str:
+    return head.node.node.nop.source.partition("\n")[0].removesuffix(":")
+
+
+def steps_in(points: Iterable[Point]) -> list[Point]:
+    """Returns the user's steps in the order of the source. A group is replaced by the steps of its branches."""
+    steps = {
+        each.node.name: each
+        for each in with_branches(points)
+        if each.kind == "step" and not (each.branches or each.node.kind == "exit" or each.node.node.compensates)
+    }
+    return sorted(steps.values(), key=source_order)
+
+
+def source_order(point: Point) -> tuple[int, str, int]:
+    """The name of a graph node starts with the number of the latest step, without leading zeros."""
+    number = point.node.name.partition("-")[0]
+    return len(number), number, point.number
+
+
+class Changes(NamedTuple):
+    """The names that some code may assign, and the objects that it may mutate."""
+
+    names: set[str]
+    objects: set[int]
+
+
+class Version:
+    """`pinned` has the variables that an operator has set. That counts as an assignment by a handler."""
+
+    def __init__(self, plan: Plan, pinned: frozenset[str], budget: Budget) -> None:
+        budget.spend(len(plan.spec.module) // 2)
+        self.plan, self.pinned, self.budget, thread = plan, pinned, budget, plan.entrypoint
+        self.module = plan.programs.document
+        self.inputs = plan.programs.module.definitions.inputs
+        self.names = plan.programs.owned[thread.name]
+        self.stack = f"%undo-{thread.name}"
+        handlers = [Graph(plan, name, budget) for _, name in sorted(thread.interrupts.items())]
+        self.handlers = [point for each in handlers for point in each.points]
+        self.graph = Graph(plan, thread.name, budget, {name for each in handlers for name in each.reads} & self.names)
+        self.points = self.graph.points + self.handlers
+        self.objects = Objects(self.module, self.points, budget)
+        self.during_steps, self.anywhere = self.changes(self.handlers), self.changes(self.points)
+        self.during_steps.names.update(pinned)
+        self.anywhere.names.update(pinned)
+        if any(x.number <= point.number and x.kind != "head" for point in self.graph.points for x in point.successors):
+            raise TooComplex
+        self.cycles = {each: Loop(self, each) for each in self.graph.points if each.kind == "head"}
+        """Also those that the compiler has written, for comprehensions, `collect` and compensations."""
+        self.loops = sorted((x for x in self.cycles.values() if x.is_users), key=lambda x: source_order(x.head))
+
+    def changes(self, points: Iterable[Point]) -> Changes:
+        found = Changes(set(), set())
+        for point in points:
+            self.budget.spend(1)
+            found.names.update(point.writes)
+            found.objects.update(self.objects.mutated[point])
+        return found
+
+    def affects(self, changes: Changes, name: str, at: Point) -> bool:
+        return name in changes.names or not changes.objects.isdisjoint(self.objects.of(name, at))
+
+    def shape(self, point: Point, name_for: Callable[[str], object] = plain_name) -> str:
+        """Returns a digest of what the point does, including its branches and the functions that it calls."""
+        parts = []
+        for each in with_branches([point]):
+            if each.kind != "join":
+                self.budget.spend(20 + 2 * each.size)
+                step = [label(each.node.node), each.node.node.sleep.raw_seconds.literal_value.int]
+                parts.append([step, shape(each.code, name_for), sorted(self.objects.functions[each])])
+        return digest(parts)
+
+    def edges(self, points: list[Point]) -> list[list[int | None]]:
+        """Returns for each point the positions in the list of those that follow it."""
+        positions = {point: number for number, point in enumerate(points)}
+
+        def position(point: Point) -> int | None:
+            while point.is_idle and point.following:
+                self.budget.spend(1)
+                point = point.following[0]
+            return positions.get(point)
+
+        return [list(map(position, point.following)) for point in points]
+
+    @cached_property
+    def lines(self) -> dict[str, str]:
+        """The source text at each place."""
+        return {
+            f"{source.file}:{number}": line.strip()
+            for source in self.plan.spec.sources
+            for number, line in enumerate(source.text.split("\n"), source.first_line)
+        }
+
+
+class Loop:
+    def __init__(self, version: Version, head: Point) -> None:
+        self.version, self.head, graph = version, head, version.graph
+        self.place, self.source = head.place, heading(head)
+        ends = [each for each in graph.predecessors[head] if each.number >= head.number]
+        self.body = graph.reach([head, *ends], lambda point: () if point is head else graph.predecessors[point])
+        """The points from which a further round can follow. A branch that ends in `break` is not among them."""
+        if graph.points[0] in self.body:
+            raise TooComplex
+        self.steps, self.changes = steps_in(self.body), version.changes(self.body)
+        self.live = graph.live[head] - {version.stack}
+        self.bound = graph.bound[head] | version.inputs
+        self.target: Code = None
+        self.iterator = ""
+        match [each.code for test in head.following if test.kind == "test" for each in test.following]:
+            case [_, ("advance", target, ("var", iterator), _)]:
+                self.target, self.iterator = target, iterator
+
+    @property
+    def is_users(self) -> bool:
+        """Whether it is a `while` or `for` statement with steps."""
+        if all(each.node.node.external_event.gives_way for each in self.steps):
+            return False
+        if not self.iterator:
+            return self.source.startswith("while ")
+        # The variable of a comprehension looks like a helper's, but no call has prepared it.
+        hidden = {name for name in names_in(self.target) if name.startswith("%")}
+        return self.source.startswith("for ") and hidden <= self.version.changes(self.approach).names
+
+    @cached_property
+    def approach(self) -> dict[Point, None]:
+        """The ways from the start to the head, through the latest round of each other loop. They have no cycle."""
+        graph = self.version.graph
+        return graph.reach([self.head], lambda point: (x for x in graph.predecessors[point] if x.number < point.number))
+
+    @cached_property
+    def enclosing(self) -> list["Loop"]:
+        """The outermost is first."""
+        self.version.budget.spend(len(self.version.cycles))
+        return [each for each in self.version.cycles.values() if each is not self and self.head in each.body]
+
+    @cached_property
+    def past(self) -> dict[Point, None]:
+        """All that can have run before an arrival at the head."""
+        graph = self.version.graph
+        return graph.reach([self.head], graph.predecessors.__getitem__) | dict.fromkeys(self.version.handlers)
+
+    @cached_property
+    def future(self) -> dict[Point, None]:
+        return self.version.graph.reach([self.head], lambda point: point.successors)
+
+    @cached_property
+    def later(self) -> Changes:
+        """What can change from the head on. After the loop, a helper's temporaries may serve another call."""
+        found = self.version.changes([*self.future, *self.version.handlers])
+        names = {name for name in found.names if not name.startswith("%")}
+        return Changes(names | self.changes.names | self.version.pinned, found.objects)
+
+    def is_fixed(self, name: str) -> bool:
+        """Returns whether nothing assigns or mutates the name from the head on."""
+        return not self.version.affects(self.later, name, self.head)
+
+    def is_state(self, name: str) -> bool:
+        """Returns whether the name takes a changing value from one round to the next."""
+        changes = (self.version.during_steps, *(each.changes for each in (self, *self.enclosing)))
+        if name.startswith("%"):
+            changes = changes[:2]
+        return name in self.live and any(self.version.affects(each, name, self.head) for each in changes)
+
+    @cached_property
+    def variables(self) -> list[str]:
+        """The variables that can have a value at the head: the workflow's, and those of the helpers around the loop."""
+        version, order = self.version, dict[str, None]()
+        for point in self.past:
+            order |= dict.fromkeys(sorted(point.writes))
+        order = dict.fromkeys(sorted(version.inputs)) | order | dict.fromkeys(sorted(version.pinned | self.live))
+        calls = {name.partition(".")[0] for name in self.live | self.bound if "." in name}
+        in_round = {name for name in self.changes.names if name.partition(".")[0] in calls}
+        visible = (version.plan.entrypoint.variables.keys() | self.live | self.bound | in_round) & version.names
+        return [name for name in order if name in visible and plain_name(name)]
+
+    @cached_property
+    def deadlines(self) -> list[str]:
+        """The temporaries of the time limits around the loop, the outermost first."""
+        graph, found = self.version.graph, dict[str, int]()
+        steps = [each for each in self.body if each.kind == "step"]
+        pending = [(name, each) for each in steps for name in names_in(expressions_in(each.node.node.deadline))]
+        seen = set(pending)
+        for name, point in pending:
+            self.version.budget.spend(3)
+            if point is self.head:
+                found[name] = 0
+            for earlier in graph.predecessors[point]:
+                match earlier.code if name in earlier.certain else None:
+                    case None:
+                        source = name
+                    case ("assign", _, ("var", outer) | ("choose", _, None, ("var", outer))):
+                        source = outer  # An inner limit ends no later than the outer one.
+                        found |= {outer: 0} if earlier not in self.body else {}
+                    case _:
+                        continue
+                if earlier.number < point.number and (source, earlier) not in seen:
+                    seen.add((source, earlier))
+                    pending.append((source, earlier))
+        found |= {name: point.number for point in self.approach for name in point.writes if name in found}
+        return sorted(found, key=found.__getitem__)
+
+    @cached_property
+    def guards(self) -> dict[Point, list[tuple[Point, Point]]]:
+        """The control dependences of the approach: a point runs if one of its edges is taken, or if it has none.
+
+        A condition whose other side never reaches the loop guards nothing.
+        """
+        joins: dict[Point, Point] = {}
+        found: dict[Point, list[tuple[Point, Point]]] = {point: [] for point in self.approach}
+        for point in reversed(list(self.approach)[:-1]):
+            ways = [each for each in point.successors if each in found and each.number > point.number]
+            fronts = dict(zip(ways, ways, strict=True))
+            while len(set(fronts.values())) > 1:
+                self.version.budget.spend(2 * len(ways))
+                way = min(ways, key=lambda each: fronts[each].number)
+                found[fronts[way]].append((point, way))
+                fronts[way] = joins[fronts[way]]
+            joins[point] = fronts[ways[0]]
+        return found

@@ -1,0 +1,166 @@
+"""Finds the steps that a switch would repeat or skip, and the wait at which a round has not really begun."""
+
+from collections import Counter, defaultdict
+from collections.abc import Hashable, Iterator
+from itertools import combinations, product
+from typing import Final, NamedTuple
+
+from konik.statemachine.plan.dataflow import OUTCOME
+from konik.statemachine.plan.labels import Label, label
+from konik.statemachine.plan.rounds.carry import Remark
+from konik.statemachine.plan.rounds.code import shape
+from konik.statemachine.plan.rounds.graph import Point, with_branches
+from konik.statemachine.plan.rounds.loops import Loop, source_order, steps_in
+
+_PURE_WAITS: Final = ("sleep", "external_event", "wait_for_condition")
+_EFFECTS: Final = ("task", "user_task", "throw_event", "send_event", "run_child_wf")
+_ZONES: Final = ("before the loop", "in the loop", "after the loop")
+
+
+class _Call(NamedTuple):
+    """A step of a round, with the waits on each side of it. They are counted in all, by label, and by their code."""
+
+    step: Point
+    name: str
+    shape: str
+    earlier: Counter[Hashable]
+    later: Counter[Hashable]
+
+
+def crossings(old: Loop, new: Loop) -> Iterator[Remark]:
+    """Yields a consent for each step that has moved to the other side of a wait."""
+    olds, news = _calls(old), _calls(new)
+    old.version.budget.spend(
+        len(olds) * len(news) * (3 + max((len(x.earlier) + len(x.later) for x in olds), default=0))
+    )
+    for field, may_cross in product(("shape", "name"), (False, True)):
+        for before in list(olds):
+            same = (each for each in news if getattr(each, field) == getattr(before, field))
+            if after := next((each for each in same if may_cross or not _crossing(before, each)), None):
+                olds.remove(before)
+                news.remove(after)
+                yield from _crossing(before, after)
+    for after in news:  # It may be a removed step under a new name, unless another new step has those arguments.
+        for before in olds:
+            heirs = [each for each in news if before.step.code and _arguments(each.step) == _arguments(before.step)]
+            if not heirs or after in heirs:
+                yield from _crossing(before, after)
+
+
+def _arguments(step: Point) -> str:
+    return shape(step.code)
+
+
+def _crossing(old: _Call, new: _Call) -> list[Remark]:
+    subject = new.name if old.name == new.name else f"{new.name}, which may replace {old.name},"
+    if (old.earlier - new.earlier) & (new.later - old.later):
+        kind, side, effect = "again", "before", "run it twice in one period"
+    elif (new.earlier - old.earlier) & (old.later - new.later):
+        kind, side, effect = "skip", "after", "leave it out for one period"
+    else:
+        return []
+    text = f"{subject} now comes {side} the wait, so the switch would {effect}"
+    return [Remark(text, new.step.place, f"{kind}:{new.name}")]
+
+
+def _calls(loop: Loop) -> list[_Call]:
+    version = loop.version
+    waits = [each for each in loop.steps if each.node.kind in (*_PURE_WAITS, "user_task")]
+    waits = waits or [each for each in loop.steps if each.node.kind == "wait_for_child_wf"]
+    keys = {each: ("all", label(each.node.node), version.shape(each)) for each in waits}
+    owners = {each: point for point in loop.body for each in with_branches([point])}
+    branches = {each: branch for x in loop.body for branch in x.branches for each in with_branches(branch.points)}
+
+    def in_round(points: list[Point]) -> list[Point]:
+        return [each for each in points if each in loop.body and each is not loop.head]
+
+    connected = {
+        wait: version.graph.reach([owners[wait]], lambda point: in_round(point.successors))
+        | version.graph.reach([owners[wait]], lambda point: in_round(version.graph.predecessors[point]))
+        for wait in waits
+    }
+    calls = [
+        _Call(each, label(each.node.node).name, version.shape(each), Counter(), Counter())
+        for each in loop.steps
+        if each.node.kind in _EFFECTS
+    ]
+    for call, wait in product(calls, waits):
+        version.budget.spend(5)
+        if wait is not call.step and owners[call.step] in connected[wait]:
+            is_concurrent = owners[wait] is owners[call.step] and branches[wait] is not branches[call.step]
+            is_earlier = not is_concurrent and source_order(wait) < source_order(call.step)
+            (call.earlier if is_earlier else call.later).update(keys[wait])
+    return calls
+
+
+def moves(old: Loop, new: Loop) -> Iterator[Remark]:
+    """Yields a consent for each step that has moved into, out of or past the loop, and a note for one added before."""
+    olds, news = _zones(old), _zones(new)
+    removed = {_arguments(x): key for key in olds if key not in news for zone in olds[key] for x in zone if x.code}
+    for key, after in news.items():
+        renamed = (removed.get(_arguments(each)) for zone in after for each in zone)
+        before = olds[key if key in olds else next(filter(None, renamed), key)]
+        growth = [len(b) - len(a) for a, b in zip(before, after, strict=True)]
+        found = []
+        for first, second in combinations(range(len(_ZONES)), 2) if key.kind in _EFFECTS else ():
+            if growth[first] * growth[second] < 0:
+                source, target = (first, second) if growth[first] < 0 else (second, first)
+                kind, effect = ("again", "repeat it") if source < target else ("skip", "miss it")
+                text = (
+                    f"{key.name} was {_ZONES[source]} and is now {_ZONES[target]}, so a run that switches may {effect}"
+                )
+                found.append(Remark(text, after[target][-1].place, f"{kind}:{key.name}"))
+        if not found and growth[0] > 0 and key.kind not in ("acquire", "wait_for_child_wf"):
+            text = f"{key.name} is new before the loop, so a run that switches does not take that step"
+            found.append(Remark(text, after[0][-1].place))
+        yield from found
+
+
+def _zones(loop: Loop) -> dict[Label, list[list[Point]]]:
+    """Returns the steps of each label in the three zones."""
+    found = defaultdict[Label, list[list[Point]]](lambda: [[] for _ in _ZONES])
+    inside = {each.node.name for each in loop.steps}
+    first = source_order(loop.steps[0])
+    past = {each.node.name for each in steps_in(loop.past)}
+    for step in steps_in(each for each in loop.version.graph.points if each in loop.past or each in loop.future):
+        loop.version.budget.spend(20 + step.size)
+        is_before = step.node.name in past and source_order(step) < first
+        found[label(step.node.node)][1 if step.node.name in inside else 0 if is_before else 2].append(step)
+    return found
+
+
+def first_waits(old: Loop, new: Loop) -> dict[str, str]:
+    """Returns `Carry.waits`."""
+    before, after = _first_step(old, old.head), _first_step(new, new.head)
+    if before is None or after is None:
+        return {}
+    labels = [{label(each.node.node) for each in steps_in([step])} for step in (before, after)]
+    # A branch with a second step may be past its wait.
+    is_idle = all(steps_in(each.points) == [_first_step(old, each.points[0])] for each in before.branches)
+    has_only_waits = all(each.kind in _PURE_WAITS for each in labels[0] | labels[1])
+    are_races = all(not x.branches or x.node.node.start_multiple_threads.group.first for x in (before, after))
+    is_replaceable = is_idle and has_only_waits and are_races and labels[0] & labels[1]
+    return {before.node.name: after.node.name} if is_replaceable else {}
+
+
+def _first_step(loop: Loop, start: Point) -> Point | None:
+    """Returns the only step that can follow, if the code up to it can run a second time with the same result."""
+    version = loop.version
+
+    def onward(point: Point) -> list[Point]:
+        return [] if point.kind == "step" else [x for x in point.following if x in loop.body or start is not loop.head]
+
+    points = version.graph.reach([start], onward)
+    for point in points:
+        if point.kind == "head" and point is not start:
+            return None
+        assigned = set() if point.branches else point.writes - {OUTCOME}
+        if any(name in loop.live or not name.startswith("%") for name in assigned):
+            return None
+        if version.objects.mutated[point] and not point.branches:
+            return None
+        is_stale = any(version.affects(version.during_steps, name, point) for name in sorted(point.reads))
+        if (point.kind != "step" and is_stale) or (point.kind == "test" and point in version.objects.unrepeatable):
+            return None
+    steps = [each for each in points if each.kind == "step"]
+    return steps[0] if len(steps) == 1 else None

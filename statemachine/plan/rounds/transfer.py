@@ -1,0 +1,73 @@
+"""Writes the renaming and the program that take a run's heap from the old loop to the new one."""
+
+import json
+
+from konik.statemachine.plan.rounds.carry import Setup
+from konik.statemachine.plan.rounds.code import Code, plain_name
+from konik.statemachine.plan.rounds.first_values import Slice
+from konik.statemachine.plan.rounds.variables import Variables
+
+
+class Transfer:
+    """`last` are further statements for the end of the program."""
+
+    def __init__(self, names: Variables, last: list[Code]) -> None:
+        self._names, self._old, self._new = names, names.old.version, names.new.version
+        self._places, self._originals = [names.new.place], dict[str, str]()
+        # An input has no cell until it is read, so it is copied and not renamed.
+        inputs = self._old.inputs & self._new.inputs
+        moved = {name: source for name, source in names.kept.items() if name != source}
+        self.renamed = {name: source for name, source in moved.items() if source not in inputs}
+        self.unbound = tuple(
+            sorted(self._old.names - inputs - (names.kept.keys() - moved.keys()) | self.renamed.keys())
+        )
+        statements: list[Code] = [("assign", ("var", x), ("var", moved[x])) for x in moved if x not in self.renamed]
+        statements += self._computation(names.computed, set(), "%first.")
+        for name, source in names.kept.items():
+            if plain_name(name) and name in names.new.live & names.new.bound and name not in inputs:
+                statements += self._when_unbound(name, source)
+        statements += [*self._computation(names.derived, names.present, "%derived."), *last]
+        statements += [("forget", *self._originals)] if self._originals else []
+        program = json.dumps(statements, separators=(",", ":"))
+        self._new.budget.spend(len(program))
+        is_masked = self._old.plan.programs.has_masks or self._new.plan.programs.has_masks
+        self.setup = Setup(program, tuple(self._places), is_masked, self._originals)
+
+    def _when_unbound(self, name: str, source: str) -> list[Code]:
+        """The new code relies on a value that the old code may not have assigned yet.
+
+        The name then gets its first value. If that cannot be computed, reading it keeps the run from switching.
+        """
+        old, value, read = self._names.old, self._names.after[name], ("do", ("var", name))
+        if source in old.live & old.bound - self._old.inputs:
+            return []
+        if source in old.bound or value.dependency or self._names.missing_inputs(value):
+            return [("at", 0), read]
+        return [_unless_unbound(read, self._computation([name], set(), f"%{len(self._places)}."))]
+
+    def _computation(self, names: list[str], present: set[str], prefix: str) -> list[Code]:
+        if not names:
+            return []
+        value = Slice(self._names.new, names, present)
+        statements = value.statements({x: self._input(x, value) for x in value.inputs}, self._places, prefix)
+        for name in names:
+            assignment = "assign", ("var", name), ("local", prefix + name)
+            is_certain = name in self._names.new.bound
+            statements.append(assignment if is_certain else _unless_unbound(assignment, []))
+        return statements
+
+    def _input(self, name: str, value: Slice) -> Code:
+        """Returns the expression for the value with which a run has got an input."""
+        new = self._new
+        if name in self._old.names - self._old.inputs:  # Its Variable exists already, without the default.
+            default = new.plan.entrypoint.variables[name].var_def.default_value
+            return "constant", default.SerializeToString(deterministic=True).hex(), new.module["variables"][name]
+        is_mutated = new.changes(value.points).objects & new.objects.of(name, self._names.new.head)
+        if self._names.is_overwritten(name) or (is_mutated and name in self._names.kept):
+            self._originals[f"%input.{name}"] = name
+            return "var", f"%input.{name}"
+        return "var", name
+
+
+def _unless_unbound(statement: Code, otherwise: list[Code]) -> Code:
+    return "try", [statement], [[["UnboundLocalError"], None, otherwise]], [], []

@@ -1,0 +1,283 @@
+"""Decides for each name at the head of the new loop whether it keeps an old value or is computed."""
+
+from typing import Literal
+
+from konik.statemachine.plan.rounds import counterparts, kept_values
+from konik.statemachine.plan.rounds.carry import Carried, Remark
+from konik.statemachine.plan.rounds.code import names_in, plain_name, shape
+from konik.statemachine.plan.rounds.first_values import FirstValues, Slice, copied_name
+from konik.statemachine.plan.rounds.graph import expressions_in
+from konik.statemachine.plan.rounds.loops import Loop
+
+
+class Variables:
+    """`pairs` has the new loop for each old one."""
+
+    def __init__(self, old: Loop, new: Loop, pairs: dict[Loop, Loop]) -> None:
+        self.old, self.new = old, new
+        self.before, self.after = FirstValues(old), FirstValues(new)
+        self.kept: dict[str, str] = {}
+        """The old name for each new one that keeps a value."""
+        self.computed: list[str] = []
+        """From inputs and constants."""
+        self.derived: list[str] = []
+        """From the present values of other names, as the parameters of a new helper are."""
+        self.changed = set[str]()
+        """The old names of the constants that get another value."""
+        self.obstacles: list[Remark] = []
+        self.remarks: list[Remark] = []
+        """Notes and consents."""
+        self._report: dict[str, Carried] = {}
+        self._sources = counterparts.variables(self.before, self.after)
+        self._borrowed = set[str]()
+        self._keep_iterators(pairs)
+        self._keep_deadlines()
+        constants = [name for name in new.variables if name in self._sources and not self._keep_variable(name)]
+        held = {each for source in self.kept.values() for each in old.version.objects.of(source, old.head)}
+        for name in constants:
+            self._recompute(name, held)
+        for name in new.variables:
+            if name not in self._sources:
+                self._add(name)
+        self._keep_temporaries()
+        self._find_resets()
+
+    @property
+    def report(self) -> tuple[Carried, ...]:
+        names = set(map(plain_name, self.new.variables))
+        dropped = (
+            Carried("dropped", plain_name(name), name, self.before[name].place)
+            for name in self.old.variables
+            if name in self.old.live and name not in self._sources.values() and plain_name(name) not in names
+        )
+        return *(self._report[name] for name in self.new.variables if name in self._report), *dropped
+
+    def _list(self, kind: Literal["kept", "recomputed", "new"], name: str) -> None:
+        place, is_masked = self.after[name].place, kept_values.is_masked(self.new, name)
+        source = "" if is_masked else self.new.version.lines.get(place, "")
+        # A helper's parameter that only repeats its caller's variable would be listed twice.
+        if plain_name(copied_name(self.after.latest(name))) != plain_name(name) or self.new.is_state(name):
+            self._report[name] = Carried(kind, plain_name(name), name, place, source, is_masked)
+
+    def _refuse(self, name: str, text: str) -> None:
+        self.obstacles.append(Remark(text, self.after[name].place or self.new.place))
+
+    def _note(self, name: str, text: str, consent: str = "") -> None:
+        self.remarks.append(Remark(text, self.after[name].place or self.new.place, consent))
+
+    def _differs(self, name: str, source: str) -> bool:
+        return self.before[source].signature != self.after[name].signature
+
+    def _keep(self, name: str, source: str, subject: str) -> None:
+        """A value that the new code cannot take is dropped, if that code never reads it."""
+        problems = list(kept_values.problems(self.before, source, self.after, name, subject))
+        if name in self.new.live or name in (self.new.version.stack, *self.new.version.inputs) or not problems:
+            self.kept[name] = source
+            for each in problems:
+                (self.remarks if each.consent else self.obstacles).append(each)
+
+    # The variables of both versions
+
+    def _keep_variable(self, name: str) -> bool:
+        """Returns False for a constant of both versions, unless that is just an input."""
+        source, plain, old, new = self._sources[name], plain_name(name), self.old.version, self.new.version
+        is_constant = self.before.is_constant(source) and self.after.is_constant(name)
+        is_input = source == name and name in old.inputs & new.inputs
+        if is_constant and (not is_input or self.before[source].points or self.after[name].points):
+            return False
+        self._keep(name, source, f"`{plain}`")
+        if is_input:
+            before, after = (each.plan.entrypoint.variables[name] for each in (old, new))
+            if not (before.required or after.required) and before.var_def.default_value != after.var_def.default_value:
+                self._note(name, f"the default of the input `{name}` has changed, but a live run keeps its input")
+        if not is_constant and name in self.kept and (name in self.new.live or name in self.new.bound):
+            self._list("kept", name)
+        if plain != plain_name(source):
+            self._note(name, f"`{plain_name(source)}` is now called `{plain}`, and keeps its value")
+        if name in self.new.live and self._differs(name, source):
+            self._note(name, f"the first value of `{plain}` has changed, but a live run keeps its present value")
+        return True
+
+    def _recompute(self, name: str, held: set[int]) -> None:
+        source, old = self._sources[name], self.old.version
+        self._list("recomputed", name)
+        if self._differs(name, source):
+            self.changed.add(source)
+        elif held & old.objects.of(source, self.old.head) or any(map(self.is_overwritten, self.after[name].inputs)):
+            # The value would be the same. A copy would lose its identity, and old releases kept no first inputs.
+            if not any(kept_values.problems(self.before, source, self.after, name, "")):
+                self.kept[name] = source
+                return
+        self._compute(name)
+
+    def is_overwritten(self, name: str) -> bool:
+        """Returns whether the old version can have assigned or mutated this input."""
+        old = self.old.version
+        return name in old.inputs and old.affects(old.anywhere, name, self.old.head)
+
+    def missing_inputs(self, value: Slice) -> list[str]:
+        declared = self.new.version.plan.entrypoint.variables
+        return [name for name in value.inputs if name not in self.old.version.inputs and declared[name].required]
+
+    def _compute(self, name: str, derived: Slice | None = None) -> None:
+        if not (missing := self.missing_inputs(derived or self.after[name])):
+            (self.derived if derived else self.computed).append(name)
+            return
+        self._report.pop(name, None)
+        if name in self.new.live:
+            text = f"live runs have no value for the new input `{missing[0]}`. Give it a default, or keep its old name"
+            self.obstacles.append(Remark(text, self.new.place))
+
+    # New variables
+
+    def _add(self, name: str) -> None:
+        value, plain = self.after[name], plain_name(name)
+        alias = self._kept_alias(name)
+        if (name.startswith("%") or (alias and copied_name(self.after.latest(name)))) and self._derive(name):
+            self._list("new", name)
+            return
+        if value.dependency:
+            problem = f"depends on {value.dependency}, and a run that switches is past that line"
+            advice = f"Assign it inside the loop, or start with `{plain} = None` and fill it in there"
+        elif alias:
+            problem = f"shares an object with `{plain_name(alias)}`, which keeps its value"
+            advice = "Assign it inside the loop"
+        elif not (value.points or value.inputs):
+            problem = "can be read before the round assigns it"
+            advice = f"Give it a first value before the loop, such as `{plain} = None`"
+        else:
+            if name not in self._sources.values():
+                self._list("new", name)
+            self._compute(name)
+            return
+        if name in self.new.live:
+            self._refuse(name, f"the new variable `{plain}` {problem}. {advice}")
+
+    def _kept_alias(self, name: str) -> str:
+        """Returns a kept variable whose first value shares an object with this one's, if that object can change."""
+        objects, head, value = self.new.version.objects, self.new.head, self.after[name]
+        changing = objects.of(name, head) & self.new.later.objects
+        for other in filter(plain_name, self.kept) if changing else ():
+            if changing & objects.of(other, head):
+                inputs = sorted(set(value.inputs) & set(self.after[other].inputs))
+                if value.points.keys() & self.after[other].points.keys() or any(map(self.is_overwritten, inputs)):
+                    return other
+        return ""
+
+    @property
+    def present(self) -> set[str]:
+        return {name for name in (*self.kept, *self.computed) if plain_name(name)}
+
+    def _derive(self, name: str) -> bool:
+        value = Slice(self.new, [name], self.present)
+        borrowed = {self.kept[each] for names in value.borrowed.values() for each in names if each in self.kept}
+        is_copy = all(map(copied_name, value.points))
+        if value.dependency or not borrowed or (not is_copy and self._kept_alias(name)):
+            return False
+        self._borrowed |= borrowed if is_copy else set()
+        self._compute(name, value)
+        return True
+
+    def _find_resets(self) -> None:
+        """A total that disappears while another one starts may have been renamed."""
+        old, new = self.old, self.new
+        continued = self._borrowed | {source for name, source in self.kept.items() if name in new.live}
+        for name in sorted(old.version.pinned & old.live - continued - set(self._sources.values())):
+            text = f"an operator has set `{name}`, and the new code has no such variable. Keep its name"
+            self.obstacles.append(Remark(text, new.place))
+        lost = [
+            f"`{plain_name(name)}`"
+            for name in old.variables
+            if name in old.live - continued and (old.is_state(name) or self.before[name].dependency)
+        ]
+        if old.iterator and not new.iterator:
+            lost.append(f"the position in `{old.source}`")
+        inputs = [f"the input `{name}`" for name in sorted(old.version.inputs - set(self._sources.values()))]
+        for name in new.variables:
+            source, plain = self.kept.get(name), plain_name(name)
+            starts = name in (*self.computed, *self.derived) or (source and self.before.is_constant(source))
+            candidates = lost if starts and new.is_state(name) else []
+            candidates = candidates or (inputs if name in new.version.inputs - old.version.inputs and starts else [])
+            if candidates:
+                text = f"`{plain}` would start at its first value, while {candidates[0]} is dropped"
+                self._note(name, f"{text}. If it continues that value, keep the old name", f"reset:{plain}")
+
+    # The compiler's temporaries
+
+    def _keep_iterators(self, pairs: dict[Loop, Loop]) -> None:
+        olds = {pairs[each]: each for each in (*self.old.enclosing, self.old) if each in pairs}
+        for new in filter(lambda each: each.is_users, (*self.new.enclosing, self.new)):
+            old = olds.get(new)
+            if old and old.iterator and new.iterator:
+                self._keep_sequence(old, new)
+            elif new.iterator:
+                text = f"a live run has no position in the new loop `{new.source}`"
+                self.obstacles.append(Remark(f"{text}. Write a `while` loop, and count in a variable", new.place))
+            elif old and old.iterator:
+                targets = names_in(old.target)
+                for name in sorted(each for each in new.live - old.live if self._sources.get(each) in targets):
+                    text = f"`{plain_name(name)}` holds the previous item of `{old.source}`, so `{new.source}`"
+                    self._refuse(name, f"{text} would repeat a round. Keep the `for` loop, and leave it with `break`")
+                self.remarks.append(Remark(f"a run that switches drops the rest of `{old.source}`", new.place))
+
+    def _keep_sequence(self, old: Loop, new: Loop) -> None:
+        self._keep(new.iterator, old.iterator, f"the sequence of `{new.source}`")
+        if Slice(old, [old.iterator]).signature == Slice(new, [new.iterator]).signature:
+            return
+        text = f"the sequence of `{new.source}` has changed, but a live run finishes its old sequence"
+        names = list(zip(names_in(old.target), names_in(new.target), strict=False))
+        types = [(kept_values.type_of(self.before, a), kept_values.type_of(self.after, b)) for a, b in names]
+        has_same_names = all(plain_name(a) in (plain_name(b), "_") or plain_name(b) == "_" for a, b in names)
+        has_same_code = (
+            old.source.partition(" in ")[2].partition("(")[0] == new.source.partition(" in ")[2].partition("(")[0]
+        )
+        is_alike = shape(old.target, bool) == shape(new.target, bool) and all(kept_values.fits(*x) for x in types)
+        if is_alike and (has_same_names or (has_same_code and len(names) == 1)):
+            self.remarks.append(Remark(text, new.place))
+        else:
+            advice = f"Keep `{old.source}`, and compute the rest inside the loop"
+            self.obstacles.append(Remark(f"{text}, whose items the new loop would misread. {advice}", new.place))
+
+    def _keep_deadlines(self) -> None:
+        olds, news = self.old.deadlines, self.new.deadlines
+        whole = [names_in(expressions_in(each.version.plan.entrypoint.spec.deadline)) for each in (self.old, self.new)]
+        if whole[1] and not whole[0]:
+            text = "the workflow's `deadline=` is new, and live runs have not started it"
+            self._refuse(whole[1][0], f"{text}. Deploy it without `--from-now-on`, after the other changes")
+        elif len(news) > len(olds):
+            text = "the time limit around the loop is new, and live runs have not started it"
+            self._refuse(news[-1], f"{text}. Put it inside the loop, or test the time there")
+        elif len(news) < len(olds) and any(map(self._differs, news, olds)):
+            text = "a live run has merged this time limit with an outer one that the new code lacks"
+            self._refuse(news[-1], f"{text}. Keep both, or remove both")
+        for name, source in zip(news, olds, strict=False):
+            if name not in whole[1] and not (self.before[source].dependency or self.after[name].dependency):
+                self._compute(name)
+                continue
+            self.kept[name] = source
+            if self._differs(name, source):
+                self._note(name, "the time limit around the loop has changed, but a live run keeps its deadline")
+
+    def _keep_temporaries(self) -> None:
+        old, new = self.old, self.new
+        if old.version.stack in old.version.names:
+            self._keep(new.version.stack, old.version.stack, "an owed compensation")
+        sources = counterparts.temporaries(self.before, _operands(old), self.after, _operands(new))
+        permits = names_in(expressions_in(*(block for each in new.body for block in each.node.node.blocks)))
+        iterators = [each.iterator for each in new.enclosing]
+        for name in _operands(new):
+            source = sources.get(name)
+            if source is not None and not (name in permits and self._differs(name, source)):
+                self._keep(name, source, "the statement around the loop")
+            elif name in new.bound and not self._derive(name):
+                if self.after.is_constant(name) and name not in iterators:
+                    self._compute(name)
+                else:
+                    text = "this line is new or has changed, and a run in the loop lacks a value that it computes"
+                    self._refuse(name, f"{text}. Keep the line as it was, and make the change inside or after the loop")
+
+
+def _operands(loop: Loop) -> list[str]:
+    """Returns the live temporaries that are neither a deadline nor the iterator of a `for` statement."""
+    known = {*loop.deadlines, *(each.iterator for each in (loop, *loop.enclosing) if each.is_users and each.iterator)}
+    return sorted(name for name in loop.live - known if not plain_name(name))
