@@ -100,12 +100,13 @@ class Moment:
 
     @property
     def grants(self):
-        """What the rates have spent, when past or paused attempts have entered their queues, and the groups' places."""
+        """What options have decided: the spent rates, the past and paused attempts, and the starts of branches."""
         rates = [(each.id, each.spent, each.spent_at_ms) for each in self.records["LIMIT_KEY"] if each.spent]
         attempts = [it for _, each in self.records.ordered("PART_TASK_RUN") for it in each.attempts]
         threads = [each.thread_run for each in self.records["PART_INACTIVE_THREAD_RUN"]]
         members = [(each.parent_thread_id, each.group_index, each.start_time) for each in threads if each.group_index]
-        return rates, [each.schedule_time for each in attempts if each.paused or each.HasField("end_time")], members
+        over = [(each.schedule_time, each.status, each.end_time) for each in attempts if each.HasField("end_time")]
+        return rates, over, [each.schedule_time for each in attempts if each.paused], members
 
 
 def _subject(records, step):
