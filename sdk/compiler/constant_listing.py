@@ -98,11 +98,11 @@ def _value_of(node: ast.AST, outside: Mapping[str, object]) -> object:
 def _fields(value: object) -> dict[str, object]:
     """The fields of a record. It is empty for other values, and for a record whose masks cannot be read."""
     with suppress(Exception):  # An annotation can be any expression, and the workflow may not need this class.
-        fields = record_of(type(value)).fields if is_record(type(value)) else {}
-        return {
-            name: _MASKED if schema.is_masked(field.type) else getattr(value, name, _UNKNOWN)
-            for name, field in fields.items()
-        }
+        if is_record(type(value)):
+            return {
+                name: _MASKED if schema.is_masked(field.type) else getattr(value, name, _UNKNOWN)
+                for name, field in record_of(type(value)).fields.items()
+            }
     return {}
 
 
