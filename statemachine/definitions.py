@@ -102,14 +102,25 @@ def latest_deleted_key(
 
 def every_version(reader: Reader, name: str) -> Iterator[Plan]:
     """Yields all versions of a WfSpec, followed by the deleted ones, whose WfRuns can still exist."""
+    for key in _version_keys(reader, name):
+        plan = reader.plan(key)
+        assert plan is not None, "a stored WfSpec has no plan"
+        yield plan
+
+
+def version_ids(reader: Reader, name: str) -> Iterator[WfSpecId]:
+    """Like `every_version`, without compiling them."""
+    for key in _version_keys(reader, name):
+        major, revision = (0xFFFF_FFFF - keys.last_number(each) for each in (key[:-4], key))  # See `keys.descending`.
+        yield WfSpecId(name=name, major_version=major, revision=revision)
+
+
+def _version_keys(reader: Reader, name: str) -> Iterator[bytes]:
     prefix = wf_spec_prefix(reader.tenant, name)
     deleted = deleted_wf_spec_key(prefix)
     left = (key for key, _ in reader.scan(prefix, keys.after(prefix)))
     gone = (live_wf_spec_key(key) for key, _ in reader.scan(deleted, keys.after(deleted)))
-    for key in chain(left, gone):
-        plan = reader.plan(key)
-        assert plan is not None, "a stored WfSpec has no plan"
-        yield plan
+    return chain(left, gone)
 
 
 def _versions(reader: Reader, name: str, major: int | None, revision: int | None) -> bytes | None:

@@ -93,6 +93,9 @@ MIGRATION_PASSED_PER_BATCH = 100
 FUEL_PER_PASSED_WF_RUN = 150
 """WfRuns that need no migration, which MigrateWfRuns reads in one entry, and what each counts for its pace."""
 
+WF_RUNS_COUNTED_MAX = 10_000
+"""The live WfRuns of a version that a partition counts for a change from now on, whose time must not grow with them."""
+
 MIGRATION_SLICES_MAX = 8_000
 """The slices that MigrateWfRuns gives to one WfRun. One that keeps taking steps must not hold up the job for ever."""
 

@@ -734,3 +734,19 @@ class EventReceipt(_message.Message):
     time_ms: int
     event: str
     def __init__(self, sender: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., incarnation: _Optional[str] = ..., refusal: _Optional[str] = ..., id: _Optional[str] = ..., time_ms: _Optional[int] = ..., event: _Optional[str] = ...) -> None: ...
+
+class SwitchOrigin(_message.Message):
+    __slots__ = ("head", "pinned", "inputs", "time_ms", "sequence", "has_heap")
+    HEAD_FIELD_NUMBER: _ClassVar[int]
+    PINNED_FIELD_NUMBER: _ClassVar[int]
+    INPUTS_FIELD_NUMBER: _ClassVar[int]
+    TIME_MS_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    HAS_HEAP_FIELD_NUMBER: _ClassVar[int]
+    head: str
+    pinned: _containers.RepeatedScalarFieldContainer[str]
+    inputs: _containers.RepeatedScalarFieldContainer[str]
+    time_ms: int
+    sequence: int
+    has_heap: bool
+    def __init__(self, head: _Optional[str] = ..., pinned: _Optional[_Iterable[str]] = ..., inputs: _Optional[_Iterable[str]] = ..., time_ms: _Optional[int] = ..., sequence: _Optional[int] = ..., has_heap: bool = ...) -> None: ...

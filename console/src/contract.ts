@@ -3034,6 +3034,8 @@ export interface WfRun {
   hasEarlierHeap?: boolean;
   passedInputs?: Record<string, boolean>;
   switchPosition?: number;
+  threadsBeforeSwitch?: number;
+  switchedRoundMs?: string;
   pendingSwitch?: PendingSwitch;
 }
 

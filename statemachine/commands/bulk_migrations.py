@@ -9,6 +9,7 @@ from konik.statemachine import version
 from konik.statemachine.commands import bulk_jobs
 from konik.statemachine.context import Context
 from konik.statemachine.registry import command
+from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import bulk_migration, migration_reports
 from konik.statemachine.storage.tables import SWITCH_RULES, switch_rule_key
 
@@ -19,6 +20,10 @@ from konik.statemachine.storage.tables import SWITCH_RULES, switch_rule_key
 def migrate_wf_runs(context: Context, request: MigrateWfRunsRequest) -> BulkJob:
     """Starts the job. Raises NOT_FOUND, or FAILED_PRECONDITION for a version without a module."""
     migration = bulk_migration.with_latest(context, BulkMigration(migrate=request.migrate), request.migrate)
+    if request.migrate.from_now_on and not bulk_migration.follows_rule(context, request.migrate):
+        raise failed_precondition(
+            "the workflow has no rule with that version and those consents; call PutSwitchRule first"
+        )
     return bulk_jobs.start(context, BulkJob(id=BulkJobId(id=context.new_id()), bulk_migration=migration))
 
 

@@ -132,6 +132,7 @@ class Plan:
 
     def __init__(self, spec: WfSpec) -> None:
         self.spec = spec
+        self.name = spec.id.name
         self.threads = {name: _thread(spec.id, name, thread) for name, thread in sorted(spec.thread_specs.items())}
         self.entrypoint = self.threads[spec.entrypoint_thread_name]
         self.variables: dict[str, ThreadVarDef] = {}

@@ -154,17 +154,25 @@ class Session:
         self._runtime.heap.delete_name(slot.thread, name)
 
     def assign(
-        self, thread: int, name: str, value: VariableValue, *, is_typed: bool = True, is_strict: bool = False
+        self,
+        thread: int,
+        name: str,
+        value: VariableValue,
+        *,
+        is_typed: bool = True,
+        is_strict: bool = False,
+        typed_like: str = "",
     ) -> None:
         """Binds a name to a value from outside. Raises ProgramFailed if it does not fit the name's type.
 
-        Without `is_typed`, only an input has a type, as in version 2 of the state machine.
+        Without `is_typed`, only an input has a type, as in version 2 of the state machine. `typed_like` names an
+        input whose type applies instead.
         """
 
         def assign(frame: Frame) -> None:
             runtime, definitions = frame.runtime, frame.runtime.definitions
-            declared = definitions.variables.get(name, definitions.any_type)
-            declared = variable_types.type_of(runtime, thread, name) if is_typed else declared
+            declared = definitions.variables.get(typed_like or name, definitions.any_type)
+            declared = variable_types.type_of(runtime, thread, name) if is_typed and not typed_like else declared
             decoded = declared.decode_strictly(value, runtime) if is_strict else declared.decode(value, runtime)
             slot = runtime.slot(thread, name)
             slot.value, slot.changed, slot.rebound = decoded, True, True

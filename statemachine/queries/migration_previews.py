@@ -17,6 +17,7 @@ from konik.statemachine.context import Reader
 from konik.statemachine.definitions import StoredDefinitions
 from konik.statemachine.plan import candidates
 from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.queries import switch_previews
 from konik.statemachine.queries.shared.lookups import get
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import Rejection, failed_precondition, invalid, not_found
@@ -35,6 +36,8 @@ _SAME_WF_RUN: Final = b"again"
 def preview_migration(reader: Reader, request: PreviewMigrationRequest) -> MigrationPreview:
     """Raises NOT_FOUND, FAILED_PRECONDITION, or INVALID_ARGUMENT for a bad candidate or bookmark."""
     if not request.HasField("wf_run_id"):
+        if request.migrate.from_now_on:
+            return switch_previews.preview(reader, _destination(reader, request)[0], request.migrate.accept)
         judged, bookmark = judge_each(reader, request)
         return added_up((line for _, line in judged), bookmark)
     id, name = request.wf_run_id, request.migrate.wf_spec_id.name
@@ -42,6 +45,8 @@ def preview_migration(reader: Reader, request: PreviewMigrationRequest) -> Migra
     wf_run = get(reader, WF_RUNS, wf_run_key(reader.tenant, id), missing)
     if wf_run.wf_spec_id.name != name or not wf_run.thread_runs:
         raise not_found(missing)
+    if request.migrate.from_now_on:
+        return switch_previews.preview(reader, _destination(reader, request)[0], request.migrate.accept, wf_run)
     if (verdict := _judge(reader, wf_run, *_destination(reader, request))) is None:
         return added_up([], _SAME_WF_RUN)
     return added_up([Line(verdict=verdict, samples=[wf_run.id])], None)

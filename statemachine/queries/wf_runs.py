@@ -12,6 +12,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_ENTRIES_MIN, PAGE_LOOKUPS_MIN, PAGE_MISSES_MAX, PAGE_SKIPPED_IDS_MAX
+from konik.statemachine.queries import switch_previews
 from konik.statemachine.queries.shared.input_filters import groups_of
 from konik.statemachine.queries.shared.intersections import Condition, intersection
 from konik.statemachine.queries.shared.joins import Entries, joined, rarest_first
@@ -47,6 +48,7 @@ def get_wf_run(reader: Reader, request: WfRunId) -> WfRun:
     wf_run = get(reader, WF_RUNS, wf_run_key(reader.tenant, request))
     if wf_run.greatest_threadrun_number:
         add_threads(reader, wf_run)
+    switch_previews.show_pending(reader, wf_run)
     return visible(wf_run)
 
 

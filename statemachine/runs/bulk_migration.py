@@ -8,7 +8,7 @@ from typing import TypeVar
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.bulk_migration_pb2 import BulkMigration
-from konik.api.pb.ids_pb2 import BulkJobId, WfSpecId
+from konik.api.pb.ids_pb2 import BulkJobId
 from konik.api.pb.internal_pb2 import BulkBatchResult, BulkRepair, BulkWork, MigrationSlice
 from konik.api.pb.repairs_pb2 import RepairAction, Verdict
 from konik.api.pb.wf_run_pb2 import WfRun
@@ -16,7 +16,7 @@ from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.definitions import is_latest
 from konik.statemachine.rejection import failed_precondition
-from konik.statemachine.runs import migration_reports, wf_runs
+from konik.statemachine.runs import migration_reports, switch_rules, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.jobs import progress
 from konik.statemachine.storage import keys
@@ -51,7 +51,14 @@ def is_superseded(context: Context, operation: BulkMigration | BulkRepair) -> bo
     """
     if not operation.HasField("latest") or not version.JOB_QUEUES.is_active(context.txn):
         return False
+    if isinstance(operation, BulkMigration) and operation.migrate.from_now_on:
+        return not follows_rule(context, operation.migrate)  # A plain deploy leaves the rule, and so its job.
     return not is_latest(context, operation.latest, operation.latest_fingerprint)
+
+
+def follows_rule(context: Context, migrate: RepairAction.Migrate) -> bool:
+    rule = switch_rules.find(context, migrate.wf_spec_id.name)
+    return rule is not None and rule.wf_spec_id == migrate.wf_spec_id and {*migrate.accept} <= {*rule.accept}
 
 
 def run_batch(context: Context, job: BulkJob, work: BulkWork) -> None:
@@ -85,15 +92,12 @@ def run_batch(context: Context, job: BulkJob, work: BulkWork) -> None:
 
 def _is_due(context: Context, job: BulkJobId, migration: BulkMigration, wf_run: WfRun) -> bool:
     """A WfRun of a version that was deployed after the job's start must not be moved back."""
+    latest = migration.migrate.wf_spec_id if migration.migrate.from_now_on else migration.latest
     return (
         migration_reports.is_subject(wf_run, migration.migrate)
-        and not is_later(wf_run.wf_spec_id, migration.latest)
+        and not switch_rules.is_later(wf_run.wf_spec_id, latest)
         and not progress.is_handled(context, wf_run.id, job)
     )
-
-
-def is_later(id: WfSpecId, other: WfSpecId) -> bool:
-    return (id.major_version, id.revision) > (other.major_version, other.revision)
 
 
 def _on_refused(context: Context, request: MigrationSlice, reason: str) -> None:

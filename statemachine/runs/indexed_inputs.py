@@ -32,7 +32,8 @@ def update(run: Run) -> None:
     context, key, fields = run.context, run.prefix + keys.PART_INPUTS, run.plan.spec.input_index.fields
     stored = context.load(RUN_INPUTS, key)
     known = {} if stored is None else {each.path: each.text for each in stored.inputs}
-    if is_repaired := run.wf_run.repairs_made and version.WHOLE_REQUESTS.is_active(context.txn):
+    has_switched = bool(run.wf_run.switch_position)  # A switch keeps the defaults with which the run has started.
+    if is_repaired := (run.wf_run.repairs_made or has_switched) and version.WHOLE_REQUESTS.is_active(context.txn):
         known = {field.path: known[field.path] for field in fields if field.path in known}
     readable = {}
     for name in sorted({variable_of(path) for path in (*known, *(field.path for field in fields))}):
@@ -42,6 +43,7 @@ def update(run: Run) -> None:
             readable[name] = (first or variable).value
         if (
             run.wf_run.passed_inputs.get(name) is False
+            and not has_switched
             and name in run.plan.programs.module.definitions.inputs & readable.keys()
         ):
             readable[name] = run.plan.entrypoint.variables[name].var_def.default_value  # A migration can change it.

@@ -20,7 +20,7 @@ from konik.statemachine.runs.failures import cut
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
 
-_UNFINISHED: Final = (STARTING, RUNNING, HALTING, HALTED)
+UNFINISHED: Final = (STARTING, RUNNING, HALTING, HALTED)
 
 
 def target(reader: Reader, id: WfSpecId) -> Plan:
@@ -81,7 +81,7 @@ def omits_failed(reader: Reader, migrate: RepairAction.Migrate) -> bool:
 
 
 def _statuses(migrate: RepairAction.Migrate) -> tuple[int, ...]:
-    return (*_UNFINISHED, ERROR) if migrate.failed else _UNFINISHED
+    return (*UNFINISHED, ERROR) if migrate.failed else UNFINISHED
 
 
 def staying(reason: str) -> Verdict:

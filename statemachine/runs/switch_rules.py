@@ -8,6 +8,7 @@ from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.definitions import fingerprint_key
+from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.storage.tables import SWITCH_RULES, switch_rule_key, wf_spec_key
 
 
@@ -16,13 +17,26 @@ def find(reader: Reader, name: str) -> SwitchRule | None:
     key = switch_rule_key(reader.tenant, name)
     if (known := reader.plans.get(key)) is None:
         known = reader.definition(SWITCH_RULES, key) or reader.plans.put(key, False)
-    return known or None
+    return known if isinstance(known, SwitchRule) else None
 
 
-def covering(reader: Reader, id: WfSpecId) -> SwitchRule | None:
+def covering(reader: Reader, plan: Plan) -> SwitchRule | None:
     """Returns the rule that the WfRuns of this version follow, if any."""
-    rule = find(reader, id.name)
-    return rule if rule is not None and is_later(rule.wf_spec_id, id) else None
+    rule = find(reader, plan.name)
+    if rule is None or not is_later(rule.wf_spec_id, plan.spec.id):
+        return None
+    return None if has_same_code(plan, target(reader, rule)) else rule
+
+
+def target(reader: Reader, rule: SwitchRule) -> Plan:
+    plan = reader.plan(wf_spec_key(reader.tenant, rule.wf_spec_id))
+    assert plan is not None, "a rule has outlived its version"
+    return plan
+
+
+def has_same_code(one: Plan, other: Plan) -> bool:
+    """A rollback copies a version. A switch to the copy would change nothing, and would cut a run's history."""
+    return one.spec.id == other.spec.id or one.spec.fingerprint == other.spec.fingerprint != ""
 
 
 def is_later(id: WfSpecId, other: WfSpecId) -> bool:

@@ -250,6 +250,7 @@ def world():
         ),
         ("CreateBulkJob", {"bulk_delete_wf_run": {"wf_spec_name": "wf", **period}}),
         ("MigrateWfRuns", {"migrate": {"wf_spec_id": {"name": "python"}}}),
+        ("PutSwitchRule", {"wf_spec_id": {"name": "python"}}),
         ("CancelBulkJob", {"id": "job"}),
         ("DeleteBulkJob", {"id": {"id": "job"}}),
         ("PutLimit", {"name": "new", "settings": SETTINGS}),

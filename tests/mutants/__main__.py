@@ -49,6 +49,7 @@ from tests.mutants import (
     simulated,
     splits,
     stopping,
+    switches,
     tickets,
     workflows,
 )
@@ -101,6 +102,7 @@ MUTANTS = (
     *recoveries.MUTANTS,
     *jobs.MUTANTS,
     *open_steps.MUTANTS,
+    *switches.MUTANTS,
     *permits.MUTANTS,
     *feed.MUTANTS,
     *fitness.MUTANTS,

@@ -8,7 +8,7 @@ TESTS = "workflows/retracing/test_open_steps.py::"
 MUTANTS = (
     Mutant(
         "law 11: an open call gets the new options",
-        f"{ENGINE}.retrace.switch",
+        f"{ENGINE}.retrace.installation",
         'if cursor.HasField("request"):',
         "if False:",
         TESTS + "test_a_call_leaves_a_misspelt_queue",
@@ -22,7 +22,7 @@ MUTANTS = (
     ),
     Mutant(
         "law 11: a hold gets the new period",
-        f"{ENGINE}.retrace.switch",
+        f"{ENGINE}.retrace.installation",
         "_change_hold(current_node(last.run, last.thread), cursor, hold_ms)",
         "pass",
         TESTS + "test_a_hold_keeps_its_start_and_gets_the_new_period",

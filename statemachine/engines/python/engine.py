@@ -13,7 +13,7 @@ from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.context import Context, Reader
-from konik.statemachine.engines.python import scheduler
+from konik.statemachine.engines.python import early_switches, scheduler
 from konik.statemachine.engines.python.live import inputs, migration, mirror, rescue, timeouts
 from konik.statemachine.engines.python.live.control import abort, failure_holds, pause, termination
 from konik.statemachine.engines.python.live.evaluation import evaluator
@@ -92,7 +92,8 @@ class PythonEngine(Engine):
                 plan = run.context.plan(key := wf_spec_key(run.context.tenant, action.migrate.wf_spec_id))
                 if plan is None or (run.context.txn.get(key) is None and plan.spec.id != run.wf_run.wf_spec_id):
                     raise not_found("the version to which the run is to move is not registered")
-                result = moves.migrate(run, plan, action.migrate, fuel)
+                move = early_switches.switch if action.migrate.from_now_on else moves.migrate
+                result = move(run, plan, action.migrate, fuel)
             case "rewind":
                 result = rewinds.rewind(run, action.rewind, fuel)
             case "assign":

@@ -17,6 +17,7 @@ from konik.statemachine.engines.python.live import (
     backlog,
     continuations,
     external_events,
+    first_waits,
     holds,
     migration,
     node_runs,
@@ -166,6 +167,8 @@ def _on_at_step(turn: ThreadTurn) -> Next:
     elif not at.node_run.failures:
         member = group.start_member(at) if at.plan.kind == "start_multiple_threads" else None
         if member is None:
+            if at.run.wf_run.HasField("pending_switch") and at.thread.number == 0:
+                first_waits.try_again(at.run)
             return []
         races.on_member_started(at, member)
         return [member.number, at.thread.number]

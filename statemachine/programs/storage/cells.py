@@ -102,6 +102,11 @@ def take_over_result(storage: Storage, guid: str) -> None:
         storage.put(_text_key(guid), _result_text(storage, guid).encode())
 
 
+def standalone(storage: Storage, key: bytes, cell: bytes) -> bytes:
+    """Returns a cell for a copy of the heap, which must not refer to a task's result."""
+    return _result_text(storage, key.removeprefix(_text_key("")).decode()).encode() if cell == _LENT else cell
+
+
 def _json(payload: Any) -> str:
     """The cell of a name holds one number or string, for which setting up the encoder would be most of the work."""
     if type(payload) is list and len(payload) == 1:

@@ -12,7 +12,7 @@ from konik.api.pb.overview_pb2 import TaskQueue, TaskTimes
 from konik.api.pb.queries_pb2 import Count, ScheduledWfRunIdList, SearchScheduledWfRunRequest
 from konik.api.pb.shares_pb2 import TaskTime
 from konik.statemachine.limits import PAGE_RESULTS_MAX, TASK_RUNS_TIMED_MAX
-from konik.statemachine.queries import migration_previews, overview, schedules, steps
+from konik.statemachine.queries import migration_previews, overview, schedules, steps, switch_previews
 from konik.statemachine.queries.merging import pages
 from konik.statemachine.queries.merging.merge import Merge, Shares
 from konik.statemachine.queries.shared.pagination import ShareReader
@@ -43,6 +43,9 @@ STEPS = Merge(_combine_steps, _collect_steps)
 
 def _collect_verdicts(reader: ShareReader, request: PreviewMigrationRequest) -> None:
     """Adds one row for each WfRun, like `_collect_steps`."""
+    if request.migrate.from_now_on:
+        reader.share.response = migration_previews.preview_migration(reader, request).SerializeToString()
+        return
     judged, bookmark = migration_previews.judge_each(reader, request)
     reader.share.limit = PAGE_RESULTS_MAX
     for key, line in judged:
@@ -52,6 +55,8 @@ def _collect_verdicts(reader: ShareReader, request: PreviewMigrationRequest) -> 
 
 
 def _combine_verdicts(shares: Shares) -> MigrationPreview:
+    if shares.request.migrate.from_now_on:
+        return switch_previews.added_up(MigrationPreview.FromString(share.response) for share in shares.each)
     rows, bookmark = pages.next_rows(shares._replace(last_first=True))
     return migration_previews.added_up(map(MigrationReport.Line.FromString, rows), bookmark)
 

@@ -11,7 +11,7 @@ from konik.api.pb.repairs_pb2 import Finding, RepairAction, Verdict
 from konik.statemachine import limits, messages
 from konik.statemachine.context import Context
 from konik.statemachine.rejection import failed_precondition
-from konik.statemachine.runs import bulk_migration, repairs, wf_runs
+from konik.statemachine.runs import bulk_migration, repairs, switch_rules, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.failures import cut
 from konik.statemachine.runs.incidents import records, resolution
@@ -48,7 +48,7 @@ def _on_slice(context: Context, request: RepairSlice) -> None:
         return
     if request.result.work.slices == limits.MIGRATION_SLICES_MAX:
         raise failed_precondition("the run has too many steps for a job; repair it alone")
-    if action.HasField("migrate") and bulk_migration.is_later(run.wf_run.wf_spec_id, request.repair.latest):
+    if action.HasField("migrate") and switch_rules.is_later(run.wf_run.wf_spec_id, request.repair.latest):
         raise failed_precondition("the run has a version that was deployed after the job's start")
     done = engine_of(run.plan).repair(run, action, is_of_job=True)
     if not done.is_done:

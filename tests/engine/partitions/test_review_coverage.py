@@ -27,7 +27,8 @@ TREATMENTS = {
         DropTaskRun ExternalEventArrived GoOnDeletingWfRun GoOnForwardingCorrelatedEvent MoveThreadRun MoveWfRun
         ReleaseHeldAttempts RetryFailedCompensation ReviewBlocks ReviewIncidentOfTaskRun ReviewIncidentOfWfRun
         ReviewStalledWfRun SkipBackoffOfTaskRun StartSuccessorOfWfRun TakeTurn TerminateChildWfRun UnclaimInterrupt
-        ReviewEndedThreads VariableChanged WakeClaimDependents WakeThreads WithdrawQueuedAttempts""",
+        ReviewEndedThreads SwitchAtFirstWait
+        VariableChanged WakeClaimDependents WakeThreads WithdrawQueuedAttempts""",
     "It stays in one log, which keeps or loses both ends together.": """
         ActOnWfRunOfIncident CompareAfterRecovery DeleteWfRunOfBulkJob DrainBacklog FindPassedOverWaiters
         ForwardCorrelatedEvent MigrateWfRun MigrateWfRunOfBulkJob RepairWfRunOfIncident RestartBulkJobs

@@ -51,7 +51,7 @@ WRITERS = {
     "ACL_PRINCIPAL": "PutPrincipal DeletePrincipal",
     "ACL_STRUCT": "PutStructDef DeleteStructDef",
 }
-REPAIRERS = {"ACL_WORKFLOW": "FailWfRun RetryCompensations RepairWfRun MigrateWfRuns"}
+REPAIRERS = {"ACL_WORKFLOW": "FailWfRun RetryCompensations RepairWfRun MigrateWfRuns PutSwitchRule"}
 PAIRS = {
     name: (resource, action)
     for action, table in (("READ", READERS), ("RUN", RUNNERS), ("WRITE_METADATA", WRITERS), ("REPAIR", REPAIRERS))

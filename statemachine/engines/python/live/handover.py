@@ -52,7 +52,7 @@ def hand_over(run: Run, plan: Plan, *, is_dry: bool) -> None:
     waited_ms, old = 0 if continues else migration.give_up(at), run.plan
     shared = _renamed(old, old.entrypoint.name, branches)
     kept = {new: name for new, name in found.temporaries.items() if name not in shared.values()}
-    migration.switch(run, plan, replace(found, temporaries=kept | shared), {})
+    migration.transfer(run, plan, replace(found, temporaries=kept | shared), {})
     for member in members:
         _move_branch(run, member, old, branches)
     if continues:

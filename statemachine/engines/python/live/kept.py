@@ -111,3 +111,18 @@ def preamble(plan: Plan, thread: ThreadRun, step: NodePlan, names: Sequence[str]
     except Rejection:
         return None
     return None if found is None else found.after_change(names)
+
+
+def read_part(run: Run, part: bytes) -> dict[bytes, bytes]:
+    prefix = run.prefix + part
+    found = {key[len(prefix) :]: value for key, value in run.context.txn.scan(prefix, keys.after(prefix))}
+    run.context.fuel += limits.FUEL_PER_PROGRAM * len(found)
+    return found
+
+
+def write_part(run: Run, part: bytes, content: dict[bytes, bytes]) -> None:
+    """Replaces all keys of a part of the run that has no indexes."""
+    old = read_part(run, part)
+    changed = [key for key in sorted(old.keys() | content.keys()) if old.get(key) != content.get(key)]
+    run.context.fuel += limits.FUEL_PER_WRITE * len(changed)
+    run.context.txn.write({run.prefix + part + key: content.get(key) for key in changed})

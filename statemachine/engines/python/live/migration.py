@@ -24,6 +24,7 @@ from konik.statemachine.programs import class_changes
 from konik.statemachine.programs.session import ProgramFailed, Session
 from konik.statemachine.rejection import Rejection, failed_precondition, invalid
 from konik.statemachine.runs import indexed_inputs, repairs, user_tasks, variables
+from konik.statemachine.runs.events import external_events
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.wf_runs import Run, destination
 from konik.statemachine.storage.encoding import milliseconds
@@ -132,12 +133,12 @@ def relabel(run: Run, node_run: NodeRun, thread_spec: str, node: str) -> None:
 
 
 def change_version(run: Run, found: Carryover) -> None:
-    """Switches the run to the destination of its plan. No evaluator may be open."""
-    switch(run, _new_version(run), found, _given(run))
+    """Moves the run to the destination of its plan. No evaluator may be open."""
+    transfer(run, _new_version(run), found, _given(run))
 
 
-def switch(run: Run, new: Plan, found: Carryover, given: Mapping[str, VariableValue]) -> None:
-    """Switches thread 0 and its values to the new version. No evaluator may be open."""
+def transfer(run: Run, new: Plan, found: Carryover, given: Mapping[str, VariableValue]) -> None:
+    """Moves thread 0 and its values to the new version. No evaluator may be open."""
     main, old = run.threads[0], run.plan
     with evaluator(run, 0) as programs:
         programs.rename(run.plan.entrypoint.spec.temporaries, found.temporaries)
@@ -156,6 +157,18 @@ def switch(run: Run, new: Plan, found: Carryover, given: Mapping[str, VariableVa
     with evaluator(run, 0) as programs:
         for name, value in (*given.items(), *((stack, VariableValue(json_arr="[]")) for stack in found.new_stacks)):
             programs.assign(name, value)
+
+
+def adopt_version(run: Run, plan: Plan) -> None:
+    """Gives the WfRun the version of its threads. That must have a handler for each queued interrupt."""
+    wf_run, handlers = run.wf_run, plan.entrypoint.interrupts
+    for pending in wf_run.pending_interrupts:
+        pending.handler_spec_name = handlers[pending.external_event_id.external_event_def_id.name]
+    wf_run.old_wf_spec_versions.append(wf_run.wf_spec_id)
+    wf_run.wf_spec_id.CopyFrom(plan.spec.id)
+    wf_run.ClearField("pending_switch")
+    run.changed_versions()
+    wf_run.has_stored_interrupts = external_events.next_interrupt(run) is not None
 
 
 def move_variables(run: Run, thread: ThreadRun) -> None:

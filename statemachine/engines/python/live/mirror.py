@@ -46,10 +46,18 @@ def update(run: Run, session: Session, changes: Iterable[Rebinding], thread: int
         owner = run.parent(owner)
 
 
-def rebuild(run: Run, thread: ThreadRun, inputs: Mapping[str, VariableValue], assigned: Container[str]) -> None:
+def rebuild(
+    run: Run,
+    thread: ThreadRun,
+    inputs: Mapping[str, VariableValue],
+    assigned: Container[str],
+    only: Container[str] | None = None,
+) -> None:
     """Updates a thread's Variables after the heap was replaced. An input that is not `assigned` has its first value."""
     session, changes = Session(run.plan.programs.module, ReadOnlyHost(run.context, run.prefix)), []
     for name in run.thread_plan(thread).variables:
+        if only is not None and name not in only:
+            continue
         if name in run.plan.programs.module.definitions.variables and (name in assigned or name not in inputs):
             value = session.render(name, thread.number) or VariableValue()
             changes.append(Rebinding(thread.number, name, value.WhichOneof("value") not in _COLLECTIONS))

@@ -14,7 +14,7 @@ from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.wf_run_pb2 import INTERRUPT, ThreadRun
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
-from konik.statemachine.engines.python.live import kept, threads, totals, wakeups
+from konik.statemachine.engines.python.live import kept, origins, threads, totals, wakeups
 from konik.statemachine.engines.python.live.host import RunHost
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.failures import RAISED
@@ -218,6 +218,8 @@ def _drop_node_run(run: Run, node_run: NodeRun) -> Iterator[None]:
         context.remove(tables.WORKFLOW_EVENTS, event)
     elif node_run.sleep.HasField("maturation_time") and not node_run.sleep.matured:
         timers.stop(context, milliseconds(node_run.sleep.maturation_time), key)
+    elif node_run.HasField("switch") and id.position == run.wf_run.switch_position:
+        origins.drop_heap(run)
     else:
         kept.drop_child_result(run, node_run)
         wf_runs.delete_awaited_child(context, node_run)

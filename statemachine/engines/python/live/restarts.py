@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python.live import current_version, masks, pruning, wakeups
+from konik.statemachine.engines.python.live import current_version, masks, origins, pruning, wakeups
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.storage import cells
 from konik.statemachine.runs import indexed_inputs, variables
@@ -49,6 +49,7 @@ def restart(at: At, prepared: Restart) -> None:
     run.save_node_run(at.node_run)
     masked = [name for name, given in sorted(at.plan.node.exit.restart.inputs.items()) if run.masks(given)]
     _remove_variables(run)
+    origins.forget(run)
     _pass_interrupts_on(run, plan)
     _reset(run, plan)
     record_passed(run.wf_run, plan, prepared.inputs)

@@ -2,8 +2,9 @@
 
 from collections.abc import Callable
 from functools import partial
+from typing import Final
 
-from konik.api.pb.node_run_pb2 import Continuation, Failure
+from konik.api.pb.node_run_pb2 import Continuation, Failure, Switch
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits, version
@@ -22,14 +23,17 @@ from konik.statemachine.engines.python.live import (
 from konik.statemachine.engines.python.live.control import abort, discarding, failure_holds, handler_failures
 from konik.statemachine.engines.python.live.evaluation import Evaluator, evaluator
 from konik.statemachine.engines.python.live.steps import STEPS
+from konik.statemachine.engines.python.live.switches import attempts
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.plan.dataflow import Preamble
-from konik.statemachine.runs import failures
+from konik.statemachine.runs import failures, switch_rules
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.starts import new_node_run
 from konik.statemachine.runs.wf_runs import Run
-from konik.statemachine.storage.encoding import set_timestamp
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
+
+_NO_HEADS: Final = frozenset[str]()
 
 
 def leave(at: At, output: VariableValue | None) -> None:
@@ -42,7 +46,26 @@ def leave(at: At, output: VariableValue | None) -> None:
             fail(at, failure)
             return
         clause = _clause_for_pending(at)
-    _continue_at(at.run, at.thread, at.plan.edges[0].sink, output, None, clause)
+    waited_ms = _time_before_switch(at) if at.plan.kind == "entrypoint" else 0
+    _continue_at(at.run, at.thread, at.plan.edges[0].sink, output, None, clause, waited_ms)
+
+
+def _time_before_switch(at: At) -> int:
+    """A branch begins when its group did, if a switch has put that group in the place of an earlier wait."""
+    run, thread, round_ms = at.run, at.thread, at.run.wf_run.switched_round_ms
+    if not round_ms or thread.parent_thread_id or not thread.group_position:
+        return 0
+    began_ms = milliseconds(run.node_run(run.threads[0], thread.group_position).arrival_time)
+    return run.now_ms - began_ms if began_ms == round_ms < milliseconds(thread.start_time) else 0
+
+
+def begin_round(run: Run, switch: Switch, waited_ms: int = 0) -> None:
+    """Records a switch, and runs the new code from the head of its loop, as of `waited_ms` ago."""
+    main, plan = run.threads[0], run.plan.entrypoint
+    at = enter(run, main, plan.nodes[plan.entrypoint])
+    at.node_run.switch.CopyFrom(switch)
+    node_runs.complete(at)
+    _continue_at(run, main, switch.node_name, None, None, None, waited_ms)
 
 
 def _clause_for_pending(at: At) -> str | None:
@@ -123,16 +146,18 @@ def _continue_at(
     output: VariableValue | None,
     caught: Failure | None,
     clause: str | None = None,
+    waited_ms: int = 0,
 ) -> None:
     """Runs the programs from node `name` on, until the thread stands at a new NodeRun.
 
     The programs read the last step's `output`, or the failure that was `caught`. Each round is one session, which ends
-    in one of four ways:
+    in one of five ways:
 
     * It reaches a step. The step starts while the evaluator is still open, with new fuel, so that its arguments use the
       heap that is already loaded.
     * It reaches a step at which the run migrates. The evaluator belongs to the old version, so it is committed first.
       The new version's step starts with an evaluator of its own.
+    * It reaches the head of a loop while a switch is pending. After a refusal, the next round passes that head.
     * A program fails. Its writes stay, as in Python, and the next round continues at the matching failure edge.
     * It is about to leave the `try` body of `clause`, which is to catch the pending failure. That is raised now.
 
@@ -142,19 +167,27 @@ def _continue_at(
     this loop.
     """
     nodes = run.thread_plan(thread).nodes
+    rule = None if thread.number or waited_ms else switch_rules.covering(run.context, run.plan)
+    heads = _NO_HEADS if rule is None else attempts.heads(run, rule)
     while True:
         with evaluator(run, thread.number) as programs:
-            programs.host.step_output, programs.host.failure = output, caught
-            node, failure = _session(run, thread, programs, nodes[name], clause)
+            programs.host.step_output, programs.host.failure, programs.host.waited_ms = output, caught, waited_ms
+            node, failure = _session(run, thread, programs, nodes[name], clause, heads)
             if clause is not None and failure is None and _has_left(run, thread, clause, node):
                 break
             target = None
             if failure is None and run.migration is not None:
                 target = migration.target_of(run, thread, node, programs.logs.append, programs.has_record_keys)
-            if failure is None and target is None:
+            if failure is None and target is None and node.name not in heads:
                 programs.refill()
-                arrive(run, thread, node)
+                arrive(run, thread, node, waited_ms=waited_ms)
                 return
+        if failure is None and rule is not None and node.name in heads:
+            if (switch := attempts.at_head(run, rule, node.name)) is not None:
+                begin_round(run, switch)
+                return
+            name, heads = node.name, heads - {node.name}
+            continue
         if failure is None:
             assert target is not None
             migration.change_version(run, target.carryover)
@@ -182,16 +215,22 @@ def _has_left(run: Run, thread: ThreadRun, clause: str, node: NodePlan) -> bool:
     return not run.plan.programs.clauses[thread.thread_spec_name].guards(clause, node.name)
 
 
+def _is_outside(names: frozenset[str], name: str) -> bool:
+    return name not in names
+
+
 def _session(
-    run: Run, thread: ThreadRun, programs: Evaluator, node: NodePlan, clause: str | None
+    run: Run, thread: ThreadRun, programs: Evaluator, node: NodePlan, clause: str | None, heads: frozenset[str]
 ) -> tuple[NodePlan, Failure | None]:
     """Runs consecutive programs. Returns the node at which they stop, and its failure if it is one that has failed."""
     if node.kind != "nop":
         return node, None
     guards = None if clause is None else partial(run.plan.programs.clauses[thread.thread_spec_name].guards, clause)
+    if heads:  # There are none while a failure is pending, so there is no clause either.
+        guards = partial(_is_outside, heads)
     is_discarded = thread.aborted and discarding.is_discarded(run, thread)
     work = partial(flow.advance, run.thread_plan(thread).nodes, node, guards, is_discarded)
-    given = run.plan.programs, thread.thread_spec_name, node.name, clause, is_discarded, run.wf_run.masked
+    given = run.plan.programs, thread.thread_spec_name, node.name, clause, heads, is_discarded, run.wf_run.masked
     node, failure, logger = slices.compute(run, thread.number, programs, work, given)
     if failure is None and logger is not None:
         at = enter(run, thread, logger)
@@ -223,7 +262,7 @@ def arrive(
 ) -> None:
     """Starts a step at a new NodeRun, or fails it. `start` replaces the usual way to start it.
 
-    A wait that replaces one of an earlier version begins `waited_ms` ago. No evaluator may then be open.
+    A wait that replaces one of an earlier version begins `waited_ms` ago. An open evaluator must have that time.
     """
     if run.may_have_blocks and not _has_permits(run, thread, node, preamble):
         return

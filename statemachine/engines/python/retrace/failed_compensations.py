@@ -8,7 +8,7 @@ from konik.api.pb.retracing_pb2 import RetracingProgress
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.live.steps import task
-from konik.statemachine.engines.python.retrace import findings, history, open_steps, outcomes, switch
+from konik.statemachine.engines.python.retrace import findings, history, installation, open_steps, outcomes
 from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
 from konik.statemachine.engines.python.retrace.tracer import Tracer
 from konik.statemachine.plan.compiled import fresh_task_run
@@ -39,7 +39,7 @@ def change(run: Run, progress: RetracingProgress) -> None:
         run.context.fuel += limits.FUEL_PER_NODE
         if _can_be_retried(record := history.record(run, run.thread(each.thread), each.position)):
             template = fresh_task_run(each.request.task, run.wf_run.wf_spec_id)
-            switch.change_step(record, replace(record.plan, node=each.request, fresh_task=template))
+            installation.change_step(record, replace(record.plan, node=each.request, fresh_task=template))
 
 
 def _can_be_retried(record: PastStep) -> bool:

@@ -1,4 +1,4 @@
-"""Says what another hold time or deadline means for a run's failures. `switch.py` gives it to those that are held."""
+"""Says what another hold time or deadline means for a run's failures. `installation.py` applies it."""
 
 from collections.abc import Iterator
 

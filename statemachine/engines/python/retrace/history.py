@@ -13,7 +13,7 @@ from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.retracing_pb2 import KeptRepair, RetracingProgress
 from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
 from konik.statemachine import limits
-from konik.statemachine.engines.python.live import kept, wakeups
+from konik.statemachine.engines.python.live import kept, origins, wakeups
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
@@ -113,8 +113,24 @@ def last_records(run: Run, *, is_complete: bool = False) -> Iterator[PastStep]:
             yield last_record(run, thread)
 
 
+def first_position(run: Run) -> int:
+    """Returns where retracing begins in thread 0: at the run's start, or at its last restart or switch."""
+    return run.wf_run.switch_position or run.wf_run.first_position
+
+
+def earlier_threads(run: Run) -> int:
+    """Returns the number of the last thread that had ended by then."""
+    return max(run.wf_run.threads_before_switch, run.wf_run.earlier_threads)
+
+
+def too_early(run: Run) -> Incomplete:
+    return Incomplete(f"it has {'switched versions' if run.wf_run.switch_position else 'restarted'} since that step")
+
+
 def is_whole(run: Run) -> bool:
-    """Returns whether thread 0 and the handlers have all their steps since the run's start or last restart."""
+    """Returns whether thread 0 and the handlers have all their steps since `first_position`."""
+    if run.wf_run.switch_position:  # The count of dropped handlers includes earlier ones. The walk finds a gap.
+        return run.threads[0].dropped_steps < run.wf_run.switch_position
     return run.threads[0].dropped_steps < max(1, run.wf_run.first_position) and not run.wf_run.handlers_dropped
 
 
@@ -157,10 +173,11 @@ class Walk:
         self._over = defaultdict[int, list[ThreadRun]](list)
         """By their parents: the threads that have ended, and have no further NodeRun."""
         self._finished: ThreadRun | None = None
-        self._repair = kept.next_repair(run, progress.last_repair)
         if not progress.threads:
-            progress.last_thread, main = run.wf_run.earlier_threads, progress.threads[0]
-            main.standing, main.next = run.wf_run.first_position, run.wf_run.first_position + 1
+            progress.last_thread, main = earlier_threads(run), progress.threads[0]
+            main.standing, main.next = first_position(run), first_position(run) + 1
+            progress.last_repair = origins.stored(run).sequence
+        self._repair = kept.next_repair(run, progress.last_repair)
         for number in sorted(progress.threads):
             self._schedule(self._thread(number))
 

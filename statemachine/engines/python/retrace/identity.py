@@ -122,7 +122,7 @@ class IdentityComparison(VersionComparison):
         return first > count
 
     def keep_seeds(self) -> None:
-        """Call it after the switch. The new code may have drawn values where the run had drawn none."""
+        """Call it after the move. The new code may have drawn values where the run had drawn none."""
         has_drawn = self.new.trace.draws or self.new.session.drawn
         if has_drawn and not seeds.stored(self.run).ranges:
             seeds.record(self.run, 1, seeds.current(self.run, 0))

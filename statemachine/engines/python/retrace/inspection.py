@@ -8,7 +8,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.engines.python.retrace import history, matching, passes
-from konik.statemachine.engines.python.retrace.history import Incomplete, PastStep, Untraceable
+from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
 from konik.statemachine.engines.python.retrace.passes import Pass
 from konik.statemachine.engines.python.retrace.workspace import Workspace
 from konik.statemachine.rejection import failed_precondition, not_found
@@ -25,7 +25,7 @@ class _Inspection(Pass):
         self._step, self._tracer, self.found = step, self.tracers[0], self.progress.variables
         versions, host = [*run.wf_run.old_wf_spec_versions, run.wf_run.wf_spec_id], self._tracer.host
         host.seeds = [each for each in host.seeds if step.node_run.wf_spec_id in versions[each.moves :]]
-        if step.thread.number == 0 and step.position == run.wf_run.first_position and not self.has_reached_step:
+        if step.thread.number == 0 and step.position == history.first_position(run) and not self.has_reached_step:
             self._note_before()
 
     @property
@@ -117,10 +117,10 @@ class _Inspection(Pass):
 def variables_at(run: Run, id: NodeRunId, space: Workspace) -> StepVariables:
     """Does one slice. Raises NOT_FOUND or FAILED_PRECONDITION."""
     try:
-        if 0 < id.thread_run_number <= run.wf_run.earlier_threads or (
-            id.thread_run_number == 0 and 0 <= id.position < run.wf_run.first_position
+        if 0 < id.thread_run_number <= history.earlier_threads(run) or (
+            id.thread_run_number == 0 and 0 <= id.position < history.first_position(run)
         ):
-            raise Incomplete("it has restarted since that step")
+            raise history.too_early(run)
         thread = run.active_thread(id.thread_run_number)
         if thread is None and 0 < id.thread_run_number <= run.wf_run.greatest_threadrun_number:
             raise history.dropped()

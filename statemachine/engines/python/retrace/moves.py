@@ -22,13 +22,14 @@ from konik.statemachine.engines.python.retrace import (
     findings,
     given_values,
     history,
+    installation,
+    last_switch,
     open_steps,
     outcomes,
     passes,
     readers,
     reordering,
     skips,
-    switch,
     workspace,
 )
 from konik.statemachine.engines.python.retrace.comparison import VersionComparison
@@ -137,7 +138,8 @@ def _judge(
             return compared.unfinished(), compared
         if isinstance(compared, IdentityComparison) and not compared.settle():
             return compared.unfinished(), compared
-        found = [*given_values.of_restart(run, plan), *space.progress.findings]
+        of_origin = last_switch.compare if run.wf_run.switch_position else given_values.of_restart
+        found = [*of_origin(run, plan), *space.progress.findings]
         verdict = Verdict(kind=max((each.kind for each in found), default=Verdict.SAME), findings=found)
     except Incomplete as reason:
         verdict, compared = _unchecked(run, plan, reason), None
@@ -149,6 +151,8 @@ def _judge(
         each.kind == Verdict.RECOMPUTED or (each.kind == Verdict.DIFFERS and each.consent in request.accept)
         for each in verdict.findings
     )
+    if request.from_now_on:  # The past must stay as it is, and the consents are for the switch.
+        verdict.moves = not verdict.findings
     if space.progress.HasField("refusal"):
         verdict = verdict if verdict.kind in (Verdict.SAME, Verdict.RECOMPUTED) else space.progress.refusal
     elif compared is not None and not verdict.moves and (held := _held_in_code(compared)):
@@ -401,7 +405,7 @@ def _compare_values(compared: VersionComparison, present: list[ThreadRun]) -> No
     compared.run.context.fuel += own.meter.used + new.meter.used
 
 
-# The switch
+# The move
 
 
 def _keeps_precedence(last: PastStep, cursor: TraceCursor) -> bool:
@@ -420,26 +424,26 @@ def _move(compared: VersionComparison) -> None:
     undisturbed = {last.thread.number for last in lasts if _keeps_precedence(last, cursors[last.thread.number])}
     for last in lasts:
         if cursors[last.thread.number].HasField("cut"):
-            switch.abandon(last, cursors[last.thread.number].cut)
+            installation.abandon(last, cursors[last.thread.number].cut)
     continuing = [thread for thread in present if cursors[thread.number].HasField("cut")]
     if version.WHOLE_REQUESTS.is_active(run.context.txn) and not (continuing and run.wf_run.status == ERROR):
         for thread in (each for each in present[1:] if each.status in TERMINAL):
             new.forget_temporaries(thread)
     new.finish()
     failed_compensations.change(run, compared.progress)
-    switch.install(new, present)
+    installation.install(new, present)
     if isinstance(compared, IdentityComparison):
         compared.keep_seeds()
     for last in lasts:
         if not cursors[last.thread.number].HasField("cut"):
-            switch.carry_over(last, compared.own, new)
+            installation.carry_over(last, compared.own, new)
     for thread in continuing:
-        switch.continue_thread(run, thread, cursors[thread.number])
+        installation.continue_thread(run, thread, cursors[thread.number])
         cleanups.mark(history.last_record(run, thread), cursors[thread.number].cut)
     if continuing and run.wf_run.status == ERROR:
         rescue.resume(run, continuing)
     elif run.wf_run.status == ERROR:
-        switch.change_retention(run, compared.own.plan)
+        installation.change_retention(run, compared.own.plan)
     for thread in present:
         # A paused thread is woken when it resumes, in the order that it has had so far.
         if thread.status == RUNNING and thread.number not in undisturbed:

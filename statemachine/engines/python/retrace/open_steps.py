@@ -1,4 +1,4 @@
-"""Compares the step at which a thread stands with all that the new code asks of it. `switch.py` then changes it.
+"""Compares the step at which a thread stands with all that the new code asks of it. `installation.py` changes it.
 
 | the open step                                     | with the same arguments | with other arguments        |
 |---------------------------------------------------|-------------------------|-----------------------------|

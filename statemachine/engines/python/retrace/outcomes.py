@@ -9,7 +9,7 @@ from konik.api.pb.node_run_pb2 import Failure, Repair
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.statemachine import version
-from konik.statemachine.engines.python.live import kept, migration
+from konik.statemachine.engines.python.live import kept, migration, origins
 from konik.statemachine.engines.python.live.steps import STEPS, child_wf, task
 from konik.statemachine.engines.python.retrace import history
 from konik.statemachine.engines.python.retrace.history import Incomplete, PastStep, Untraceable
@@ -43,7 +43,9 @@ def first_input(run: Run, plan: Plan, name: str) -> VariableValue:
 
 
 def has_default(run: Run, name: str) -> bool:
-    """Returns whether the run is known to have started without this input."""
+    """Returns whether the run is known to have started without this input. A switch keeps its defaults."""
+    if run.wf_run.switch_position:
+        return name not in origins.stored(run).inputs and not run.wf_run.passed_inputs.get(name)
     return not run.wf_run.passed_inputs.get(name, name in first_version(run).programs.module.definitions.inputs)
 
 
@@ -54,7 +56,7 @@ def parameters(plan: Plan) -> list[str]:
 def renamed_inputs(run: Run, plan: Plan) -> dict[str, str]:
     """Returns the present name of each passed input to which `plan` provably gives a new name, by that new name."""
     old, new = (each.programs.module.definitions.inputs for each in (run.plan, plan))
-    if new <= old or not version.VALUE_IDENTITY.is_active(run.context.txn):
+    if new <= old or run.wf_run.switch_position or not version.VALUE_IDENTITY.is_active(run.context.txn):
         return {}
     pairs = zip(parameters(plan), parameters(run.plan), strict=False)
     changed = {name: present for name, present in pairs if name != present}
@@ -102,6 +104,8 @@ def stored_input(run: Run, name: str) -> KeptValue | Variable | None:
 
 def require_first_inputs(run: Run) -> None:
     """Raises Incomplete if a run of an earlier release may have overwritten an input."""
+    if run.wf_run.switch_position:
+        return  # The switch has kept each input, or its heap has the value that has replaced it.
     if not version.RETRACEABLE_HISTORY.is_in(run.wf_run.machine_version) and (lost := _overwritten(run)):
         raise _lost(min(lost))
 
@@ -144,7 +148,11 @@ def _lost(name: str) -> Incomplete:
 
 
 def first_version(run: Run) -> Plan:
-    return history.record(run, run.threads[0], run.wf_run.first_position).version
+    """Returns the version with which the run has started or restarted, or which it has left at its last switch."""
+    first = history.record(run, run.threads[0], history.first_position(run))
+    return (
+        history.version_of(run, first.node_run.switch.old_wf_spec_id) if run.wf_run.switch_position else first.version
+    )
 
 
 def output(step: PastStep) -> VariableValue:

@@ -7,7 +7,7 @@ from konik.api.pb.retracing_pb2 import KeptRepair
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.host import RunHost
-from konik.statemachine.engines.python.retrace import history, outcomes
+from konik.statemachine.engines.python.retrace import history, last_switch, outcomes
 from konik.statemachine.engines.python.retrace.history import Ended, Incomplete, PastStep, Untraceable, Walk
 from konik.statemachine.engines.python.retrace.tracer import AT_STEP, BEFORE_STEP, FAILED, Tracer
 from konik.statemachine.engines.python.retrace.workspace import Workspace
@@ -23,7 +23,7 @@ class Pass(ABC):
 
     def __init__(self, run: Run, workspace: Workspace, *plans: Plan, as_of: int = 2**64) -> None:
         self.run, self.workspace, self.progress = run, workspace, workspace.progress
-        if not self.progress.traces:
+        if is_new := not self.progress.traces:
             if not history.is_whole(run):
                 raise history.dropped()
             outcomes.require_first_inputs(run)
@@ -32,6 +32,8 @@ class Pass(ABC):
         elif version.VALUE_IDENTITY.is_active(run.context.txn):
             outcomes.require_first_inputs(run)  # The run can overwrite one between two slices.
         self.tracers = [Tracer(run, *each) for each in zip(plans, self.progress.traces, workspace.heaps, strict=False)]
+        for tracer in self.tracers if is_new and run.wf_run.switch_position else ():
+            last_switch.repeat(tracer)
         self.is_over = False
         self._walk = Walk(run, self.progress, as_of)
 

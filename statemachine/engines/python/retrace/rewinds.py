@@ -3,7 +3,7 @@
 What handlers and operators have changed since is retraced on top of that heap. Anything that the rewind would lose
 needs a consent. If the present step cannot stop at once, or compensations are owed, the finished trace waits in the
 run's workspace. The step is cancelled, and the thread unwinds the compensations that it has registered since. The
-switch after that cannot fail.
+installation after that cannot fail.
 """
 
 from collections.abc import Iterable, Iterator, MutableSequence
@@ -36,12 +36,12 @@ from konik.statemachine.engines.python.retrace import (
     alignment,
     findings,
     history,
+    installation,
     losses,
     matching,
     outcomes,
     passes,
     readers,
-    switch,
     workspace,
 )
 from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
@@ -248,8 +248,8 @@ def _target(run: Run, request: RepairAction.Rewind) -> int:
     try:
         if request.HasField("step"):
             found = _latest(run, request.step)
-        elif 0 < request.position <= run.wf_run.first_position:
-            raise Untraceable("it has restarted since that step")
+        elif 0 < request.position <= history.first_position(run):
+            raise history.too_early(run)
         elif 0 < request.position <= main.current_node_position:
             found = history.record(run, main, request.position)
         else:
@@ -269,7 +269,7 @@ def _latest(run: Run, name: str) -> PastStep:
     main, seen = run.threads[0], set[str]()
     position = main.current_node_position
     for _ in range(limits.STEPS_SEARCHED_MAX):
-        if position <= run.wf_run.first_position:
+        if position <= history.first_position(run):
             known = ", ".join(sorted(seen)) or "none"
             raise invalid(
                 f"the run has taken no step {shortened(name)} outside branches and handlers; it has taken {known}"
@@ -318,7 +318,7 @@ def _begin(rewinding: _Rewinding, kept_count: int, *, has_owed: bool) -> None:
         run.wf_run.ClearField("aborted_handlers")
     wakeups.wake(run, 0)
     if not has_owed and _stops_at_once(last):
-        _switch(rewinding.earlier)
+        _install(rewinding.earlier)
         workspace.discard(run)
         return
     rewinding.workspace.store(run)
@@ -360,21 +360,21 @@ def takes_over(at: At) -> bool:
         return True
     space = workspace.stored(run)
     assert space is not None, "a rewind has lost its trace"
-    _switch(Tracer(run, run.plan, space.progress.traces[1], space.heaps[1]))
+    _install(Tracer(run, run.plan, space.progress.traces[1], space.heaps[1]))
     workspace.discard(run)
     return True
 
 
-def _switch(earlier: Tracer) -> None:
+def _install(earlier: Tracer) -> None:
     run = earlier.run
     main, cursor = run.threads[0], earlier.cursors[0]
     last = history.last_record(run, main)
-    switch.abandon(last, cursor.cut)
+    installation.abandon(last, cursor.cut)
     if last.failure is not None and failures.REWOUND in last.failure.classes:
         _hide_cancellation(last)
     kept.keep_repair(run, KeptRepair(abandoned_from=cursor.cut.position, abandoned_through=last.position))
-    switch.install(earlier, [main])
-    switch.continue_thread(run, main, cursor)
+    installation.install(earlier, [main])
+    installation.continue_thread(run, main, cursor)
     _end_rewind(run, main)
 
 

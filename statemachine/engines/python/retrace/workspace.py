@@ -12,6 +12,7 @@ from google.protobuf.message import Message
 from konik.api.pb.repairs_pb2 import RepairResult, StepVariables
 from konik.api.pb.retracing_pb2 import RetracingProgress
 from konik.statemachine import limits
+from konik.statemachine.engines.python.live.kept import read_part, write_part
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 
@@ -64,11 +65,13 @@ class Workspace:
 
 
 def purpose_of(run: Run, request: Message) -> bytes:
-    """A repair can change the history that has been retraced, and a run can restart or be replaced."""
+    """A repair can change the history that has been retraced, and a run can restart, switch or be replaced."""
     wf_run = run.wf_run
     facts = (
         f"{wf_run.repairs_made} {wf_run.restarts} {wf_run.incarnation} {wf_run.start_time.ToNanoseconds()} ".encode()
     )
+    if wf_run.switch_position:
+        facts += b"switched %d " % wf_run.switch_position
     return blake2b(run.prefix + facts + request.SerializeToString(deterministic=True), digest_size=16).digest()
 
 
@@ -110,18 +113,3 @@ def discard(run: Run) -> None:
     """Deletes the stored workspace, if there is one."""
     if run.context.txn.get(run.prefix + keys.PART_WORKSPACE + _PROGRESS) is not None:
         write_part(run, keys.PART_WORKSPACE, {})
-
-
-def read_part(run: Run, part: bytes) -> dict[bytes, bytes]:
-    prefix = run.prefix + part
-    found = {key[len(prefix) :]: value for key, value in run.context.txn.scan(prefix, keys.after(prefix))}
-    run.context.fuel += limits.FUEL_PER_PROGRAM * len(found)
-    return found
-
-
-def write_part(run: Run, part: bytes, content: dict[bytes, bytes]) -> None:
-    """Replaces all keys of a part of the run that has no indexes."""
-    old = read_part(run, part)
-    changed = [key for key in sorted(old.keys() | content.keys()) if old.get(key) != content.get(key)]
-    run.context.fuel += limits.FUEL_PER_WRITE * len(changed)
-    run.context.txn.write({run.prefix + part + key: content.get(key) for key in changed})

@@ -24,14 +24,13 @@ from konik.statemachine.engines.python.live import (
 )
 from konik.statemachine.engines.python.live.control import failure_holds, handler_failures
 from konik.statemachine.engines.python.live.steps import STEPS
-from konik.statemachine.engines.python.retrace import findings, history, outcomes, workspace
+from konik.statemachine.engines.python.retrace import findings, history, outcomes
 from konik.statemachine.engines.python.retrace.history import PastStep
 from konik.statemachine.engines.python.retrace.tracer import AT_STEP, FAILED, Tracer
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.plan.labels import label
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import failures, indexed_inputs, user_tasks
-from konik.statemachine.runs.events import external_events
 from konik.statemachine.runs.node_type import At, current_node
 from konik.statemachine.runs.nodes import sleep
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
@@ -149,7 +148,7 @@ def install(new: Tracer, present: list[ThreadRun]) -> None:
     """Replaces the heap, and gives the run, its threads and their Variables the tracer's version."""
     run, plan, old = new.run, new.plan, new.run.plan
     new.commit()
-    workspace.write_part(run, keys.PART_HEAP, new.heap.cells())
+    kept.write_part(run, keys.PART_HEAP, new.heap.cells())
     inputs = {name: outcomes.first_input(run, plan, name) for name in sorted(plan.programs.module.definitions.inputs)}
     outcomes.carry_inputs(run, plan)
     for name in sorted(old.programs.module.definitions.inputs - inputs.keys()):
@@ -164,7 +163,7 @@ def install(new: Tracer, present: list[ThreadRun]) -> None:
         thread.thread_spec_name = spec.name
         threads.save(run, thread)
     if plan.spec.id != run.wf_run.wf_spec_id:
-        _change_version(new)
+        migration.adopt_version(run, plan)
     for thread in present:
         migration.move_variables(run, thread)
     for thread in present:
@@ -179,13 +178,3 @@ def change_retention(run: Run, old: Plan) -> None:
         if old_ms is not None:
             timers.stop(run.context, old_ms, run.prefix + keys.PART_WF_RUN)
         run.start_retention()
-
-
-def _change_version(new: Tracer) -> None:
-    wf_run, handlers = new.run.wf_run, new.plan.entrypoint.interrupts
-    for pending in wf_run.pending_interrupts:
-        pending.handler_spec_name = handlers[pending.external_event_id.external_event_def_id.name]
-    wf_run.old_wf_spec_versions.append(wf_run.wf_spec_id)
-    wf_run.wf_spec_id.CopyFrom(new.plan.spec.id)
-    new.run.changed_versions()
-    wf_run.has_stored_interrupts = external_events.next_interrupt(new.run) is not None

@@ -1,0 +1,42 @@
+"""Gives a change from now on to a run that need not wait for its next round."""
+
+from konik.api.pb.repairs_pb2 import RepairAction, RepairResult
+from konik.statemachine import limits
+from konik.statemachine.engines.python.live import first_waits
+from konik.statemachine.engines.python.retrace import findings, moves
+from konik.statemachine.plan import reachability
+from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.plan.rounds.comparison import compare
+from konik.statemachine.rejection import invalid
+from konik.statemachine.runs import switch_rules
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
+
+
+def switch(run: Run, plan: Plan, request: RepairAction.Migrate, fuel: int) -> RepairResult:
+    """Does one slice. Raises INVALID_ARGUMENT."""
+    if plan.spec.id.name != run.wf_run.wf_spec_id.name:
+        raise invalid("a run can only switch to another version of its own workflow")
+    if run.wf_run.status in TERMINAL:
+        return _staying("it has ended")
+    if switch_rules.has_same_code(run.plan, plan):
+        return _staying("it has this code already")
+    if (verdict := first_waits.switch(run, plan, request.accept)) is not None:
+        return RepairResult(is_done=True, verdict=verdict)
+    if _is_before_loop(run, plan):
+        result = moves.migrate(run, plan, request, fuel)
+        if not result.is_done or result.verdict.moves:
+            return result
+    return _staying("it has yet to reach the start of a round")
+
+
+def _staying(text: str) -> RepairResult:
+    return RepairResult(is_done=True, verdict=findings.staying(text))
+
+
+def _is_before_loop(run: Run, plan: Plan) -> bool:
+    """Returns whether thread 0 can reach a loop, and is in none. A long history in a loop is not worth retracing."""
+    main, node_run = run.plan.entrypoint.name, run.node_run(run.threads[0])
+    start = main, node_run.continuation.node_name or node_run.node_name
+    ahead = reachability.reachable(run.plan, reachability.successors(run.plan, *start))
+    run.context.fuel += limits.FUEL_PER_PROGRAM * len(ahead)
+    return start not in ahead and any((main, head) in ahead for head in compare(run.plan, plan).loops)

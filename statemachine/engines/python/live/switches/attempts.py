@@ -1,0 +1,170 @@
+"""Tries to switch a run whose thread 0 is at the head of a loop. `prepare` changes nothing, and `apply` cannot fail."""
+
+from collections.abc import Collection, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from konik.api.pb.bulk_migration_pb2 import SwitchRule
+from konik.api.pb.internal_pb2 import KeptValue, SwitchOrigin
+from konik.api.pb.node_run_pb2 import Switch
+from konik.api.pb.repairs_pb2 import Finding, Verdict
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_run_pb2 import PendingSwitch
+from konik.statemachine import limits
+from konik.statemachine.engines.python.live import kept, migration, mirror, origins, pruning, wakeups
+from konik.statemachine.engines.python.live.control import interrupts
+from konik.statemachine.engines.python.live.inputs import GivenInputs
+from konik.statemachine.engines.python.live.switches import drafts
+from konik.statemachine.engines.python.live.switches.drafts import CannotSwitch, Draft
+from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.plan.rounds.carry import Carry, LoopVerdict, Remark
+from konik.statemachine.plan.rounds.comparison import compare
+from konik.statemachine.programs.session import ProgramFailed, Session
+from konik.statemachine.programs.storage.cells import name_key
+from konik.statemachine.runs import indexed_inputs, switch_reports, switch_rules
+from konik.statemachine.runs.permits import claims
+from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import VARIABLES, variable_part
+
+
+class Prepared(NamedTuple):
+    plan: Plan
+    carry: Carry
+    draft: Draft
+    origin: SwitchOrigin
+    old_inputs: dict[str, KeptValue]
+
+
+def heads(run: Run, rule: SwitchRule) -> frozenset[str]:
+    """Returns the programs before which thread 0 stops for an attempt."""
+    if run.threads[0].HasField("pending_failure") or run.wf_run.HasField("rewind"):
+        return frozenset()  # Its next step will not start.
+    return frozenset(compare(run.plan, switch_rules.target(run.context, rule)).loops)
+
+
+def at_head(run: Run, rule: SwitchRule, head: str) -> Switch | None:
+    """Returns the row for the history, or None if the run keeps its version. No evaluator may be open."""
+    plan = switch_rules.target(run.context, rule)
+    verdict, prepared = prepare(run, plan, head, rule.accept, run.now_ms)
+    if prepared is None:
+        note_refusal(run, plan, verdict, rule.accept)
+        return None
+    return apply(run, prepared)
+
+
+def note_refusal(run: Run, plan: Plan, verdict: Verdict, accept: Collection[str]) -> None:
+    obstacles = switch_reports.obstacles(verdict, accept)[: limits.FINDINGS_MAX]
+    run.wf_run.pending_switch.CopyFrom(PendingSwitch(wf_spec_id=plan.spec.id, obstacles=obstacles))
+    run.save()
+
+
+def refusal(reason: CannotSwitch) -> Verdict:
+    return Verdict(kind=Verdict.STAYS, findings=[Finding(kind=Verdict.STAYS, text=reason.text, place=reason.place)])
+
+
+def prepare(run: Run, plan: Plan, head: str, accept: Sequence[str], ms: int) -> tuple[Verdict, Prepared | None]:
+    """Computes the heap with which the run would begin its round in `plan`, at the time `ms`."""
+    run.context.fuel += limits.FUEL_PER_NODE
+    pinned = {kept.name_in(run.plan, run, name) for name in kept.assigned_since(run, 0)}
+    origin = SwitchOrigin(head=head, pinned=sorted(pinned & run.plan.entrypoint.variables.keys()), time_ms=ms)
+    loop = loop_of(origin, run.plan, plan)
+    verdict = switch_reports.of_loop(loop, accept)
+    if loop.carry is None or not verdict.moves:
+        return verdict, None
+    try:
+        _require_idle(run, plan)
+        return verdict, _draft(run, plan, loop.carry, origin)
+    except CannotSwitch as reason:
+        return refusal(reason), None
+
+
+def loop_of(origin: SwitchOrigin, old: Plan, new: Plan) -> LoopVerdict:
+    compared = compare(old, new, frozenset(origin.pinned))
+    return compared.loops.get(origin.head) or LoopVerdict(
+        "", "", None, compared.obstacles or (Remark("its loop is gone"),)
+    )
+
+
+def _require_idle(run: Run, plan: Plan) -> None:
+    """All threads share the heap, so none of the old version may run afterwards."""
+    wf_run = run.wf_run
+    if run.migration is not None:
+        raise CannotSwitch("it has a migration plan")
+    if interrupts.handlers(run) or wf_run.aborted_handlers:
+        raise CannotSwitch("it has an unfinished handler")
+    queued = {each.external_event_id.external_event_def_id.name for each in wf_run.pending_interrupts}
+    new = {(each.external_event_def_id.name, each.replies) for each in plan.entrypoint.spec.interrupt_defs}
+    for each in run.plan.entrypoint.spec.interrupt_defs:
+        event = each.external_event_def_id.name
+        if (event in queued or wf_run.has_stored_interrupts) and (event, each.replies) not in new:
+            raise CannotSwitch(f"it has queued events, and the new code has no handler for {event}")
+
+
+def _draft(run: Run, plan: Plan, carry: Carry, origin: SwitchOrigin) -> Prepared:
+    if (problem := migration.misread_input(run, plan, list(carry.inputs))) is not None:
+        raise CannotSwitch(problem)
+    old, new = (each.programs.module.definitions.inputs for each in (run.plan, plan))
+    first = origins.first_inputs(run)
+    origin.inputs.extend(sorted(old))
+    inputs = {name: each.value for name, each in first.items() if name in new}
+    for name in sorted(new - old):
+        if (restored := _restored_input(run, plan, name)) is not None:
+            origin.inputs.append(name)
+        inputs[name] = restored or plan.entrypoint.variables[name].var_def.default_value
+    draft = Draft(run, {name: each.value for name, each in first.items()}, origin.time_ms)
+    drafts.carry_over(draft, run.plan, plan, carry, inputs)
+    return Prepared(plan, carry, draft, origin, first)
+
+
+def _restored_input(run: Run, new: Plan, name: str) -> VariableValue | None:
+    """Returns the value of a parameter that an earlier version has had, as after a rollback. Raises CannotSwitch."""
+    if (first := origins.kept_input(run, name)) is None:
+        return None
+    if not first.masked or run.wf_run.masked or new.entrypoint.types[name].masked:
+        session = Session(new.programs.module, GivenInputs(run.context, {name: first.value}))
+        with suppress(ProgramFailed):
+            session.as_declared(0, name, is_strict=False)
+            return first.value
+    raise CannotSwitch(f"it has an earlier value for the parameter `{name}`, which has another type or a mask")
+
+
+def apply(run: Run, prepared: Prepared) -> Switch:
+    """Gives the run the new version. The caller moves thread 0 to a NodeRun with the returned row."""
+    plan, carry, draft, origin, old_inputs = prepared
+    old, wf_run, main = run.plan, run.wf_run, run.threads[0]
+    assert wakeups.first(run, wakeups.LIVE) is None, "a run switches while one of its threads is live"
+    origin.sequence = kept.next_sequence(run)
+    origins.store(run, origin, old_inputs)
+    run.context.txn.write({run.prefix + keys.PART_HEAP + key: cell for key, cell in sorted(draft.changes.items())})
+    run.context.fuel += limits.FUEL_PER_WRITE * len(draft.changes)
+    wf_run.switch_position = main.current_node_position + 1
+    wf_run.threads_before_switch, wf_run.switched_round_ms = wf_run.greatest_threadrun_number, origin.time_ms
+    main.wf_spec_id.CopyFrom(plan.spec.id)
+    main.thread_spec_name = plan.entrypoint.name
+    migration.adopt_version(run, plan)
+    _update_variables(run, old, draft)
+    pruning.on_migrated(run, old)
+    if old.has_blocks and not plan.has_blocks:  # Otherwise the next step releases what it does not need.
+        claims.release(run.context, run.id_of(main))
+    if wf_run.has_stored_interrupts:
+        wakeups.wake(run, 0)
+    row = Switch(old_wf_spec_id=old.spec.id, node_name=carry.target, source=carry.source, place=carry.place)
+    for each in carry.variables:
+        getattr(row, "added" if each.kind == "new" else each.kind).append(each.name)
+    return row
+
+
+def _update_variables(run: Run, old: Plan, draft: Draft) -> None:
+    """Renders only what has changed, so a large value that is kept costs nothing here."""
+    main, before, after = run.threads[0], old.entrypoint.variables, run.plan.entrypoint.variables
+    for name in sorted(before.keys() - after.keys()):
+        run.context.remove(VARIABLES, run.prefix + variable_part(0, name))
+    migration.move_variables(run, main)
+    changed = [name for name in after if name_key(0, name) in draft.changes or after[name] != before.get(name)]
+    in_heap = [name for name in changed if draft.get(name_key(0, name)) is not None]
+    # A new input first gets its value, which the mirror keeps if the setup has then assigned another.
+    mirror.rebuild(run, main, draft.inputs, (), draft.inputs.keys() - old.programs.module.definitions.inputs)
+    mirror.rebuild(run, main, draft.inputs, in_heap, changed)
+    run.context.fuel += limits.FUEL_PER_VARIABLE * len(after)
+    indexed_inputs.update(run)

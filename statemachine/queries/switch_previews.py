@@ -1,0 +1,75 @@
+"""Says how the WfRuns of each version would switch to another, and which WfRun has yet to."""
+
+from collections.abc import Collection, Iterable, Iterator
+from itertools import chain, islice
+
+from konik.api.pb.bulk_migration_pb2 import MigrationPreview, VersionSwitch
+from konik.api.pb.ids_pb2 import WfSpecId
+from konik.api.pb.wf_run_pb2 import PendingSwitch, WfRun
+from konik.statemachine import limits
+from konik.statemachine.context import Reader
+from konik.statemachine.definitions import version_ids
+from konik.statemachine.indexing import indexes
+from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.runs import migration_reports, switch_reports, switch_rules
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import wf_spec_key
+
+
+def preview(reader: Reader, plan: Plan, accept: Collection[str], only: WfRun | None = None) -> MigrationPreview:
+    """It reads no WfRun, and a limited number of index keys."""
+    name = plan.spec.id.name
+    page = MigrationPreview(rule=switch_rules.find(reader, name))
+    for id, count in _counts(reader, name) if only is None else [(only.wf_spec_id, 1)]:
+        if not switch_rules.has_same_code(old := _plan(reader, id), plan):
+            found = switch_reports.of_version(old, plan, accept)
+            found.wf_runs, found.has_more = min(count, limits.WF_RUNS_COUNTED_MAX), count > limits.WF_RUNS_COUNTED_MAX
+            page.switches.append(found)
+    return added_up([page])
+
+
+def _counts(reader: Reader, name: str) -> Iterator[tuple[WfSpecId, int]]:
+    for id in version_ids(reader, name):
+        prefixes = (
+            indexes.wf_runs(reader.tenant, name, id.major_version, id.revision, status)
+            for status in migration_reports.UNFINISHED
+        )
+        entries = chain.from_iterable(reader.scan(each, keys.after(each)) for each in prefixes)
+        if count := len(list(islice(entries, limits.WF_RUNS_COUNTED_MAX + 1))):
+            yield id, count
+
+
+def added_up(pages: Iterable[MigrationPreview]) -> MigrationPreview:
+    """Merges the previews of the partitions. The first has the latest rule."""
+    pages, versions = list(pages), dict[tuple[int, int], VersionSwitch]()
+    for each in (each for page in pages for each in page.switches):
+        if (total := versions.setdefault((each.wf_spec_id.major_version, each.wf_spec_id.revision), each)) is not each:
+            total.wf_runs += each.wf_runs
+            total.has_more |= each.has_more
+    rule = pages[0].rule if pages[0].HasField("rule") else None
+    return MigrationPreview(switches=[versions[each] for each in sorted(versions, reverse=True)], rule=rule)
+
+
+def show_pending(reader: Reader, wf_run: WfRun) -> None:
+    """Makes `pending_switch` follow the present rule. The stored one has only the WfRun's latest refusal."""
+    is_live = wf_run.status in migration_reports.UNFINISHED and bool(wf_run.thread_runs)
+    has_rule = is_live and switch_rules.find(reader, wf_run.wf_spec_id.name) is not None
+    rule = switch_rules.covering(reader, _plan(reader, wf_run.wf_spec_id)) if has_rule else None
+    if rule is None:
+        wf_run.ClearField("pending_switch")
+        return
+    report = switch_reports.of_version(_plan(reader, wf_run.wf_spec_id), switch_rules.target(reader, rule), rule.accept)
+    pending = PendingSwitch(wf_spec_id=rule.wf_spec_id)
+    if not report.verdict.moves:
+        for verdict in (report.verdict, *(each.verdict for each in report.loops)):
+            found = switch_reports.obstacles(verdict, rule.accept)
+            pending.obstacles.extend([each for each in found if each not in pending.obstacles])
+    elif wf_run.pending_switch.wf_spec_id == rule.wf_spec_id:
+        pending.obstacles.extend(each for each in wf_run.pending_switch.obstacles if each.consent not in rule.accept)
+    wf_run.pending_switch.CopyFrom(pending)
+
+
+def _plan(reader: Reader, id: WfSpecId) -> Plan:
+    plan = reader.plan(wf_spec_key(reader.tenant, id))
+    assert plan is not None, "the WfSpec of a WfRun is gone"
+    return plan

@@ -1,0 +1,58 @@
+"""Turns the comparison of two versions' loops into the messages that clients get."""
+
+from collections.abc import Collection, Iterable
+
+from konik.api.pb.bulk_migration_pb2 import VersionSwitch
+from konik.api.pb.repairs_pb2 import Finding, Verdict
+from konik.statemachine.plan import reachability
+from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.plan.rounds.carry import LoopVerdict, Remark
+from konik.statemachine.plan.rounds.comparison import compare
+
+
+def of_version(old: Plan, new: Plan, accept: Collection[str]) -> VersionSwitch:
+    """It has no count of runs yet."""
+    compared = compare(old, new)
+    verdict = _verdict(compared.obstacles, (), compared.notes)
+    report = VersionSwitch(wf_spec_id=old.spec.id, verdict=verdict)
+    for each in compared.loops.values():
+        shown = each.carry or each
+        loop = report.loops.add(source=shown.source, place=shown.place, verdict=of_loop(each, accept))
+        if each.carry is not None:
+            loop.switches_at_wait = bool(each.carry.waits)
+            for it in each.carry.variables:
+                loop.variables.add(kind=it.kind.upper(), name=it.name, place=it.place, source=it.source)
+    # A run in a loop that cannot switch is not kept if it gets to another one, such as the loop around it.
+    loops = {(old.entrypoint.name, head): each.verdict for head, each in zip(compared.loops, report.loops, strict=True)}
+    switching = {head for head in loops if loops[head].moves}
+    blocked = (head for head in loops if head not in switching)
+    keeping = [loops[head] for head in blocked if switching.isdisjoint(reachability.reachable(old, [head]))]
+    report.verdict.moves = bool(switching) and not keeping
+    report.verdict.kind = max(each.kind for each in (verdict, *keeping))
+    return report
+
+
+def of_loop(loop: LoopVerdict, accept: Collection[str]) -> Verdict:
+    if loop.carry is None:
+        return _verdict(loop.obstacles, (), ())
+    verdict = _verdict((), loop.carry.consents, loop.carry.notes)
+    verdict.moves = not obstacles(verdict, accept)
+    return verdict
+
+
+def obstacles(verdict: Verdict, accept: Collection[str]) -> list[Finding]:
+    """Returns the findings that keep a run in its version."""
+    return [
+        each
+        for each in verdict.findings
+        if each.kind == Verdict.STAYS or (each.kind == Verdict.DIFFERS and each.consent not in accept)
+    ]
+
+
+def _verdict(refusals: Iterable[Remark], consents: Iterable[Remark], notes: Iterable[Remark]) -> Verdict:
+    found = [
+        Finding(kind=kind, text=each.text, place=each.place, consent=each.consent)
+        for kind, remarks in ((Verdict.STAYS, refusals), (Verdict.DIFFERS, consents), (Verdict.RECOMPUTED, notes))
+        for each in remarks
+    ]
+    return Verdict(kind=found[0].kind if found else Verdict.SAME, findings=found)

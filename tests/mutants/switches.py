@@ -1,0 +1,44 @@
+"""Changes from now on, one rule broken in each."""
+
+from tests.mutants.mutant import Mutant
+
+ENGINE = "konik.statemachine.engines.python"
+TESTS = "workflows/switches/"
+
+MUTANTS = (
+    Mutant(
+        "a rollback stops further switches",
+        "konik.statemachine.commands.definitions.wf_specs",
+        "switch_rules.on_registering(context, successor)",
+        "pass",
+        TESTS + "test_rules.py::test_a_rollback_stops_further_switches",
+    ),
+    Mutant(
+        "a switch does not recompute a variable that an operator has set",
+        f"{ENGINE}.live.switches.attempts",
+        "frozenset(origin.pinned)",
+        "frozenset()",
+        TESTS + "test_carried_state.py::test_a_variable_that_an_operator_has_set_is_never_recomputed",
+    ),
+    Mutant(
+        "the timer in a race keeps its start through a switch",
+        f"{ENGINE}.live.transitions",
+        '_time_before_switch(at) if at.plan.kind == "entrypoint" else 0',
+        "0",
+        TESTS + "test_first_waits.py::test_the_timer_of_a_race_keeps_its_start_through_two_switches_and_is_retraced",
+    ),
+    Mutant(
+        "a switch does not take back a round that has begun",
+        f"{ENGINE}.live.first_waits",
+        "_require_same_start(at, branches, trial)",
+        "pass",
+        TESTS + "test_first_waits.py::test_a_round_whose_start_would_now_differ_is_finished",
+    ),
+    Mutant(
+        "the heap of a switch does not depend on earlier tasks",
+        f"{ENGINE}.live.origins",
+        "cells.standalone(host, key, cell)",
+        "cell",
+        TESTS + "test_later_repairs.py::test_a_large_result_from_before_the_switch_outlasts_its_task",
+    ),
+)

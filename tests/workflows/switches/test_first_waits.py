@@ -1,0 +1,120 @@
+"""A run that stands at the first wait of a round switches without finishing that round."""
+
+import pytest
+
+from konik.sdk import first, interrupt, sleep, wait_until
+from tests.workflows.retracing.library import DAY, HOUR, charge, deploy, made, moved, note, paid
+from tests.workflows.switches.subscriptions import charged, from_now_on, obstacles
+
+
+def every(days, cents):
+    def subscription():
+        while True:
+            sleep(days * DAY)
+            charge(cents)
+
+    return subscription
+
+
+def chat(user: str):
+    while True:
+        said = first(lambda: moved.wait(user), lambda: sleep(3 * DAY))
+        note(f"old {said}")
+
+
+def paid_chat(user: str):
+    while True:
+        said = first(lambda: moved.wait(user), lambda: paid.wait(user), lambda: sleep(3 * DAY))
+        note(f"new {said}")
+
+
+@pytest.mark.parametrize("days", [3, 4])
+def test_a_sleep_keeps_its_start(started, days):
+    cluster, _ = started(every(3, 10))
+    cluster.skip(DAY)
+    from_now_on(cluster, every(days, 12))
+    assert charged(cluster, days - 1.1) == []
+    assert charged(cluster, 0.1) == [12]
+
+
+def test_a_race_gets_its_new_event_at_once_and_keeps_the_old_one(started):
+    cluster, _ = started(chat, "ada")
+    from_now_on(cluster, paid_chat)
+    cluster.send(paid, "ada", 5)
+    cluster.send(moved, "ada", "Rome")
+    assert made(cluster) == ["note new 5", "note new Rome"]
+
+
+def test_the_timer_of_a_race_keeps_its_start_through_two_switches_and_is_retraced(started):
+    cluster, run = started(chat, "ada")
+    for new in (paid_chat, chat):
+        cluster.skip(DAY)
+        from_now_on(cluster, new)
+    cluster.skip(23 * HOUR)
+    deploy(cluster, chat, retention=DAY)
+    assert (run.migrate().moved, made(cluster)) == (1, [])
+    cluster.skip(HOUR)
+    assert (made(cluster), len(run.read().old_wf_spec_versions)) == (["note old None"], 3)
+
+
+def test_a_paused_run_switches_when_it_resumes(started):
+    cluster, run = started(chat, "ada")
+    cluster.pause(run)
+    from_now_on(cluster, paid_chat)
+    assert obstacles(run) == ["it is paused"]
+    cluster.resume(run)
+    cluster.send(paid, "ada", 5)
+    assert made(cluster) == ["note new 5"]
+
+
+def test_an_event_that_has_reached_the_old_wait_is_handled_by_the_old_code(started):
+    cluster, run = started(chat, "ada")
+    cluster.pause(run)
+    cluster.send(moved, "ada", "Rome")
+    from_now_on(cluster, paid_chat)
+    cluster.send(paid, "ada", 5)
+    cluster.resume(run)
+    assert made(cluster) == ["note old Rome", "note new 5"]
+
+
+@pytest.mark.parametrize("values", [{"is_active": False}, {"days": 5}])
+def test_a_round_whose_start_would_now_differ_is_finished(started, values):
+    def adjustable(cents):
+        def subscription(is_active: bool, days: int):
+            while is_active:
+                sleep(days * DAY)
+                charge(cents)
+
+        return subscription
+
+    cluster, run = started(adjustable(10), True, 1)
+    run.set(**values)
+    from_now_on(cluster, adjustable(12))
+    assert charged(cluster) == [10]
+
+
+def test_a_run_switches_when_the_handler_that_has_kept_it_ends(started):
+    def serving(text):
+        def server():
+            asked = ""
+
+            @interrupt(moved, pauses=False)
+            def on_moved(to: str) -> None:
+                nonlocal asked
+                asked = to
+                wait_until(lambda: not asked)
+                sleep(HOUR)
+
+            while True:
+                wait_until(lambda: asked != "")  # noqa: B023
+                note(f"{text} {asked}")
+                asked = ""
+
+        return server
+
+    cluster, run = started(serving("old"))
+    cluster.interrupt(run, moved, "Rome")
+    from_now_on(cluster, serving("new"))
+    cluster.skip(HOUR)
+    cluster.interrupt(run, moved, "Oslo")
+    assert made(cluster) == ["note old Rome", "note new Oslo"]
