@@ -112,6 +112,21 @@ CASES = {
         for statement in ("seats = compute(len(label))", "note(str(1 // len(label)))")
     },
     "a fix at the end of a hold": ("note(key[9])", "paid.wait(key)", [(3_600, MOVE)]),
+    "another deadline for a rescued step that waits for its permit": (
+        "with timeout(timedelta(minutes=10)), hourly():\n    flaky(2)",
+        "with timeout(timedelta(minutes=20)), hourly():\n    flaky(2)",
+        [(180, "rescue"), (240, MOVE)],
+    ),
+    "another deadline for the hold of a wait that has timed out during a pause": (
+        "with timeout(timedelta(minutes=10)):\n    paid.wait(key, timeout=timedelta(minutes=2))",
+        "with timeout(timedelta(minutes=20)):\n    paid.wait(key, timeout=timedelta(minutes=2))",
+        [(60, "pause"), (180, MOVE)],
+    ),
+    "a failed step whose new deadline has passed while it waits for its permit": (
+        "with timeout(timedelta(minutes=10)), hourly():\n    flaky(2)",
+        "with timeout(timedelta(minutes=4)), hourly():\n    flaky(2)",
+        [(180, "rescue"), (300, MOVE)],
+    ),
     "a wait that takes the place of a hold": ("note(key[9])", "paid.wait(key)", [(60, MOVE)]),
     **{
         f"a lower limit for {group}": (
@@ -168,6 +183,7 @@ STAYING = [name for name in CASES if name.startswith("a failed")]
 
 def version(body, options):
     tasks = f"{DEFINITIONS['flaky']}\n{DEFINITIONS['slow']}\n"
+    tasks += 'hourly = Limit("hourly", concurrent=2, rate=Rate(1, per=timedelta(hours=1)))\n'
     return Version(f"{HEADER}{tasks}@workflow({options})\ndef flow(key: str) -> None:\n{indent(body, '    ')}\n")
 
 

@@ -48,7 +48,8 @@ def reset(at: At, deadline_ms: int | None, timeout_ms: int | None) -> None:
         else:
             set_timestamp(getattr(at.node_run, field), time_ms)
     if (due_ms := node_runs.due_ms(at.node_run)) is not None:
-        node_runs.start_timer(at, due_ms)
+        if due_ms > at.run.now_ms or not at.node_run.HasField("cancellation"):
+            node_runs.start_timer(at, due_ms)
 
 
 def cancel(at: At, failure: Failure) -> None:

@@ -24,7 +24,7 @@ from konik.statemachine.engines.python.live import (
 )
 from konik.statemachine.engines.python.live.control import failure_holds, handler_failures
 from konik.statemachine.engines.python.live.steps import STEPS
-from konik.statemachine.engines.python.retrace import findings, history, outcomes
+from konik.statemachine.engines.python.retrace import findings, history, open_steps, outcomes
 from konik.statemachine.engines.python.retrace.history import PastStep
 from konik.statemachine.engines.python.retrace.tracer import AT_STEP, FAILED, Tracer
 from konik.statemachine.plan.compiled import NodePlan, Plan
@@ -96,6 +96,8 @@ def carry_over(last: PastStep, old: Tracer, new: Tracer) -> None:
         node_run.failures[-1].classes[:] = outcomes.failure(last, new.plan).classes
     if node_run.HasField("continuation"):
         _aim(node_run.continuation, cursor)
+        if node_run.HasField("deadline") and open_steps.awaits_permits(last):
+            timeouts.reset(last, next((each.due_ms for each in cursor.alarms), None), None)
     is_there = cursor.state == AT_STEP or last.plan.kind == node.kind == "nop"
     migration.relabel(last.run, node_run, cursor.thread_spec, node.name if is_there else entrypoint)
     if node_run.status not in TERMINAL and cursor.state == AT_STEP and own.alarms != cursor.alarms:
@@ -133,7 +135,8 @@ def _change_hold(at: At, cursor: TraceCursor, old_hold_ms: int) -> None:
 
 def _set_alarms(step: PastStep, old: Iterable[TraceCursor.Alarm], new: Iterable[TraceCursor.Alarm]) -> None:
     due = {each.kind: each.due_ms for each in new}
-    if not step.node_run.HasField("cancellation"):
+    # A cancelled step still needs its deadline, which ends the hold of its failure.
+    if not step.node_run.HasField("cancellation") or version.WHOLE_REQUESTS.is_active(step.run.context.txn):
         timeouts.reset(step, due.get(Alarm.DEADLINE), due.get(Alarm.TIMEOUT))
     if Alarm.END_OF_SLEEP in due:
         sleep.schedule(step, max(due[Alarm.END_OF_SLEEP], 0))

@@ -247,6 +247,8 @@ def _conclude(compared: VersionComparison) -> bool:
             compared.add(finding)
         for finding in reordering.compare(compared.progress, compared.own, compared.new):
             compared.add(finding)
+        for finding in open_steps.postponed_deadlines(compared.own, compared.new, lasts):
+            compared.add(finding)
         for finding in open_steps.missed_events(compared.new, lasts):
             compared.add(finding)
     skips.check_undos_ahead(compared.progress, compared.own, compared.new)

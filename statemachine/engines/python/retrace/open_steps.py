@@ -12,7 +12,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from konik.api.pb.enums_pb2 import TASK_PENDING, TASK_SCHEDULED
+from konik.api.pb.enums_pb2 import RUNNING, TASK_PENDING, TASK_SCHEDULED
 from konik.api.pb.repairs_pb2 import Finding
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.statemachine import limits, version
@@ -22,7 +22,7 @@ from konik.statemachine.engines.python.live import migration
 from konik.statemachine.engines.python.live.steps import STEPS, task, waits
 from konik.statemachine.engines.python.retrace import alignment, findings, history, outcomes
 from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
-from konik.statemachine.engines.python.retrace.tracer import AT_STEP, Tracer
+from konik.statemachine.engines.python.retrace.tracer import AT_STEP, BEFORE_STEP, Tracer
 from konik.statemachine.plan import reachability
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.plan.labels import label
@@ -139,6 +139,31 @@ def _require_blocks(old: Node, new: Node, earlier: Sequence[Finding], place: str
         if (each.limit, each.key.literal_value) not in held and each.limit not in named:
             text = f"it has no permit of {each.limit}, under which the new code takes its open step; try again later"
             raise Untraceable(text, place)
+
+
+def awaits_permits(last: PastStep) -> bool:
+    """Returns whether a repaired thread waits before its next step, under the deadline of that step."""
+    node_run = last.node_run
+    if not node_run.HasField("continuation") or node_run.continuation.HasField("failure") or node_run.failures:
+        return False
+    is_timed = node_run.HasField("deadline") or (last.thread.status == RUNNING and last.run.may_have_blocks)
+    return is_timed and version.WHOLE_REQUESTS.is_active(last.run.context.txn)
+
+
+def postponed_deadlines(own: Tracer, new: Tracer, lasts: Sequence[PastStep]) -> Iterator[Finding]:
+    """Notes those deadlines in the cursors, and yields what changes."""
+    for last in filter(awaits_permits, lasts):
+        number, now_ms = last.thread.number, last.run.now_ms
+        for tracer in (own, new):
+            cursor = tracer.cursors[number]
+            del cursor.alarms[:]
+            if cursor.state == BEFORE_STEP:
+                request = requests.of(tracer.node(cursor), tracer.evaluator(number), now_ms, is_refused=True)
+                cursor.alarms.extend(request.alarms)
+        old, alarms, step = own.cursors[number].alarms, new.cursors[number].alarms, new.node(new.cursors[number])
+        if old != alarms:
+            has_passed = any(each.due_ms <= now_ms for each in (*old, *alarms))
+            yield findings.timing(step) if has_passed else findings.change("a timer changes", findings.place_of(step))
 
 
 def missed_events(new: Tracer, lasts: Sequence[PastStep]) -> Iterator[Finding]:

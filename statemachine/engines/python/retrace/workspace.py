@@ -52,7 +52,9 @@ class Workspace:
 
     def start_again(self) -> None:
         """Begins a further pass. The next `store` also deletes the cells of earlier slices."""
-        self.progress = RetracingProgress(purpose=self.progress.purpose, still_failing=self.progress.still_failing)
+        old = self.progress
+        refusal = old.refusal if old.HasField("refusal") else None
+        self.progress = RetracingProgress(purpose=old.purpose, still_failing=old.still_failing, refusal=refusal)
         for heap in self.heaps:
             heap.written |= dict.fromkeys(heap.cells())
 
