@@ -33,6 +33,9 @@ CHANGE_FEED: Final = 3
 CANCELLED_JOBS: Final = 4
 """The first version of the state machine that cancels bulk jobs."""
 
+SWITCHES: Final = 4
+"""The first version of the state machine whose runs switch to new code at the next round of a loop."""
+
 LANGUAGE: Final = 4
 """The newest language version. A language version has the number of the state machine that introduced it."""
 

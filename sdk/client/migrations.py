@@ -14,7 +14,7 @@ from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client import jobs, repairs, switches
-from konik.sdk.client.machine_version import REPAIRS, require_version
+from konik.sdk.client.machine_version import REPAIRS, SWITCHES, require_version
 from konik.sdk.client.migration_reports import VERDICTS, Finding, MigrationGroup, MigrationReport, group_of
 from konik.sdk.client.searches import pages
 from konik.sdk.errors import NotFound, WorkflowError, abridged
@@ -78,7 +78,7 @@ def consents(accept: str | Iterable[str]) -> list[str]:
 
 async def require_migrations(client: "ApiClient", *, from_now_on: bool = False) -> None:
     if from_now_on:
-        await require_version(client, "a change from now on", needed=switches.SWITCHES)
+        await require_version(client, "a change from now on", needed=SWITCHES)
     await require_version(client, "migrating runs", needed=REPAIRS)
 
 

@@ -57,12 +57,17 @@ class Recording:
     children: "list[Recording]" = field(default_factory=list)
 
     def require_complete(self) -> None:
-        """Raises ValueError if the run, or a child, has restarted or dropped a part of its history."""
+        """Raises ValueError if the run, or a child, has restarted, switched, or dropped a part of its history."""
         if self.run.restarts:
             raise ValueError(
                 f"the run {wf_run_id_text(self.run.id)} cannot be replayed, because it has restarted, and a restart "
                 "discards the first inputs and old steps. Record a run that has not restarted yet, or check live runs "
                 "with `konik deploy --migrate --dry-run`"
+            )
+        if self.run.switch_position:
+            raise ValueError(
+                f"the run {wf_run_id_text(self.run.id)} cannot be replayed, because it has switched to new code, so no "
+                "single version has taken its steps. Record a run that has not switched"
             )
         if dropped := dropped_steps(self.steps) + self.run.handlers_dropped:
             raise ValueError(

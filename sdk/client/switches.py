@@ -9,16 +9,13 @@ from typing import TYPE_CHECKING, Final, Literal
 from konik.api.pb import bulk_migration_pb2 as pb
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.repairs_pb2 import Verdict
-from konik.sdk.client.machine_version import active_language
+from konik.sdk.client.machine_version import SWITCHES, active_language
 from konik.sdk.client.migration_reports import CarriedVariable, LoopSwitch, MigrationGroup, findings_of, group_of
 from konik.sdk.errors import NotFound, PermissionDenied
 from konik.sdk.ids import wf_run_id
 
 if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import ApiClient
-
-SWITCHES: Final = 4
-"""The first version of the state machine whose runs switch to new code at the next round of a loop."""
 
 _KINDS: Final[dict[int, Literal["kept", "recomputed", "new", "dropped"]]] = {
     pb.VersionSwitch.Variable.KEPT: "kept",
@@ -31,12 +28,7 @@ _KINDS: Final[dict[int, Literal["kept", "recomputed", "new", "dropped"]]] = {
 async def switch(client: "ApiClient", migration: pb.PreviewMigrationRequest, *, dry_run: bool) -> list[MigrationGroup]:
     """Sets the workflow's rule, and starts the job for the runs that can switch at once. It waits for no run."""
     request = _from_now_on(migration)
-    action, preview = request.migrate, await client.call("PreviewMigration", request, pb.MigrationPreview)
-    # A repeated deploy of the same code must not stop the switches that an earlier consent has allowed.
-    is_repeated = preview.rule.wf_spec_id == action.wf_spec_id and not request.HasField("candidate")
-    if is_repeated and (earlier := [each for each in preview.rule.accept if each not in action.accept]):
-        action.accept.extend(earlier)
-        preview = await client.call("PreviewMigration", request, pb.MigrationPreview)
+    action, preview = request.migrate, await _preview(client, request)
     if not dry_run:
         rule = pb.SwitchRule(wf_spec_id=action.wf_spec_id, accept=action.accept)
         await client.call("PutSwitchRule", rule, pb.SwitchRule)
@@ -62,6 +54,19 @@ async def could_switch(
     return False
 
 
+async def _preview(client: "ApiClient", request: pb.PreviewMigrationRequest) -> pb.MigrationPreview:
+    """If the workflow's rule already has the request's version, this adds the rule's consents to the request.
+
+    Otherwise a repeated deploy of the same code would stop the switches that an earlier consent has allowed.
+    """
+    action, preview = request.migrate, await client.call("PreviewMigration", request, pb.MigrationPreview)
+    is_repeated = preview.rule.wf_spec_id == action.wf_spec_id and not request.HasField("candidate")
+    if is_repeated and (earlier := [each for each in preview.rule.accept if each not in action.accept]):
+        action.accept.extend(earlier)
+        return await client.call("PreviewMigration", request, pb.MigrationPreview)
+    return preview
+
+
 def _from_now_on(migration: pb.PreviewMigrationRequest) -> pb.PreviewMigrationRequest:
     request = deepcopy(migration)
     request.migrate.from_now_on, request.migrate.failed = True, False
@@ -72,7 +77,7 @@ def _from_now_on(migration: pb.PreviewMigrationRequest) -> pb.PreviewMigrationRe
 def _group(version: pb.VersionSwitch) -> MigrationGroup:
     id, loops = version.wf_spec_id, tuple(map(_loop, version.loops))
     group = group_of(id.name, version.verdict, version.wf_runs, ())
-    findings = tuple(dict.fromkeys(finding for each in (group, *loops) for finding in each.findings))
+    findings = tuple(dict.fromkeys([*group.findings, *(each for loop in loops for each in loop.findings)]))
     number = f"{id.major_version}.{id.revision}"
     return replace(group, findings=findings, version=number, has_more=version.has_more, loops=loops)
 

@@ -131,5 +131,9 @@ def _as_data(page: Page) -> dict[str, Any]:
         "steps": [as_dict(step) for step in page.history.node_runs[-STEPS_MAX:]],
         "dropped_steps": page.history.dropped_steps,
         "variables": {each.id.name: as_dict(each.value) for each in page.variables},
+        "switches": [
+            {"step": as_dict(step), "variables": {each.name: as_dict(each.before) for each in carried.variables}}
+            for step, carried in page.switches
+        ],
         "open_tasks": [as_dict(step.task) for step in page.waits if step.task is not None],
     }

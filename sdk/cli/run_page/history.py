@@ -52,6 +52,10 @@ class History:
         return [each for each in self.node_runs if _is_step(each)]
 
     @property
+    def switches(self) -> list[NodeRun]:
+        return [each for each in self.node_runs if each.HasField("switch")]
+
+    @property
     def dropped_steps(self) -> int:
         return dropped_steps(self.node_runs)
 
@@ -96,7 +100,7 @@ def as_written(error: str) -> str:
 
 def _is_step(step: NodeRun) -> bool:
     if is_program(step):
-        return step.status == RUNNING or step.HasField("hold") or bool(step.repairs)
+        return step.status == RUNNING or step.HasField("hold") or step.HasField("switch") or bool(step.repairs)
     if step.HasField("exit"):
         return step_label(step.node_name) == "restart" or (bool(step.failures) and not _is_undone(step))
     return True

@@ -1,6 +1,7 @@
 """Reads everything that is shown about a run. An object that is deleted or may not be read is left out."""
 
 import asyncio
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
@@ -13,6 +14,7 @@ from konik.api.pb.limits_pb2 import Claim, ClaimList, GetLimitKeyRequest, LimitK
 from konik.api.pb.node_run_pb2 import LogLine, NodeRun
 from konik.api.pb.permits_pb2 import Permit
 from konik.api.pb.queries_pb2 import ExternalEventList, ListExternalEventsRequest, ListVariablesRequest, VariableList
+from konik.api.pb.repairs_pb2 import StepVariables
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
@@ -32,9 +34,10 @@ from konik.sdk.cli.run_page.history import (
     rescue_command,
 )
 from konik.sdk.cli.values import shortened
+from konik.sdk.client import repairs
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.searches import every_page
-from konik.sdk.errors import NotFound, PermissionDenied
+from konik.sdk.errors import FailedPrecondition, NotFound, PermissionDenied
 from konik.sdk.names import is_generated_variable, step_label
 
 M = TypeVar("M", bound=Message)
@@ -42,6 +45,7 @@ M = TypeVar("M", bound=Message)
 STEPS_MAX = 100
 """For a long run, only the latest steps are shown."""
 WAITS_MAX = 10
+SWITCHES_MAX = 10
 VARIABLES_MAX = 200
 MASK = "*****"
 
@@ -69,12 +73,12 @@ class Step:
     @property
     def place(self) -> str:
         """Its source location, such as `orders.py:32`. Empty for a workflow that was made with the builder."""
-        return next(iter(self.node.places), "")
+        return self.node_run.switch.place or next(iter(self.node.places), "")
 
     @property
     def source(self) -> str:
         """Its place, followed by its Python statement."""
-        return shortened(f"{self.place}  {self.node.source}".strip())
+        return shortened(f"{self.place}  {self.node_run.switch.source or self.node.source}".strip())
 
 
 @dataclass
@@ -93,6 +97,8 @@ class Page:
     origin: Origin | None
     origin_step: Step | None
     rescues: list[str]
+    switches: list[tuple[NodeRun, StepVariables]]
+    """The latest ones, each with the carried values if the cluster still has them."""
 
     @property
     def run(self) -> WfRun:
@@ -129,6 +135,7 @@ async def read_page(client: Client, run: WfRun) -> Page:
         origin=origin,
         origin_step=None if origin is None else await reader.step(origin.step),
         rescues=[rescue_command(*each) for each in await find_rescues(client, history)],
+        switches=[(each, await reader.carried(each)) for each in history.switches[-SWITCHES_MAX:]],
     )
 
 
@@ -190,6 +197,11 @@ class _Reader:
         listed = await self.get("ListVariables", request, VariableList) or VariableList()
         own = (each for each in listed.results if each.id.thread_run_number == 0 and each.value.WhichOneof("value"))
         return [each for each in own if not is_generated_variable(each.id.name)]
+
+    async def carried(self, switch: NodeRun) -> StepVariables:
+        with suppress(NotFound, PermissionDenied, FailedPrecondition):
+            return (await repairs.variables_at(self._client, self._run.id, switch.id.position))[1]
+        return StepVariables()
 
     async def steps(self, node_runs: list[NodeRun]) -> list[Step]:
         return list(await asyncio.gather(*map(self.step, node_runs)))

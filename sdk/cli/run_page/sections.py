@@ -11,6 +11,7 @@ from konik.api.pb.node_run_pb2 import NodeRun
 from konik.sdk.cli.output import COLOURS
 from konik.sdk.cli.run_page.history import FAILED, as_written, is_held, is_program
 from konik.sdk.cli.run_page.page import Page
+from konik.sdk.cli.run_page.switches import past_switches, pending_switch
 from konik.sdk.cli.run_page.waits import explanation
 from konik.sdk.cli.values import moment, shown, upcoming
 from konik.sdk.client.failures import cause_of
@@ -25,8 +26,8 @@ ENDED_BY_A_USER = ("aborted", "terminated")
 
 def sections(page: Page) -> list[list[str]]:
     """What to do next comes last, where a terminal shows it."""
-    writers = (_restarts, _dropped, _variables, _events, _log, _origin, _compensations, _waits, _advice)
-    return [section for write in writers if (section := write(page))]
+    past = (_restarts, _dropped, past_switches, _variables, _events, _log, _origin, _compensations)
+    return [section for write in (*past, _waits, pending_switch, _advice) if (section := write(page))]
 
 
 def _restarts(page: Page) -> list[str]:

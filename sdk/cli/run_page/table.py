@@ -14,6 +14,7 @@ from konik.sdk.cli.run_page.history import as_written, is_held
 from konik.sdk.cli.run_page.page import Page, Step
 from konik.sdk.cli.run_page.waits import attempt_of, last_error
 from konik.sdk.cli.values import duration, moment, shortened, shown, took
+from konik.sdk.client.deployment.specs import version_text
 from konik.sdk.client.failures import cause_of
 from konik.sdk.client.inspection import attempt_count
 from konik.sdk.ids import wf_run_id_text
@@ -95,6 +96,8 @@ def _name(step: Step) -> str:
     node_run = step.node_run
     if node_run.HasField("continuation"):
         return "continue after the repair"
+    if node_run.HasField("switch"):
+        return f"switch to version {version_text(node_run.wf_spec_id)}"
     if node_run.sleep.HasField("maturation_time"):
         ms = node_run.sleep.maturation_time.ToMilliseconds() - node_run.arrival_time.ToMilliseconds()
         return f"sleep {duration(max(ms, 0) / 1000)}"

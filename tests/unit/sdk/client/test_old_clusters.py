@@ -36,3 +36,27 @@ def test_a_feature_that_the_cluster_lacks_is_refused(use):
 
     with pytest.raises(WorkflowError, match="needs Konik 0.2.0 or later"):
         asyncio.run(attempt())
+
+
+class UpgradingCluster(Client):
+    async def call(self, name, request, answer, **options):
+        assert name.startswith("Get"), f"{name} was sent to a cluster that cannot finish the change"
+        return answer(active=3, supported=3) if name == "GetMachineVersion" else answer()
+
+
+@pytest.mark.parametrize(
+    "use",
+    [
+        lambda client: client.deploy(buy, from_now_on=True),
+        lambda client: client.deploy(workflow(from_now_on=True)(buy.function)),
+        lambda client: client.migrate(buy, from_now_on=True),
+        lambda client: client.rollback(buy, from_now_on=True),
+    ],
+    ids=["deploy", "option", "migrate", "rollback"],
+)
+def test_a_change_from_now_on_is_refused_before_anything_changes(use):
+    async def attempt():
+        await use(UpgradingCluster())
+
+    with pytest.raises(WorkflowError, match="a change from now on needs Konik 0.4.0 or later on every node"):
+        asyncio.run(attempt())
