@@ -16,6 +16,7 @@ from konik.bench.scaling.results import Results
 from konik.bench.scenarios import cases
 from konik.bench.scenarios import changes as changes_bench
 from konik.bench.scenarios import departure as departure_bench
+from konik.bench.scenarios import deploy as deploy_bench
 from konik.bench.scenarios import failover as failover_bench
 from konik.bench.scenarios import instructions as instructions_bench
 from konik.bench.scenarios import items as items_bench
@@ -39,8 +40,8 @@ app = typer.Typer(
     no_args_is_help=True,
     add_completion=False,
     help="Measure throughput, latency, a saga, fail-over, scaling with partitions, single features, limits, searches, "
-    "the change feed, mass disconnects of workers, isolation between tenants, migrations, instructions per task, "
-    "and the SDK's CPU overhead."
+    "the change feed, mass disconnects of workers, isolation between tenants, migrations, deploys, "
+    "instructions per task, and the SDK's CPU overhead."
     "\n\n"
     "A benchmark uses a running cluster on this machine (--servers), or starts its own (--nodes).",
 )
@@ -314,6 +315,29 @@ def neighbours(
     """Measure a tenant's latency while another floods the cluster with calls, searches, streams and programs."""
     settings = neighbours_bench.Settings(callers, quota, rate, seconds, rounds)
     _run(lambda cluster, bars: neighbours_bench.measure(cluster, settings, bars), servers, nodes, data_dir, json)
+
+
+@app.command()
+def deploy(
+    nodes: Annotated[int, typer.Option(min=1, help="How many nodes to start.")] = 1,
+    data_dir: Directory = Path("."),
+    runs: Annotated[
+        list[int] | None, typer.Option(min=1, help="A number of live runs. May be repeated (default: 100 and 100,000).")
+    ] = None,
+    deploys: Annotated[int, typer.Option(min=1, help="Deploys for each number of runs.")] = 9,
+    json: Json = None,
+) -> None:
+    """Measure how long `konik deploy --from-now-on` takes with few live runs and with many.
+
+    It starts its own cluster for each number of runs.
+    """
+    settings = deploy_bench.Settings(runs or [100, 100_000], nodes, deploys)
+
+    async def measured(console: Console) -> Report:
+        with progress(console) as bars:
+            return await deploy_bench.measure(data_dir, _GlobalOptions.tls, settings, bars)
+
+    _report(measured, json)
 
 
 @app.command()

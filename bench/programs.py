@@ -2,7 +2,7 @@
 
 from konik.sdk.language.primitives import Event, WorkflowEvent, parallel, undo
 from konik.sdk.language.tasks import task
-from konik.sdk.language.workflows import workflow
+from konik.sdk.language.workflows import WorkflowFunction, workflow
 
 
 @task(name="bench-double")
@@ -87,3 +87,20 @@ async def corrected_billing(account: str) -> int:
     billed.throw(account)
     closed.wait(account)
     return total
+
+
+renewed = Event("bench-renewed", bool)
+
+
+def subscription(price: int) -> WorkflowFunction[[str], int]:
+    """Returns the version with this price. It has no task, so that one command prepares a live run."""
+
+    @workflow(name="bench-subscription")
+    def version(account: str) -> int:
+        total = 0
+        while True:
+            if not renewed.wait(account):
+                return total
+            total += price
+
+    return version

@@ -39,6 +39,7 @@ class Report:
     million_instructions_per_task: float | None = None
     client_cpu_ms_per_task: dict[str, float] | None = None
     next_task_ms: dict[str, float] | None = None
+    deploy_ms: dict[str, dict[str, float]] | None = None
     round_ms: dict[str, float] | None = None
     next_tasks_by_node: dict[str, int] | None = None
     answers_ms: dict[str, dict[str, float]] | None = None

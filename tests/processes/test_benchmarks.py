@@ -30,6 +30,7 @@ COMMANDS = {
     "failover --graceful --kills 2": "gaps_s",
     "items --items 20 --rounds 1": "server_cpu_ms_by_items",
     "changes --runs 20 --rounds 1": "subscription_cpu_ratio",
+    "deploy --runs 20 --deploys 2": "deploy_ms",
     "migration --runs 20 --seconds 1": "p99_ratio",
     "departure --workers 500 --seconds 2": "answers_ms",
     "neighbours --callers 300 --seconds 3 --rounds 1": "answers_ms",
