@@ -1,6 +1,9 @@
 """Decides how a run switches from one version to another at the start of a round of a loop.
 
-It reads only the stored graphs and programs. Each line below is a layer, which imports only the lines under it.
+It reads only the stored graphs and programs. Its results are behaviour of the state machine, and retracing asks for
+them again, so a change of a released rule needs a version.
+
+Each line below is a layer, which imports only the lines under it.
 
     comparison.py                 the verdict for each loop of the old version
     transfer.py                   the renaming and the program that a switch applies to the heap

@@ -150,9 +150,4 @@ def _lost_constants(old: Loop, new: Loop) -> Iterator[Remark]:
 
 
 def _retyped_inputs(old: Version, new: Version) -> tuple[str, ...]:
-    def described(version: Version, name: str) -> object:
-        ids = version.objects.tagged("class", version.objects.of(name, version.graph.points[0]))
-        classes = version.module.get("classes", {})
-        return version.module.get("variables", {}).get(name), [classes.get(each) for each in sorted(ids)]
-
-    return tuple(name for name in sorted(old.inputs & new.inputs) if described(old, name) != described(new, name))
+    return tuple(name for name in sorted(old.inputs & new.inputs) if old.input_type(name) != new.input_type(name))

@@ -41,7 +41,7 @@ class Compensations:
         stack = "var", new.version.stack
         self.statements: list[Code] = []
         if conversions:
-            clauses = [
+            clauses: list[Code] = [
                 ("if", ("compare", "==", ("local", "%key"), key), [("assign", _ENTRY, entry)], [])
                 for key, entry in conversions.items()
             ]

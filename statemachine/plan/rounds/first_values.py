@@ -116,6 +116,14 @@ class Slice:
                 values[name] = digest(forks[point], positions.get(name), earlier)
         return digest([values.get(name) for name in self._names])
 
+    @property
+    def definitions(self) -> list[object]:
+        """The parts of the module, apart from the functions that it calls, on which the result can depend."""
+        version = self._version
+        touched = frozenset(each for point in self.points for each in version.objects.touched[point])
+        settings = [version.module.get(key) for key in ("decimal", "zones")]
+        return [*settings, version.classes_of(touched), *map(version.input_type, self.inputs)]
+
     def statements(self, inputs: dict[str, Code], places: list[str], prefix: str) -> list[Code]:
         """Returns code that computes each name in the local `prefix + name`. The slice must have no dependency."""
 

@@ -1,6 +1,7 @@
 """Checks that the new code can read a value that the old code has stored, and keeps its mask."""
 
 from collections.abc import Iterator
+from contextlib import suppress
 from itertools import product
 from typing import Any, Final
 
@@ -13,6 +14,7 @@ from konik.statemachine.plan.rounds.graph import with_branches
 from konik.statemachine.plan.rounds.loops import Loop, steps_in
 from konik.statemachine.plan.value_flows import Source
 from konik.statemachine.programs import class_changes
+from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.programs.values.classes import RecordClass
 
 _PRIMITIVES: Final = {BOOL: "bool", DOUBLE: "float", INT: "int", STR: "str"}
@@ -39,7 +41,9 @@ def type_of(first: FirstValues, name: str) -> Any:
     version = first.loop.version
     for table in (version.module.get("variables"), version.module.get("locals")):
         if type(table) is dict and name in table:
-            return table[name]
+            with suppress(InvalidProgram):  # Registration does not check the types of local variables.
+                version.plan.programs.module.definitions.codec.link(table[name])
+                return table[name]
     if name in (types := version.plan.entrypoint.types) and types[name].primitive_type in _PRIMITIVES:
         return _PRIMITIVES[types[name].primitive_type]
     for point in reversed(first[name].points) if plain_name(name) else ():

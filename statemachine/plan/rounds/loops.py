@@ -89,6 +89,18 @@ class Version:
                 parts.append([step, shape(each.code, name_for), sorted(self.objects.functions[each])])
         return digest(parts)
 
+    def classes_of(self, objects: frozenset[int]) -> list[object]:
+        """Returns the JSON of the classes of the objects and their parts, with the methods that operators call."""
+        found: list[object] = []
+        for class_id in sorted(self.objects.tagged("class", self.objects.inside(objects))):
+            entry = dict(self.module["classes"][class_id])
+            self.budget.spend(10 + len(entry.get("fields", ())) + len(methods := entry.pop("methods", {})))
+            found += entry, {x: self.module["functions"].get(methods[x]) for x in methods if x.startswith("__")}
+        return found
+
+    def input_type(self, name: str) -> object:
+        return self.module.get("variables", {}).get(name), self.classes_of(self.objects.of(name, self.graph.points[0]))
+
     def edges(self, points: list[Point]) -> list[list[int | None]]:
         """Returns for each point the positions in the list of those that follow it."""
         positions = {point: number for number, point in enumerate(points)}

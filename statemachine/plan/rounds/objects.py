@@ -51,6 +51,7 @@ _NONE: Final[Held] = frozenset()
 class Objects:
     def __init__(self, module: Any, points: list[Point], budget: Budget) -> None:
         self.mutated = defaultdict[Point, set[int]](set)
+        self.touched = defaultdict[Point, set[int]](set)
         self.unrepeatable: dict[Point, str] = {}
         """What a point reads that has another value each time, such as "the clock"."""
         self.functions = defaultdict[Point, set[str]](set)
@@ -217,6 +218,7 @@ class Objects:
         self._budget.spend(4, self._depth)
         found = self._form(code, self._site())
         self._depth -= 1
+        self.touched[self._point] |= found
         return found
 
     def _form(self, code: Code, site: Hashable) -> Held:

@@ -144,7 +144,7 @@ def first_waits(old: Loop, new: Loop) -> dict[str, str]:
 
 
 def _first_step(loop: Loop, start: Point) -> Point | None:
-    """Returns the only step that can follow, if the code up to it can run a second time with the same result."""
+    """Returns the only step that can follow, if the code up to it changes nothing that outlasts the round."""
     version = loop.version
 
     def onward(point: Point) -> list[Point]:
@@ -158,9 +158,6 @@ def _first_step(loop: Loop, start: Point) -> Point | None:
         if any(name in loop.live or not name.startswith("%") for name in assigned):
             return None
         if version.objects.mutated[point] and not point.branches:
-            return None
-        is_stale = any(version.affects(version.during_steps, name, point) for name in sorted(point.reads))
-        if (point.kind != "step" and is_stale) or (point.kind == "test" and point in version.objects.unrepeatable):
             return None
     steps = [each for each in points if each.kind == "step"]
     return steps[0] if len(steps) == 1 else None

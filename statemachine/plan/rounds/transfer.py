@@ -39,7 +39,7 @@ class Transfer:
         The name then gets its first value. If that cannot be computed, reading it keeps the run from switching.
         """
         old, value, read = self._names.old, self._names.after[name], ("do", ("var", name))
-        if source in old.live & old.bound - self._old.inputs:
+        if source in old.live & old.bound:
             return []
         if source in old.bound or value.dependency or self._names.missing_inputs(value):
             return [("at", 0), read]
@@ -59,11 +59,9 @@ class Transfer:
     def _input(self, name: str, value: Slice) -> Code:
         """Returns the expression for the value with which a run has got an input."""
         new = self._new
-        if name in self._old.names - self._old.inputs:  # Its Variable exists already, without the default.
-            default = new.plan.entrypoint.variables[name].var_def.default_value
-            return "constant", default.SerializeToString(deterministic=True).hex(), new.module["variables"][name]
         is_mutated = new.changes(value.points).objects & new.objects.of(name, self._names.new.head)
-        if self._names.is_overwritten(name) or (is_mutated and name in self._names.kept):
+        is_variable = name not in self._old.inputs
+        if self._names.is_overwritten(name) or (name in self._names.kept and (is_mutated or is_variable)):
             self._originals[f"%input.{name}"] = name
             return "var", f"%input.{name}"
         return "var", name

@@ -33,9 +33,7 @@ class Variables:
         self._keep_iterators(pairs)
         self._keep_deadlines()
         constants = [name for name in new.variables if name in self._sources and not self._keep_variable(name)]
-        held = {each for source in self.kept.values() for each in old.version.objects.of(source, old.head)}
-        for name in constants:
-            self._recompute(name, held)
+        self._recompute(constants)
         for name in new.variables:
             if name not in self._sources:
                 self._add(name)
@@ -98,17 +96,34 @@ class Variables:
             self._note(name, f"the first value of `{plain}` has changed, but a live run keeps its present value")
         return True
 
-    def _recompute(self, name: str, held: set[int]) -> None:
-        source, old = self._sources[name], self.old.version
-        self._list("recomputed", name)
-        if self._differs(name, source):
-            self.changed.add(source)
-        elif held & old.objects.of(source, self.old.head) or any(map(self.is_overwritten, self.after[name].inputs)):
-            # The value would be the same. A copy would lose its identity, and old releases kept no first inputs.
-            if not any(kept_values.problems(self.before, source, self.after, name, "")):
+    def _recompute(self, constants: list[str]) -> None:
+        """A constant whose code is unchanged stays in the heap, unless it shares an object with a computed one.
+
+        It may be a total that an earlier version has left, or be part of a kept value. Besides, old releases have not
+        stored the first value of an input that they have assigned.
+        """
+        old, new = self.old, self.new
+        self.changed = {self._sources[name] for name in constants if self._differs(name, self._sources[name])}
+        unchanged = list(filter(self._is_unchanged, constants))
+        computed = (name for name in new.variables if name not in self.kept and name not in unchanged)
+        made = {each for name in computed for each in new.version.objects.of(name, new.head)}
+        held = {each for source in self.kept.values() for each in old.version.objects.of(source, old.head)}
+        for name in constants:
+            source = self._sources[name]
+            self._list("recomputed", name)
+            is_shared = made & new.version.objects.of(name, new.head)
+            if name in unchanged and (not is_shared or held & old.version.objects.of(source, old.head)):
                 self.kept[name] = source
-                return
-        self._compute(name)
+            else:
+                self._compute(name)
+
+    def _is_unchanged(self, name: str) -> bool:
+        source = self._sources[name]
+        # An earlier switch has not computed a name that nothing read, if that needed an input which the run lacked.
+        is_held = source in self.old.live or name not in self.new.live
+        if source in self.changed or not is_held or self.before[source].definitions != self.after[name].definitions:
+            return False
+        return not any(kept_values.problems(self.before, source, self.after, name, ""))
 
     def is_overwritten(self, name: str) -> bool:
         """Returns whether the old version can have assigned or mutated this input."""
@@ -240,10 +255,15 @@ class Variables:
 
     def _keep_deadlines(self) -> None:
         olds, news = self.old.deadlines, self.new.deadlines
-        whole = [names_in(expressions_in(each.version.plan.entrypoint.spec.deadline)) for each in (self.old, self.new)]
-        if whole[1] and not whole[0]:
+        whole = names_in(expressions_in(self.new.version.plan.entrypoint.spec.deadline))
+        # Before Konik 0.3.0, only the place of a time limit shows that it is the whole workflow's.
+        line = self.old.version.lines.get(self.before[olds[0]].place, "") if olds else ""
+        had_whole = self.old.version.plan.entrypoint.spec.HasField("deadline") or line.startswith(
+            ("def ", "async def ")
+        )
+        if whole and not had_whole:
             text = "the workflow's `deadline=` is new, and live runs have not started it"
-            self._refuse(whole[1][0], f"{text}. Deploy it without `--from-now-on`, after the other changes")
+            self._refuse(whole[0], f"{text}. Deploy it without `--from-now-on`, after the other changes")
         elif len(news) > len(olds):
             text = "the time limit around the loop is new, and live runs have not started it"
             self._refuse(news[-1], f"{text}. Put it inside the loop, or test the time there")
@@ -251,7 +271,7 @@ class Variables:
             text = "a live run has merged this time limit with an outer one that the new code lacks"
             self._refuse(news[-1], f"{text}. Keep both, or remove both")
         for name, source in zip(news, olds, strict=False):
-            if name not in whole[1] and not (self.before[source].dependency or self.after[name].dependency):
+            if name not in whole and not (self.before[source].dependency or self.after[name].dependency):
                 self._compute(name)
                 continue
             self.kept[name] = source

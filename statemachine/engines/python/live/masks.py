@@ -2,16 +2,15 @@
 
 from collections.abc import Iterable
 
-from konik.statemachine.plan import mask_tables
+from konik.statemachine.plan import disclosures, mask_tables
 from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.plan.disclosures import would_show as would_show
 from konik.statemachine.plan.value_flows import Source
 from konik.statemachine.rejection import Rejection
 from konik.statemachine.runs import failures, indexed_inputs
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.tables import VARIABLES, variable_part
-
-_RECORD_FIRST = "First deploy the unchanged code with `--migrate` and Konik 0.4.0 or later, which records its masks"
 
 
 def protect(run: Run, inputs: Iterable[str]) -> None:
@@ -37,30 +36,7 @@ def require_unmasked(run: Run, action: str) -> None:
 
 def disclosure(run: Run, old: Source, plan: Plan, new: Source, *, is_masked: bool = False) -> str | None:
     """Returns what `plan` would show of a value that the run's version hides, or that `is_masked` in its history."""
-    if run.wf_run.masked or not (is_masked or run.plan.programs.has_masks):
-        return None
-    try:
-        before, after = run.plan.programs.flows, plan.programs.flows
-    except Rejection as refusal:
-        return refusal.message
-    hidden = before.masked[old] | ({""} if is_masked else set())
-    lost = set() if "" in before.shown[old] else hidden - before.shown[old]
-    shown = after.shown[new] - before.shown[old]
-    has_no_mask = "" in shown or (shown and not after.masked[new])
-    lost = lost if has_no_mask else lost & shown
-    had, has = before.fields.get(old), after.fields.get(new)
-    if old.kind == "error":
-        had = {"": before.has_masked_arguments(old)}
-    elif had is None and has == {"": False}:
-        had = {"": is_masked and "" not in before.shown[old]}
-    lost = lost or mask_tables.lost_fields(had or {}, has or {})
-    subject = f"`{old.name}`" if old.kind == "input" else f"the {old.kind} of {old.name or 'an interrupt'}"
-    if lost:
-        return would_show(subject if "" in lost else f"the field `{min(lost)}` of {subject}")
-    if had is None and shown and "" in hidden - before.shown[old]:
-        advice = "Assign it to a masked variable" if before.table else _RECORD_FIRST
-        return f"the field `{min(shown)}` of {subject} may be masked, and the new code would show it. {advice}"
-    return None
+    return None if run.wf_run.masked else disclosures.disclosure(run.plan, old, plan, new, is_masked=is_masked)
 
 
 def lost_declaration(run: Run, plan: Plan) -> str | None:
@@ -75,14 +51,10 @@ def lost_declaration(run: Run, plan: Plan) -> str | None:
         is_doubtful = before.has_masked_helper and after.unmasked_code - before.unmasked_code
         if not is_doubtful or run.plan.programs.structure.keeps_masks_in(plan.programs.structure):
             return None
-        return f"a helper's variable may be masked, and the new code may show it. {_RECORD_FIRST}"
+        return f"a helper's variable may be masked, and the new code may show it. {disclosures.RECORD_FIRST}"
     old, new = (each.programs.module.definitions.classes.keys() for each in (run.plan, plan))
     removed = old - new if new <= old else ()
     for name in mask_tables.lost_declarations(before.table, after.table):
         if name not in plan.variables and name not in removed:  # A move compares the variables that keep their names.
             return f"`{name}` is masked, and the new code lacks that mask. Keep it, with its name or its expression"
     return None
-
-
-def would_show(subject: str) -> str:
-    return f"{subject} is masked, and the new code would show it"

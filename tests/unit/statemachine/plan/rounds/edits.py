@@ -1,5 +1,6 @@
 """Reads edits.txt: edits of workflows with loops, and what the comparison must say about each."""
 
+import json
 import re
 import textwrap
 from pathlib import Path
@@ -39,12 +40,13 @@ def look() -> int:
 
 class Edit(NamedTuple):
     text: str
-    variables: str
+    variables: str = ""
     """For each loop, separated by `|`: its variables and consents, or `stays`."""
-    remarks: tuple[str, ...]
+    remarks: tuple[str, ...] = ()
     """A part of each obstacle and note."""
-    inputs: str
-    options: str
+    inputs: str = "who: str"
+    options: str = ""
+    calls: list | None = None
 
     def source(self, is_new):
         top, _, body = textwrap.dedent(self.text).rpartition("---\n")
@@ -60,7 +62,9 @@ def read(path):
         fields = re.findall(r"(?m)^(\w+)> ?(.*)", text)
         given, remarks = dict(fields), tuple(value for key, value in fields if key == "says")
         body = re.sub(r"(?m)^\w+>.*\n", "", text)
-        yield name, Edit(body, given["loops"], remarks, given.get("inputs", "who: str"), given.get("options", ""))
+        inputs, options = given.get("inputs", "who: str"), given.get("options", "")
+        calls = json.loads(f"[{given['calls']}]") if "calls" in given else None
+        yield name, Edit(body, given["loops"], remarks, inputs, options, calls)
 
 
 EDITS = dict(read(Path(__file__).with_suffix(".txt")))

@@ -1,14 +1,25 @@
+import functools
+import json
+import subprocess
+
 import pytest
 
+from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.sdk.compiler import effects
 from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.plan.rounds import budget, objects
 from konik.statemachine.plan.rounds.comparison import compare
 from tests.migrations.cluster import compiled
-from tests.unit.statemachine.plan.rounds.edits import EDITS
+from tests.releases.history import SINCE_0_2, release
+from tests.unit.statemachine.plan.rounds.edits import EDITS, Edit
 
 
 def plan_of(source):
-    request = compiled(source).compiled.request
+    return planned(compiled(source).compile())
+
+
+def planned(request):
     fields = ("thread_specs", "entrypoint_thread_name", "module", "sources")
     return Plan(WfSpec(**{name: getattr(request, name) for name in fields}))
 
@@ -25,12 +36,78 @@ def remarks_of(comparison):
     return [each.text for each in (*comparison.obstacles, *comparison.notes, *notes)]
 
 
-@pytest.mark.parametrize("name", EDITS)
-def test_an_edit(name):
-    edit = EDITS[name]
-    found = compare(plan_of(edit.source(False)), plan_of(edit.source(True)))
+def check(edit, old):
+    found = compare(old, plan_of(edit.source(True)))
     remarks = remarks_of(found)
     assert [text for text in remarks if not any(part in text for part in edit.remarks)] == []
     assert [part for part in edit.remarks if not any(part in text for text in remarks)] == []
     expected = [set(filter(None, each.strip().split(", "))) for each in edit.variables.split("|")]
     assert (list(map(summary, found.loops.values())) or [set()]) == expected
+
+
+@pytest.mark.parametrize("name", EDITS)
+def test_an_edit(name):
+    check(EDITS[name], plan_of(EDITS[name].source(False)))
+
+
+COMPILE = """
+import json, linecache, sys, types
+for number, source in enumerate(json.load(sys.stdin)):
+    file = f"{number}/flows.py"
+    linecache.cache[file] = (len(source), None, source.splitlines(keepends=True), file)
+    sys.modules["flows"] = module = types.ModuleType("flows")
+    exec(compile(source, file, "exec"), vars(module))
+    print(module.flow.compile().SerializeToString().hex())
+"""
+SINCE_0_3 = ("Limit(", "TABLE", "collect(")
+
+
+def edits_for(commit):
+    missing = SINCE_0_3 if commit == SINCE_0_2[0] else ()
+    return [name for name, edit in EDITS.items() if not any(each in edit.text for each in missing)]
+
+
+@functools.cache
+def compiled_by(commit):
+    old, sources = release(commit), json.dumps([EDITS[name].source(False) for name in edits_for(commit)])
+    output = subprocess.check_output([old.python, "-c", COMPILE], input=sources, text=True, cwd=old.directory)
+    return dict(zip(edits_for(commit), map(bytes.fromhex, output.split()), strict=True))
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize(("commit", "name"), [(commit, name) for commit in SINCE_0_2 for name in edits_for(commit)])
+def test_an_edit_of_code_that_a_release_has_compiled(commit, name):
+    check(EDITS[name], planned(PutWfSpecRequest.FromString(compiled_by(commit)[name])))
+
+
+def compared(name, pinned=()):
+    return compare(*(plan_of(EDITS[name].source(is_new)) for is_new in (False, True)), frozenset(pinned))
+
+
+def test_the_report_names_lines_and_first_values():
+    (loop,) = compared("a price and a counter").loops.values()
+    lines, added = EDITS["a price and a counter"].source(True).splitlines(), loop.carry.variables[-1]
+    assert (added.source, added.place) == ("reminders = 0", f"flows.py:{lines.index('    reminders = 0') + 1}")
+    assert (loop.carry.source, loop.carry.place) == ("while True", f"flows.py:{lines.index('    while True:') + 1}")
+
+
+def test_a_variable_that_an_operator_has_set_is_kept():
+    (loop,) = compared("a price and a counter", ["price"]).loops.values()
+    assert "kept price" in summary(loop)
+
+
+def test_a_variable_that_an_operator_has_set_is_not_dropped():
+    (obstacle,) = compared("a renamed input", ["cents"]).obstacles
+    assert "an operator has set `cents`" in obstacle.text
+
+
+def test_the_work_is_bounded(monkeypatch):
+    monkeypatch.setattr(budget, "VISITS_MAX", 50_000)
+    helpers = "".join(f"def f{n + 1}(x):\n    return f{n}(x) + f{n}(x)\n" for n in range(12))
+    plan = plan_of(Edit(f"def f0(x):\n    return x\n{helpers}---\nwhile True:\n    tell(f12(who))\n").source(True))
+    (obstacle,) = compare(plan, plan).obstacles
+    assert "too complex" in obstacle.text
+
+
+def test_the_analysis_knows_every_method_that_mutates():
+    assert objects.MUTATORS == effects.MUTATORS
