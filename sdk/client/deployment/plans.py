@@ -24,7 +24,15 @@ from konik.sdk.client.deployment.registration import (
     require_sound_limits,
     stored_module,
 )
-from konik.sdk.client.deployment.specs import latest_version, required_inputs, started_by, version_text, versions
+from konik.sdk.client.deployment.specs import (
+    latest_version,
+    nodes_of,
+    required_inputs,
+    started_by,
+    task_calls,
+    version_text,
+    versions,
+)
 from konik.sdk.client.deployment.tasks import TaskChange, task_change
 from konik.sdk.client.deployment.zone_rules import Zones, with_latest
 from konik.sdk.client.machine_version import MASKS, language_of, require_version
@@ -61,7 +69,13 @@ class WorkflowChange:
     def candidate(self) -> Destination:
         """The version that a dry run judges the live runs against."""
         assert self.current is not None, "a new workflow has no runs"
-        return Destination(self.current.id, self.request if self.is_changed else None)
+        if not self.is_changed:
+            return Destination(self.current.id)
+        # A dry run does not read the stored tasks, so it cannot look up the revisions that a rollback names.
+        request = copy.deepcopy(self.request)
+        for call in (call for node in nodes_of(request) for call in task_calls(node)):
+            call.ClearField("task_def_revision")
+        return Destination(self.current.id, request)
 
     @property
     def refusals(self) -> list[str]:
