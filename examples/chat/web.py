@@ -26,7 +26,6 @@ conversation = client.run(chat, f"chat-{USER}")
 @asynccontextmanager
 async def lifespan(app: FastAPI) -> AsyncGenerator[None]:
     async with client:
-        await chat.register(client)
         await client.start(chat.options(id=conversation.id, if_exists="use-running"), USER)
         yield
 

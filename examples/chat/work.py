@@ -9,7 +9,6 @@ from konik.sdk import Client, Worker, from_environment
 
 async def main() -> None:
     async with Client(**from_environment()) as client:
-        await chat.register(client)
         await Worker(client, chat.tasks).run()
 
 

@@ -73,6 +73,7 @@ def test_an_answer_survives_the_death_of_its_worker_and_of_the_leader(page, clus
     server.on_piece = hold_before_the_last_word
     (port,), output, leader = free_ports(1), (tmp_path / "output").read_text, cluster.leader()
     worker = start("work.py")
+    assert start("-m", "konik.sdk.cli", "deploy", "chat.py", "--yes").wait(SECONDS_MAX) == 0, output()
     start("-m", "uvicorn", "web:app", "--port", str(port))
     eventually(lambda: is_listening(port), "the web server listens", SECONDS_MAX, output)
     page.goto(f"http://127.0.0.1:{port}")
