@@ -10,6 +10,7 @@ from itertools import chain, repeat
 from typing import Any, Final, TypeAlias
 
 from konik.statemachine.plan.dataflow import OUTCOME, local_name
+from konik.statemachine.programs.linker.linking import starred
 
 Code: TypeAlias = Any
 
@@ -18,7 +19,7 @@ _PARTS: Final = {
     "call": "-le",
     "comprehension": "-ec",
     "constant": "-",
-    "dict": "l",
+    "dict": "p",
     "encode": "e-",
     "exception": "-l",
     "for": "eel",
@@ -26,7 +27,7 @@ _PARTS: Final = {
     "if": "el",
     "initialize exception": "el",
     "isinstance": "e-",
-    "keywords": "-p-",
+    "keywords": "-P-",
     "lambda": "-e",
     "method": "e-le",
     "model": "-em-",
@@ -38,10 +39,11 @@ _PARTS: Final = {
 }
 """The parts of each form that has more than expressions. The last letter repeats.
 
-`e` is an expression or a dict of them, `l` a list of those, `m` the fields of a model, and `-` is no code.
+`e` is an expression or a dict of them, `l` a list of those, `p` a key with its value, `P` a list of those, `m` the
+fields of a model, and `-` is no code.
 """
-_ROWS: Final = {"c": "eel", "h": "-el", "p": "e"}
-"""The parts of each clause of a comprehension, of each `except` clause, and of each pair."""
+_ROWS: Final = {"c": "eel", "h": "-el"}
+"""The parts of each clause of a comprehension, and of each `except` clause."""
 
 
 def parse(node: Any, kind: str = "e") -> Code:
@@ -52,8 +54,10 @@ def parse(node: Any, kind: str = "e") -> Code:
         return {name: each | parse({k: each[k] for k in each if k == "default"}) for name, each in node.items()}
     if type(node) is dict:
         return {name: parse(each) for name, each in node.items()}
-    if kind == "l":
-        return list(map(parse, node))
+    if kind in "lP":
+        return [parse(each, "p" if kind == "P" else "e") for each in node]
+    if kind == "p":
+        return [parse(node[0]), None if starred(node[0]) else parse(node[1])]
     if kind in _ROWS:
         return [_parse_parts(row, _ROWS[kind]) for row in node]
     kinds = "-lc" if node[:2] == ["comprehension", "dict"] else _PARTS.get(node[0], "e")

@@ -119,7 +119,10 @@ def _split_rounds(inner: Loop, pairs: dict[Loop, Loop], names: Variables) -> Ite
         sequence = first.latest(first.loop.iterator) if first.loop.iterator else None
         return [x for x in outer.body if x not in first.loop.body and x is not sequence and not x.is_idle]
 
-    ahead = inner.version.graph.reach([inner.head], lambda point: point.following)
+    escapes = {edge.sink_node_name for edge in inner.head.node.node.failure_edges}
+    ahead = inner.version.graph.reach(
+        [inner.head], lambda point: (*point.following, *(x for x in point.failing if x.node.name not in escapes))
+    )
     for outer in inner.enclosing:
         if outer in pairs and outer.head in ahead:
             before, after = rest(outer, names.before), rest(pairs[outer], names.after)

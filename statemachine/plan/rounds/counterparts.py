@@ -2,12 +2,12 @@
 
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator
+from itertools import filterfalse, product
 
 from konik.statemachine.plan.labels import label
 from konik.statemachine.plan.rounds.code import digest, names_in, plain_name
 from konik.statemachine.plan.rounds.first_values import FirstValues
 from konik.statemachine.plan.rounds.graph import with_branches
-from konik.statemachine.plan.rounds.loops import Loop
 
 
 def variables(old: FirstValues, new: FirstValues) -> dict[str, str]:
@@ -15,7 +15,7 @@ def variables(old: FirstValues, new: FirstValues) -> dict[str, str]:
     found: dict[str, str] = {}
     olds = _grouped(old.loop.variables, plain_name)
     for plain, names in _grouped(new.loop.variables, plain_name).items():
-        found |= _namesakes(old.loop, olds[plain], new.loop, names)
+        found |= _namesakes(old, olds[plain], new, names)
     taken = set(found.values()) | old.loop.version.inputs
     gone = [name for name in old.loop.variables if name not in taken and name in old.loop.live]
     added = [
@@ -26,22 +26,27 @@ def variables(old: FirstValues, new: FirstValues) -> dict[str, str]:
     return found
 
 
-def _namesakes(old: Loop, olds: list[str], new: Loop, news: list[str]) -> dict[str, str]:
+def _namesakes(old: FirstValues, olds: list[str], new: FirstValues, news: list[str]) -> dict[str, str]:
     """A helper's variable can have the name of its caller's, and the loop can have moved from one to the other."""
+
+    def likeness(pair: tuple[str, str]) -> tuple[bool, ...]:
+        source, name = pair
+        return (
+            old.loop.changes_in_round(source) and new.loop.changes_in_round(name),
+            old[source].signature == new[name].signature,
+            source.startswith("%") == name.startswith("%"),
+        )
+
     olds, news = (sorted(names, key=lambda name: (len(name), name)) for names in (olds, news))  # The outermost first.
-    found = {}
-    if len(olds) != len(news):
-        before, after = list(filter(old.is_state, olds)), list(filter(new.is_state, news))
-        if before and after:
-            found[after[-1]] = before[-1]
-        elif len(olds) > len(news):
-            olds = [name for name in olds if name in old.version.inputs or _is_used(old, name)] or olds
-    pairs = zip([x for x in news if x not in found], [x for x in olds if x not in found.values()], strict=False)
-    return found | dict(pairs)
-
-
-def _is_used(loop: Loop, name: str) -> bool:
-    return any(name in point.reads for point in loop.body)
+    if len(olds) == len(news):
+        return dict(zip(news, olds, strict=True))
+    old.loop.version.budget.spend(10 * len(olds) * len(news))
+    pairs = product(filterfalse(old.repeats_argument, olds), filterfalse(new.repeats_argument, news))
+    found: dict[str, str] = {}
+    for source, name in sorted(pairs, key=likeness, reverse=True):
+        if source not in found.values():
+            found.setdefault(name, source)
+    return found
 
 
 def _role(first: FirstValues, name: str) -> Hashable:
@@ -65,7 +70,9 @@ def _role(first: FirstValues, name: str) -> Hashable:
 def temporaries(old: FirstValues, olds: Iterable[str], new: FirstValues, news: Iterable[str]) -> dict[str, str]:
     """Pairs operands that wait for a helper's result, caught exceptions and the keys of limits, by their code."""
     olds, news = _in_order(old, olds), _in_order(new, news)
-    return dict(_equals(olds, lambda name: _expression(old, name), news, lambda name: _expression(new, name)))
+    found = dict(_equals(olds, lambda name: _expression(old, name), news, lambda name: _expression(new, name)))
+    olds, news = [x for x in olds if x not in found.values()], [x for x in news if x not in found]
+    return found | dict(_equals(olds, lambda name: old[name].signature, news, lambda name: new[name].signature))
 
 
 def _in_order(first: FirstValues, names: Iterable[str]) -> list[str]:

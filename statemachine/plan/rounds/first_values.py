@@ -161,6 +161,12 @@ class FirstValues(dict[str, Slice]):
         """Returns whether the name depends on inputs and constants alone, and nothing changes it later."""
         return self.loop.is_fixed(name) and not self[name].dependency
 
+    def repeats_argument(self, name: str) -> bool:
+        """Returns whether it is a helper's parameter that always holds the caller's variable of the same name."""
+        source = copied_name(self.latest(name))
+        is_assigned = name in self.loop.changes.names or source in self.loop.version.during_steps.names
+        return source != name and plain_name(source) == plain_name(name) and not is_assigned
+
     def latest(self, name: str) -> Point | None:
         """Returns the last statement before the loop that changes the name."""
         return next(reversed(self[name].points), None)

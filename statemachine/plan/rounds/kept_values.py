@@ -21,7 +21,7 @@ _PRIMITIVES: Final = {BOOL: "bool", DOUBLE: "float", INT: "int", STR: "str"}
 
 
 def problems(old: FirstValues, source: str, new: FirstValues, name: str, subject: str) -> Iterator[Remark]:
-    """Yields obstacles and consents. `source` is the old name, and `subject` is how a sentence calls the value."""
+    """Yields obstacles. `source` is the old name, and `subject` is how a sentence calls the value."""
     is_input = source in old.loop.version.inputs and name in new.loop.version.inputs
     found = list(_changed_definitions(old.loop, source, new.loop, name, subject))
     if not (found or is_input or fits(type_of(old, source), type_of(new, name))):
@@ -93,11 +93,6 @@ def _changed_definitions(old: Loop, source: str, new: Loop, name: str, subject: 
             yield Remark(f"{holds}, and the new code does not use that class. Keep the class and its name")
         elif problem := next(class_changes.incompatibilities({class_id: before}, {class_id: after}), None):
             yield Remark(f"{holds}, and {problem}. Only add members, or fields that have defaults")
-        elif isinstance(before, RecordClass) and isinstance(after, RecordClass):
-            removed = min(before.fields.keys() - after.fields.keys(), default="")
-            for field in sorted(after.fields.keys() - before.fields.keys()) if removed else ():
-                text = f"{holds}, whose new field `{field}` would start at its default while `{removed}` is dropped"
-                yield Remark(f"{text}. If that is a rename, keep the old name", consent=f"reset:{after.name}.{field}")
     for function in sorted(held(old, source, "table function") - held(new, name, "table function")):
         yield Remark(f"{subject} can hold the function {function}, which has left its table. Keep it in the table")
     had, has = held(old, source, "shared"), held(new, name, "shared")
@@ -106,14 +101,29 @@ def _changed_definitions(old: Loop, source: str, new: Loop, name: str, subject: 
         yield Remark(f"{text}, so `is` would not recognise it. Compare with `==`, and change only copies of it")
 
 
+def own_parts(one: FirstValues, name: str, other: FirstValues, other_name: str) -> list[str]:
+    """Returns the fields and keys, such as `State.total`, that a value has in one version and not in the other."""
+    objects = one.loop.version.objects
+    ours, theirs = (each.loop.version.plan.programs.module.definitions.classes for each in (one, other))
+    found = [f"{plain_name(name)}.{key}" for key in sorted(_own_keys(one, name, other, other_name))]
+    for class_id in sorted(objects.tagged("class", objects.of(name, one.loop.head))):
+        if isinstance(cls := ours[class_id], RecordClass) and isinstance(twin := theirs.get(class_id), RecordClass):
+            one.loop.version.budget.spend(len(cls.fields))
+            found += (f"{cls.name}.{field}" for field in cls.fields if field not in twin.fields)
+    return found
+
+
+def _own_keys(one: FirstValues, name: str, other: FirstValues, other_name: str) -> set[str]:
+    """Compares the keys of two first values, if both are written as dicts."""
+    match [point and point.code for point in (one.latest(name), other.latest(other_name))]:
+        case ("assign", _, ("dict", *ours)), ("assign", _, ("dict", *theirs)):
+            return {key for key, _ in ours if type(key) is str} - {key for key, _ in theirs if type(key) is str}
+    return set()
+
+
 def _missing_key(old: FirstValues, source: str, new: FirstValues, name: str) -> str | None:
     """Returns a key that the dict has only in its new first value, if the new code relies on it."""
-    before, after = old.latest(source), new.latest(name)
-    match before and before.code, after and after.code:
-        case ("assign", _, ("dict", *olds)), ("assign", _, ("dict", *news)):
-            added = {key for key, _ in news if type(key) is str} - {key for key, _ in olds if type(key) is str}
-        case _:
-            return None
+    added = _own_keys(new, name, old, source)
     used = set[str]()
     for point in with_branches([*new.loop.future, *new.loop.version.handlers]) if added else ():
         new.loop.version.budget.spend(point.size)

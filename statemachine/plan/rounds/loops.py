@@ -1,5 +1,6 @@
 """The loops of one version, and what the code before, in and after each of them can change."""
 
+import json
 from collections.abc import Callable, Iterable
 from functools import cached_property
 from typing import NamedTuple
@@ -94,7 +95,8 @@ class Version:
         found: list[object] = []
         for class_id in sorted(self.objects.tagged("class", self.objects.inside(objects))):
             entry = dict(self.module["classes"][class_id])
-            self.budget.spend(10 + len(entry.get("fields", ())) + len(methods := entry.pop("methods", {})))
+            methods = entry.pop("methods", {})
+            self.budget.spend(len(json.dumps(entry)) // 20 + len(methods))
             found += entry, {x: self.module["functions"].get(methods[x]) for x in methods if x.startswith("__")}
         return found
 
@@ -185,11 +187,12 @@ class Loop:
         """Returns whether nothing assigns or mutates the name from the head on."""
         return not self.version.affects(self.later, name, self.head)
 
+    def changes_in_round(self, name: str) -> bool:
+        return name in self.live and self.version.affects(self.changes, name, self.head)
+
     def is_state(self, name: str) -> bool:
         """Returns whether the name takes a changing value from one round to the next."""
-        changes = (self.version.during_steps, *(each.changes for each in (self, *self.enclosing)))
-        if name.startswith("%"):
-            changes = changes[:2]
+        changes = [self.version.during_steps, *(each.changes for each in (self, *self.enclosing) if name in each.live)]
         return name in self.live and any(self.version.affects(each, name, self.head) for each in changes)
 
     @cached_property

@@ -5,6 +5,7 @@ function is followed separately for each call. The compiler reuses temporaries, 
 whereas a variable holds all that is ever assigned to it.
 """
 
+import json
 from collections import defaultdict
 from collections.abc import Hashable, Iterable
 from typing import Any, Final, TypeAlias
@@ -64,7 +65,7 @@ class Objects:
         self._functions = {
             name: (each["parameters"], parse(each.get("defaults", {})), parse(each["body"], "l"))
             for name, each in module.get("functions", {}).items()
-            if not name.startswith("%")
+            if name != "%language"
         }
         self._digests = {name: shape(list(each)) for name, each in self._functions.items()}
         self._numbers: dict[Hashable, int] = {}
@@ -138,7 +139,7 @@ class Objects:
 
     def _typed(self, site: Hashable, described: Any, depth: int = 0) -> Held:
         """Returns the objects of a value that is decoded as this type."""
-        self._budget.spend(2, depth)
+        self._budget.spend(2 + len(text := json.dumps(described)) // 30, self._depth + depth)
         match described:
             case ["enum", name]:
                 return self._symbol("class", name)
@@ -148,7 +149,7 @@ class Objects:
                 return _NONE.union(*[self._typed(site, each, depth + 1) for each in members])
             case str() if described != "any":
                 return _NONE
-        is_known = (key := (site, "type", repr(described))) in self._numbers
+        is_known = (key := (site, "type", text)) in self._numbers
         made = self._object(key)
         match None if is_known else described:
             case ["record", name, *_]:

@@ -40,11 +40,12 @@ def crossings(old: Loop, new: Loop) -> Iterator[Remark]:
                 olds.remove(before)
                 news.remove(after)
                 yield from _crossing(before, after)
-    for after in news:  # It may be a removed step under a new name, unless another new step has those arguments.
-        for before in olds:
-            heirs = [each for each in news if before.step.code and _arguments(each.step) == _arguments(before.step)]
-            if not heirs or after in heirs:
-                yield from _crossing(before, after)
+    # A removed step may have a new name. If some new steps have its arguments, it is one of those.
+    arguments = [_arguments(each.step) for each in news]
+    for before in olds:
+        own = before.step.code and _arguments(before.step)
+        for after in [each for each, its in zip(news, arguments, strict=True) if its == own] or news:
+            yield from _crossing(before, after)
 
 
 def _arguments(step: Point) -> str:

@@ -53,8 +53,7 @@ class Variables:
     def _list(self, kind: Literal["kept", "recomputed", "new"], name: str) -> None:
         place, is_masked = self.after[name].place, kept_values.is_masked(self.new, name)
         source = "" if is_masked else self.new.version.lines.get(place, "")
-        # A helper's parameter that only repeats its caller's variable would be listed twice.
-        if plain_name(copied_name(self.after.latest(name))) != plain_name(name) or self.new.is_state(name):
+        if not self.after.repeats_argument(name):
             self._report[name] = Carried(kind, plain_name(name), name, place, source, is_masked)
 
     def _refuse(self, name: str, text: str) -> None:
@@ -71,8 +70,7 @@ class Variables:
         problems = list(kept_values.problems(self.before, source, self.after, name, subject))
         if name in self.new.live or name in (self.new.version.stack, *self.new.version.inputs) or not problems:
             self.kept[name] = source
-            for each in problems:
-                (self.remarks if each.consent else self.obstacles).append(each)
+            self.obstacles += problems
 
     # The variables of both versions
 
@@ -197,6 +195,7 @@ class Variables:
         """A total that disappears while another one starts may have been renamed."""
         old, new = self.old, self.new
         continued = self._borrowed | {source for name, source in self.kept.items() if name in new.live}
+        continued.update(filter(self.before.repeats_argument, old.variables))
         for name in sorted(old.version.pinned & old.live - continued - set(self._sources.values())):
             text = f"an operator has set `{name}`, and the new code has no such variable. Keep its name"
             self.obstacles.append(Remark(text, new.place))
@@ -207,15 +206,24 @@ class Variables:
         ]
         if old.iterator and not new.iterator:
             lost.append(f"the position in `{old.source}`")
-        inputs = [f"the input `{name}`" for name in sorted(old.version.inputs - set(self._sources.values()))]
-        for name in new.variables:
-            source, plain = self.kept.get(name), plain_name(name)
-            starts = name in (*self.computed, *self.derived) or (source and self.before.is_constant(source))
-            candidates = lost if starts and new.is_state(name) else []
-            candidates = candidates or (inputs if name in new.version.inputs - old.version.inputs and starts else [])
-            if candidates:
-                text = f"`{plain}` would start at its first value, while {candidates[0]} is dropped"
-                self._note(name, f"{text}. If it continues that value, keep the old name", f"reset:{plain}")
+        starting = [
+            (name, plain_name(name))
+            for name in filter(new.is_state, new.variables)
+            if name not in self.kept or not old.is_state(self.kept[name])
+        ]
+        for name, source in self.kept.items():
+            if name in new.live or name == new.version.stack:
+                lost += (f"`{each}`" for each in kept_values.own_parts(self.before, source, self.after, name))
+                starting += ((name, each) for each in kept_values.own_parts(self.after, name, self.before, source))
+        self._ask_about(starting, lost)
+        removed = [f"the input `{name}`" for name in sorted(old.version.inputs - set(self._sources.values()))]
+        self._ask_about([(name, name) for name in sorted(new.version.inputs - self._sources.keys())], removed)
+
+    def _ask_about(self, starting: list[tuple[str, str]], lost: list[str]) -> None:
+        """`starting` has variables, each with the name of the part of it that may continue a lost value."""
+        for name, part in starting if lost else ():
+            text = f"`{part}` would start at its first value, while {lost[0]} is dropped"
+            self._note(name, f"{text}. If it continues that value, keep the old name", f"reset:{part}")
 
     # The compiler's temporaries
 

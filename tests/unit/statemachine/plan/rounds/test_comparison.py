@@ -59,7 +59,7 @@ for number, source in enumerate(json.load(sys.stdin)):
     exec(compile(source, file, "exec"), vars(module))
     print(module.flow.compile().SerializeToString().hex())
 """
-SINCE_0_3 = ("Limit(", "TABLE", "collect(")
+SINCE_0_3 = ("Limit(", "TABLE", "collect(", "restart(")
 
 
 def edits_for(commit):
