@@ -134,6 +134,7 @@ _ADDED_IN_4: Final = {
     "IncidentTotals": "last_joined_ms",
     "RepairAction.Migrate": "if_current from_now_on",
     "RepairAction.Rewind": "accept",
+    "SwitchRule": "wf_spec_id accept",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

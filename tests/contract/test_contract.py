@@ -68,6 +68,8 @@ EXTENSION_MESSAGES = {
     "InputMatch",
     "LogLine",
     "PendingRewind",
+    "PendingSwitch",
+    "Switch",
     "PermitRequest",
     "Repair",
     "Restart",
