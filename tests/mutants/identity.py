@@ -9,8 +9,8 @@ MUTANTS = (
     Mutant(
         "identity: a changed default reaches a run that did not pass the input",
         PYTHON + "retrace.outcomes",
-        "    if has_default(run, name):",
-        "    if False:",
+        "if has_default(run, name):\n        if (declared",
+        "if False:\n        if (declared",
         TESTS + "test_inputs.py::test_a_changed_default_reaches_the_runs_that_did_not_pass_the_input",
     ),
     Mutant(

@@ -101,6 +101,38 @@ def test_a_rollback_restores_the_value_of_a_removed_parameter(started):
     assert charged(cluster) == [40]
 
 
+def test_a_parameter_that_was_never_passed_comes_back_with_its_new_default(started):
+    def with_fee(default):
+        def subscription(seats: int = 1, fee: int = default):
+            total = 0
+            while True:
+                total += charge(seats * 10 + fee)
+                sleep(DAY)
+
+        return subscription
+
+    cluster, _ = started(costing(10))
+    for new, cents in ((with_fee(1), 11), (costing(10), 10), (with_fee(5), 15)):
+        from_now_on(cluster, new)
+        assert charged(cluster) == [cents]
+
+
+def test_a_run_switches_directly_after_a_skipped_call(started):
+    def in_arrears(cents):
+        def subscription():
+            while True:
+                sleep(DAY)
+                charge(cents)
+
+        return subscription
+
+    cluster, run = started(in_arrears(-1))
+    cluster.skip(DAY)
+    from_now_on(cluster, in_arrears(12))
+    run.rescue(skip=True)
+    assert charged(cluster) == [12]
+
+
 def test_owed_compensations_stay_owed(started):
     def booking(text):
         def book():

@@ -18,7 +18,7 @@ from konik.statemachine.engines.python.live.evaluation import evaluator
 from konik.statemachine.engines.python.live.host import RunHost
 from konik.statemachine.engines.python.live.steps import waits
 from konik.statemachine.engines.python.live.switches import attempts
-from konik.statemachine.engines.python.live.switches.drafts import CannotSwitch, Draft
+from konik.statemachine.engines.python.live.switches.drafts import CannotSwitch, DraftHeap
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.rounds.comparison import compare
 from konik.statemachine.programs.probe import ProbingSession
@@ -97,7 +97,7 @@ def _require_same_start(at: At, branches: Sequence[At], trial: attempts.Prepared
     run, ms = at.run, trial.origin.time_ms
     if any(each.thread.halt_reasons for each in (at, *branches)):
         raise CannotSwitch("it is paused")
-    own = Draft(run, {name: each.value for name, each in trial.old_inputs.items()}, ms)
+    own = DraftHeap(run, {name: each.value for name, each in trial.old_inputs.items()}, ms)
     step, again = _first_step(own, run.plan, trial.origin.head)
     live = ProbingSession(run.plan.programs.module, RunHost(run))
     is_same = all(again.show(0, name) == live.show(0, name) for name in list(again.assignments))
@@ -108,7 +108,7 @@ def _require_same_start(at: At, branches: Sequence[At], trial: attempts.Prepared
         raise CannotSwitch("the new code would not have begun its present round with that wait", trial.carry.place)
 
 
-def _first_step(draft: Draft, plan: Plan, head: str) -> tuple[str | None, ProbingSession]:
+def _first_step(draft: DraftHeap, plan: Plan, head: str) -> tuple[str | None, ProbingSession]:
     """Runs the start of a round in the draft. Returns the step that it reaches, or None if the code fails."""
     nodes, session = (
         plan.entrypoint.nodes,

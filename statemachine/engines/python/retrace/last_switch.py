@@ -7,7 +7,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits
 from konik.statemachine.engines.python.live import kept, origins
 from konik.statemachine.engines.python.live.switches import attempts, drafts
-from konik.statemachine.engines.python.live.switches.drafts import CannotSwitch, Draft
+from konik.statemachine.engines.python.live.switches.drafts import CannotSwitch, DraftHeap
 from konik.statemachine.engines.python.retrace import findings, history, outcomes
 from konik.statemachine.engines.python.retrace.history import Incomplete, Untraceable
 from konik.statemachine.engines.python.retrace.tracer import BEFORE_STEP, Tracer
@@ -23,7 +23,7 @@ def repeat(tracer: Tracer) -> None:
     if not origin.has_heap:
         raise Incomplete(f"it has held more than {limits.HEAP_BYTES_RETRACED_MAX:,} bytes of values")
     old, heap = outcomes.first_version(run), kept.read_part(run, origins.HEAP)
-    loop, draft = attempts.loop_of(origin, old, plan), Draft(run, _inputs(run, old), origin.time_ms, heap)
+    loop, draft = attempts.loop_of(origin, old, plan), DraftHeap(run, _inputs(run, old), origin.time_ms, heap)
     try:
         if loop.carry is None:
             raise CannotSwitch(loop.obstacles[0].text, loop.obstacles[0].place)

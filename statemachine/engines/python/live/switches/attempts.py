@@ -15,7 +15,7 @@ from konik.statemachine.engines.python.live import kept, migration, mirror, orig
 from konik.statemachine.engines.python.live.control import interrupts
 from konik.statemachine.engines.python.live.inputs import GivenInputs
 from konik.statemachine.engines.python.live.switches import drafts
-from konik.statemachine.engines.python.live.switches.drafts import CannotSwitch, Draft
+from konik.statemachine.engines.python.live.switches.drafts import CannotSwitch, DraftHeap
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.rounds.carry import Carry, LoopVerdict, Remark
 from konik.statemachine.plan.rounds.comparison import compare
@@ -25,13 +25,13 @@ from konik.statemachine.runs import indexed_inputs, switch_reports, switch_rules
 from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import VARIABLES, variable_part
+from konik.statemachine.storage.tables import KEPT_VALUES, VARIABLES, first_input_part, variable_part
 
 
 class Prepared(NamedTuple):
     plan: Plan
     carry: Carry
-    draft: Draft
+    draft: DraftHeap
     origin: SwitchOrigin
     old_inputs: dict[str, KeptValue]
 
@@ -69,6 +69,8 @@ def prepare(run: Run, plan: Plan, head: str, accept: Sequence[str], ms: int) -> 
     pinned = {kept.name_in(run.plan, run, name) for name in kept.assigned_since(run, 0)}
     origin = SwitchOrigin(head=head, pinned=sorted(pinned & run.plan.entrypoint.variables.keys()), time_ms=ms)
     loop = loop_of(origin, run.plan, plan)
+    if origin.pinned:  # All other runs share one comparison, which is cached like a compiled WfSpec.
+        run.context.fuel += compare(run.plan, plan, frozenset(origin.pinned)).cost
     verdict = switch_reports.of_loop(loop, accept)
     if loop.carry is None or not verdict.moves:
         return verdict, None
@@ -112,14 +114,14 @@ def _draft(run: Run, plan: Plan, carry: Carry, origin: SwitchOrigin) -> Prepared
         if (restored := _restored_input(run, plan, name)) is not None:
             origin.inputs.append(name)
         inputs[name] = restored or plan.entrypoint.variables[name].var_def.default_value
-    draft = Draft(run, {name: each.value for name, each in first.items()}, origin.time_ms)
+    draft = DraftHeap(run, {name: each.value for name, each in first.items()}, origin.time_ms)
     drafts.carry_over(draft, run.plan, plan, carry, inputs)
     return Prepared(plan, carry, draft, origin, first)
 
 
 def _restored_input(run: Run, new: Plan, name: str) -> VariableValue | None:
-    """Returns the value of a parameter that an earlier version has had, as after a rollback. Raises CannotSwitch."""
-    if (first := origins.kept_input(run, name)) is None:
+    """Returns what was passed for a parameter that comes back, as after a rollback. Raises CannotSwitch."""
+    if (first := origins.kept_input(run, name)) is None or run.wf_run.passed_inputs.get(name) is False:
         return None
     if not first.masked or run.wf_run.masked or new.entrypoint.types[name].masked:
         session = Session(new.programs.module, GivenInputs(run.context, {name: first.value}))
@@ -136,6 +138,9 @@ def apply(run: Run, prepared: Prepared) -> Switch:
     assert wakeups.first(run, wakeups.LIVE) is None, "a run switches while one of its threads is live"
     origin.sequence = kept.next_sequence(run)
     origins.store(run, origin, old_inputs)
+    for name in sorted(draft.inputs.keys() - set(origin.inputs)):  # The new parameters, which get their defaults.
+        wf_run.passed_inputs[name] = False
+        run.context.remove(KEPT_VALUES, run.prefix + first_input_part(name))
     run.context.txn.write({run.prefix + keys.PART_HEAP + key: cell for key, cell in sorted(draft.changes.items())})
     run.context.fuel += limits.FUEL_PER_WRITE * len(draft.changes)
     wf_run.switch_position = main.current_node_position + 1
@@ -155,7 +160,7 @@ def apply(run: Run, prepared: Prepared) -> Switch:
     return row
 
 
-def _update_variables(run: Run, old: Plan, draft: Draft) -> None:
+def _update_variables(run: Run, old: Plan, draft: DraftHeap) -> None:
     """Renders only what has changed, so a large value that is kept costs nothing here."""
     main, before, after = run.threads[0], old.entrypoint.variables, run.plan.entrypoint.variables
     for name in sorted(before.keys() - after.keys()):

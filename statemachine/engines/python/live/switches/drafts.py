@@ -20,7 +20,7 @@ class CannotSwitch(Exception):
         self.text, self.place = text, place
 
 
-class Draft(RunHost):
+class DraftHeap(RunHost):
     """The names of thread 0 with changes that are not stored. They lie over `cells`, or else over the run's heap."""
 
     def __init__(
@@ -48,7 +48,7 @@ class Draft(RunHost):
         return Evaluator(self.run, 0, (plan.programs, self, session))
 
 
-def carry_over(draft: Draft, old: Plan, new: Plan, carry: Carry, inputs: Mapping[str, VariableValue]) -> None:
+def carry_over(draft: DraftHeap, old: Plan, new: Plan, carry: Carry, inputs: Mapping[str, VariableValue]) -> None:
     """Makes the draft a heap of `new`, whose inputs have these first values. Raises CannotSwitch."""
     before, after = Session(old.programs.module, draft), Session(new.programs.module, draft)
     try:

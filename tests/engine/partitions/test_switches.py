@@ -1,0 +1,63 @@
+"""A change from now on over several partitions: its counts, its rule and its job."""
+
+import pytest
+
+from konik.api.pb.bulk_job_pb2 import BULK_JOB_COMPLETED, BULK_JOB_FAILED, BulkJob
+from konik.api.pb.bulk_migration_pb2 import MigrateWfRunsRequest, MigrationPreview, PreviewMigrationRequest, SwitchRule
+from konik.sdk import workflow
+from konik.statemachine import limits
+from tests.engine.partitions.harness import Partitioned
+from tests.engine.partitions.merged import Gateway, in_simulated_time
+from tests.engine.partitions.routed import call
+from tests.engine.partitions.test_bulk_migrations import deploy, paid, revision, start
+from tests.engine.partitions.test_cluster_wide_commands import PAUSE_SECONDS, job_of
+
+RUNS = 12
+RULE = SwitchRule(wf_spec_id={"name": "buy", "revision": 1})
+MIGRATE = {"wf_spec_id": RULE.wf_spec_id, "from_now_on": True}
+
+
+def costing(price):
+    @workflow
+    def buy(number: int) -> None:
+        total = 0
+        while True:
+            paid.wait(number)
+            total += price
+
+    return buy
+
+
+@pytest.fixture
+def cluster():
+    cluster = Partitioned(3)
+    deploy(cluster, costing(10))
+    for number in range(RUNS):
+        start(cluster, number)
+    deploy(cluster, costing(12))
+    call(cluster, "PutSwitchRule", RULE)
+    cluster.deliver()
+    yield cluster
+    assert not any(partition.unexpected for partition in cluster.partitions)
+
+
+@pytest.mark.parametrize(("counted_max", "expected"), [(RUNS, (RUNS, False)), (1, (3, True))])
+@in_simulated_time
+async def test_each_partition_counts_its_runs_up_to_a_limit(cluster, monkeypatch, counted_max, expected):
+    monkeypatch.setattr(limits, "WF_RUNS_COUNTED_MAX", counted_max)
+    result = await Gateway(cluster).query("PreviewMigration", PreviewMigrationRequest(migrate=MIGRATE))
+    page = MigrationPreview.FromString(result.body)
+    assert ([(each.wf_runs, each.has_more) for each in page.switches], page.rule) == ([expected], RULE)
+
+
+@pytest.mark.parametrize(("price", "status"), [(15, BULK_JOB_COMPLETED), (10, BULK_JOB_FAILED)])
+def test_the_job_outlasts_a_plain_deploy_but_not_a_rollback(cluster, price, status):
+    def switched():
+        return sum(revision(cluster, number) == 1 for number in range(RUNS))
+
+    job = call(cluster, "MigrateWfRuns", MigrateWfRunsRequest(migrate=MIGRATE), BulkJob)
+    deploy(cluster, costing(price))
+    assert (so_far := switched()) < RUNS
+    for _ in range(3 * RUNS):
+        cluster.wait(PAUSE_SECONDS)
+    assert (job_of(cluster, job.id).status, switched()) == (status, RUNS if status == BULK_JOB_COMPLETED else so_far)
