@@ -110,5 +110,27 @@ def settle(customer: str) -> None:
     renewed.wait(customer)
 
 
+@workflow(name="membership")
+def membership(customer: str) -> None:
+    price = Decimal(10)
+    paid_total = Decimal(0)
+    while True:
+        charge(customer, price)
+        paid_total += price
+        renewed.wait(customer)
+
+
+@workflow(name="membership")
+def membership_in_arrears(customer: str) -> None:
+    price = Decimal(12)
+    paid_total = Decimal(0)
+    renewals = 0
+    while True:
+        renewed.wait(customer)
+        charge(customer, price)
+        paid_total += price
+        renewals += 1
+
+
 WORKFLOWS = (subscribe, renew, share, bill_monthly, deliver, settle)
 TASKS = (open_account, close_account, charge, check_fraud)

@@ -254,3 +254,43 @@ def test_a_rescue_after_cleanup_asks_for_its_consent(page):
     dialog.get_by_label("Consents").fill("cleanup:close-account")
     confirm(dialog)
     expect(step(page, "event renewed, running")).to_be_visible()
+
+
+def test_live_runs_switch_from_now_on_and_back_after_a_rollback(page, cluster):
+    with SyncClient(cluster.addresses) as client:
+        client.deploy(subscriptions.membership)
+        for customer in ("Joan", "Mary"):
+            client.start(subscriptions.membership.options(id=customer.lower()), customer)
+        page.goto("/#/workflows/membership")
+        expect(step(page, "event renewed, 2 waiting")).to_be_visible()
+        client.deploy(subscriptions.membership_in_arrears)
+        dialog = ask(page, "Switch from now on")
+        expect(dialog.get_by_role("status")).to_have_text("0.0 2 runs cannot switch")
+        expect(dialog.locator("[type=submit]")).to_be_disabled()
+        dialog.get_by_label("Leave out the step charge").check()
+        expect(dialog.get_by_role("status")).to_have_text("0.0 2 runs will switch")
+        expect(dialog.get_by_role("row")).to_have_text(["keptpaid_total", "recomputedprice", "newrenewals = 0"])
+        look(page, "from-now-on")
+        confirm(dialog)
+        versions = region(page, "Live runs").get_by_role("listitem")
+        expect(versions).to_have_text(["0.1 0 runs current", "0.0 2 runs yet to switch to 0.1"])
+        look(page, "yet-to-switch")
+
+        page.goto("/#/runs/joan")
+        expect(region(page, "Pending switch")).to_contain_text("will switch to version 0.1")
+        look(page, "pending-switch")
+        client.send(subscriptions.renewed, "Joan", "")
+        expect(region(page, "Timeline")).to_contain_text("Switched to version 0.1")
+        carried = region(page, "Switches").get_by_role("row")
+        expect(carried).to_have_text(["paid_totalkept10", "pricerecomputed12", "renewalsnew0"])
+        expect(region(page, "Pending switch")).to_have_count(0)
+        page.set_viewport_size({"width": 1440, "height": 1500})
+        look(page, "switched")
+
+        client.rollback(subscriptions.membership)
+        page.goto("/#/workflows/membership")
+        expect(versions).to_have_text(["0.2 0 runs current", "0.1 1 run", "0.0 1 run"])
+        dialog = ask(page, "Switch from now on")
+        dialog.get_by_label("Take the step charge twice").check()
+        confirm(dialog)
+        expect(versions.nth(1)).to_have_text("0.1 1 run yet to switch to 0.2")

@@ -113,10 +113,10 @@ function Deletion({ of }: { of: BulkJob }) {
   );
 }
 
-/** The number of runs is not known in advance. */
+/** The number of runs is not known in advance. The runs that a switch's job leaves switch later by themselves. */
 function Migration({ of }: { of: BulkJob }) {
   const { migrate, report: { lines = [] } = {} } = of.bulkMigration!;
-  const title = `Migration of ${workflowOf(of)} to ${versionOf(migrate?.wfSpecId)}`;
+  const title = `${migrate?.fromNowOn ? "Switch" : "Migration"} of ${workflowOf(of)} to ${versionOf(migrate?.wfSpecId)}`;
   const moved = runsIn(lines.filter((line) => line.verdict?.moves));
   return (
     <>
@@ -124,11 +124,13 @@ function Migration({ of }: { of: BulkJob }) {
         <b>{title}</b>
         <span role="status">
           {isRunning(of) ? "So far " : `${endOf(of)}: `}
-          {moved.toLocaleString()} of {runsText(runsIn(lines))} moved
+          {migrate?.fromNowOn
+            ? `${runsText(moved)} took the new code before the next round`
+            : `${moved.toLocaleString()} of ${runsText(runsIn(lines))} moved`}
         </span>
       </p>
       {isRunning(of) && <progress aria-label={title} />}
-      <Report lines={lines} workflow={migrate?.wfSpecId?.name} isPast />
+      {!migrate?.fromNowOn && <Report lines={lines} workflow={migrate?.wfSpecId?.name} isPast />}
     </>
   );
 }

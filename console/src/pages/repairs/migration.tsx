@@ -7,6 +7,7 @@ import { Trouble } from "../../components/layout";
 import { runsText } from "../../components/run_link";
 import type { RepairAction_Migrate, WfRunId, WfSpecId } from "../../contract";
 import { versionOf } from "../workflows/versions";
+import { Consents } from "./consents";
 import { type Line, merged, Report, runsIn } from "./report";
 import { Retracing, type Target } from "./target";
 
@@ -23,11 +24,6 @@ const CONSENTS = new Map<string, (step: string) => string>([
   ["overwrite", (name) => `Let the new code ignore the value that was set for ${name}`],
   ["unchecked", () => "Hand over the variables without checking the run's past"],
 ]);
-
-function consentText(consent: string): string {
-  const [kind = "", ...step] = consent.split(":");
-  return CONSENTS.get(kind)?.(step.join(":")) ?? consent;
-}
 
 interface DryRun {
   lines: Line[];
@@ -125,25 +121,7 @@ export function Migrate(props: {
           {!isWhole && " The other runs have not been checked."}
         </p>
       )}
-      {offered.size > 0 && (
-        <fieldset>
-          <legend>Differences that you accept</legend>
-          {[...offered].sort().map((each) => (
-            <label key={each} class="check">
-              <input
-                type="checkbox"
-                checked={accept.includes(each)}
-                onChange={() =>
-                  consent(accept.includes(each) ? accept.filter((one) => one !== each) : [...accept, each])
-                }
-              />
-              <span>
-                {consentText(each)} <code class="faint">{each}</code>
-              </span>
-            </label>
-          ))}
-        </fieldset>
-      )}
+      <Consents offered={offered} texts={CONSENTS} accept={accept} changed={consent} />
       <Trouble of={trouble} />
       <Retracing of={target} />
     </Action>

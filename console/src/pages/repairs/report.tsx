@@ -2,7 +2,7 @@
 
 import { idText } from "../../api/ids";
 import { RunLinkById } from "../../components/run_link";
-import type { MigrationReport_Line, Verdict } from "../../contract";
+import type { Finding, MigrationReport_Line, Verdict } from "../../contract";
 
 export type Line = MigrationReport_Line;
 
@@ -23,6 +23,20 @@ export function merged(lines: Line[]): Line[] {
 
 export function findingsText(verdict?: Verdict): string {
   return (verdict?.findings ?? []).map((finding) => finding.text).join("; ");
+}
+
+export function Findings({ of = [] }: { of?: Finding[] }) {
+  const distinct = new Map(of.map((each) => [`${each.place} ${each.text}`, each]));
+  return (
+    <>
+      {[...distinct.values()].map(({ text = "", place }) => (
+        <div>
+          {text.split("`").map((part, index) => (index % 2 ? <code>{part}</code> : part))}{" "}
+          <span class="faint nowrap">{place}</span>
+        </div>
+      ))}
+    </>
+  );
 }
 
 /** `workflow` is set to list each line's sample runs. With `isPast`, the migration has happened. */
@@ -51,12 +65,7 @@ export function Report({ lines, workflow, isPast }: { lines: Line[]; workflow?: 
             </td>
             <td>
               {!verdict.findings && ((verdict.kind ?? "SAME") === "SAME" ? "unchanged" : "for other reasons")}
-              {verdict.findings?.map(({ text = "", place }) => (
-                <div>
-                  {text.split("`").map((part, index) => (index % 2 ? <code>{part}</code> : part))}{" "}
-                  <span class="faint nowrap">{place}</span>
-                </div>
-              ))}
+              <Findings of={verdict.findings} />
             </td>
             {workflow && (
               <td>

@@ -27,6 +27,7 @@ import { type Progress, progressOf } from "./progress";
 import { AuditTrail, Children } from "./related";
 import { Executions } from "./step";
 import { Streams } from "./streams";
+import { PendingSwitch, Switches } from "./switches";
 import { Timeline } from "./timeline";
 import { Variables } from "./variables";
 import { openSteps, Waits } from "./waits";
@@ -150,6 +151,7 @@ function Details({ run, spec }: { run: WfRun; spec: WfSpec }) {
       {hasFailed(run.status) && <Why run={run} spec={spec} history={history} failed={failed} />}
       {!!run.threadsHeld && <Held run={run} spec={spec} history={history} />}
       <Waits run={run} spec={spec} history={history} />
+      {run.pendingSwitch && <PendingSwitch run={run} />}
       <Streams run={run} />
       <Compensations run={run} />
       <Dropped spec={spec} history={history} />
@@ -185,6 +187,7 @@ function Details({ run, spec }: { run: WfRun; spec: WfSpec }) {
       <div class="split">
         <div>
           <Timeline run={run} spec={spec} history={history} select={reveal} />
+          <Switches history={history} />
           <Log of={history.steps} threads={[...history.threads.values()]} />
         </div>
         <Variables run={run} spec={spec} history={history} />

@@ -43,6 +43,8 @@ function trace(flow: Flow, spec: WfSpec, steps: NodeRun[], history: History, pro
   steps.forEach((step, index) => {
     if (index > 0 && positionOf(steps[index - 1]!) + 1 !== positionOf(step)) last = undefined;
     const vertex = vertexOf(flow, step);
+    // A switch visits the entrypoint, but the run does not start again. Its way to the switch was in other code.
+    if (step.switch) return void (last = undefined);
     // A continuation only says where the thread goes after a repair.
     if (!vertex || step.continuation) return;
     if (!progress.steps.get(vertex.id)?.push(step)) progress.steps.set(vertex.id, [step]);

@@ -1,4 +1,4 @@
-/** A timeline of the run's steps, with a bar for each attempt of a task, and a row for each repair and restart. */
+/** A timeline of the run's steps, with a bar for each attempt, and a row for each repair, restart and switch. */
 
 import { Icon } from "../../components/icons";
 import { Panel } from "../../components/layout";
@@ -115,6 +115,8 @@ function eventsAt(step: NodeRun, spec: WfSpec, history: History): Row[] {
   const rows = (step.repairs ?? []).map((repair) => ({ step, time: repair.time!, text: textOf(repair) }));
   const restartedIn = step.exit?.restartedIn;
   if (restartedIn) rows.push({ step, time: step.arrivalTime!, text: `Restarted in version ${versionOf(restartedIn)}` });
+  if (step.switch)
+    rows.push({ step, time: step.arrivalTime!, text: `Switched to version ${versionOf(step.wfSpecId)}` });
   return rows;
 }
 

@@ -1,17 +1,20 @@
-/** The versions of a workflow that have unfinished runs, and their migration to the current one. */
+/** The versions of a workflow that have unfinished runs, and their migration or switch to the current one. */
 
 import { useRef } from "preact/hooks";
 import { call } from "../../api/calls";
-import { useCurrent } from "../../api/hooks";
+import { useCurrent, useLoaded } from "../../api/hooks";
 import { useRepairDenial } from "../../api/permissions";
 import { Panel, Trouble } from "../../components/layout";
 import type { WfSpecId } from "../../contract";
 import { Jobs, useJobs, workflowOf } from "../jobs";
 import { Migrate } from "../repairs/migration";
 import { NOT_PYTHON, type Target } from "../repairs/target";
-import { versionOf } from "./versions";
+import { FromNowOn, outlookOf } from "./from_now_on";
+import { newestFirst, versionOf } from "./versions";
 
 const COUNTED_MAX = 1000;
+const SWITCHES_VERSION = 4;
+const TOO_OLD = "A change from now on needs Konik 0.4.0 or later on every node. Finish the upgrade first.";
 
 /** A version without runs seldom gets one, and a workflow can have many versions. */
 const EMPTY_FOR_MS = 60_000;
@@ -55,9 +58,33 @@ export function LiveVersions(props: { ids: WfSpecId[]; choose: (id: WfSpecId) =>
     }
     return found;
   }, [ids.length, jobs.answer]);
+  const machine = useLoaded(() => call("konik.v1.Overview/GetMachineVersion", {}), []).answer;
+  const hasSwitches = (machine?.active ?? 0) >= SWITCHES_VERSION;
+  const { rule, switches = [] } =
+    useLoaded(
+      async () => (hasSwitches && props.hasModule ? outlookOf(ids[0]!) : undefined),
+      [hasSwitches, props.hasModule, ids.length, answer, jobs.answer?.length],
+    ).answer ?? {};
+  const prospect = (id: WfSpecId) => {
+    const found = switches.find((each) => versionOf(each.wfSpecId) === versionOf(id));
+    // A rule covers only the versions before its own.
+    if (!rule || !found || newestFirst(id, rule.wfSpecId!) <= 0) return "";
+    return ` ${found.verdict?.moves ? "yet to" : "cannot"} switch to ${versionOf(rule.wfSpecId)}`;
+  };
+  const actions = (
+    <>
+      <FromNowOn
+        to={ids[0]!}
+        rule={rule}
+        obstacle={machine && !hasSwitches ? TOO_OLD : target.obstacle}
+        started={jobs.started}
+      />
+      <Migrate target={target} to={ids[0]!} />
+    </>
+  );
   return (
     <>
-      <Panel title="Live runs" note="by version" actions={<Migrate target={target} to={ids[0]!} />}>
+      <Panel title="Live runs" note="by version" actions={actions}>
         <Trouble of={trouble} />
         <ul class="versions">
           {(answer ?? []).map(({ id, count, hasMore }, index) => (
@@ -68,11 +95,18 @@ export function LiveVersions(props: { ids: WfSpecId[]; choose: (id: WfSpecId) =>
                   {count.toLocaleString()}
                   {hasMore && "+"} {count === 1 && !hasMore ? "run" : "runs"}
                 </b>
-                {index === 0 && <span class="faint"> current</span>}
+                <span class="faint">{index === 0 ? " current" : prospect(id)}</span>
               </button>
             </li>
           ))}
         </ul>
+        {rule && versionOf(rule.wfSpecId) === versionOf(ids[0]) && (
+          <p class="faint">
+            Runs of earlier versions switch to {versionOf(rule.wfSpecId)} at the next round of their loop.{" "}
+            <code>konik rollback {name}</code> stops that, and with <code>--from-now-on</code> brings the switched runs
+            back.
+          </p>
+        )}
       </Panel>
       <Jobs {...jobs} />
     </>

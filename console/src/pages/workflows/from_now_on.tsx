@@ -1,0 +1,138 @@
+/** The dialog that makes a workflow's live runs switch to its current version. It starts with the dry run. */
+
+import { useState } from "preact/hooks";
+import { call } from "../../api/calls";
+import { useLoaded } from "../../api/hooks";
+import { Action } from "../../components/dialog";
+import { Trouble } from "../../components/layout";
+import { runsText } from "../../components/run_link";
+import type { BulkJob, SwitchRule, VersionSwitch, VersionSwitch_Loop, WfSpecId } from "../../contract";
+import { Consents } from "../repairs/consents";
+import { Findings } from "../repairs/report";
+import { versionOf } from "./versions";
+
+const CONSENTS = new Map<string, (name: string) => string>([
+  ["again", (step) => `Take the step ${step} twice in the period of the switch`],
+  ["skip", (step) => `Leave out the step ${step} in the period of the switch`],
+  ["reset", (name) => `Let ${name} start at its first value`],
+]);
+
+function preview({ wfSpecId, accept }: SwitchRule) {
+  return call("konik.v1.Runs/PreviewMigration", { migrate: { wfSpecId, accept, fromNowOn: true } });
+}
+
+/** The workflow's rule, and what it does to the live runs. `id` is any version of the workflow. */
+export async function outlookOf(id: WfSpecId): Promise<{ rule?: SwitchRule; switches: VersionSwitch[] }> {
+  const { rule, switches = [] } = await preview({ wfSpecId: id });
+  if (!rule) return { switches: [] };
+  const isAnswered = versionOf(rule.wfSpecId) === versionOf(id) && !rule.accept?.length;
+  return { rule, switches: isAnswered ? switches : ((await preview(rule)).switches ?? []) };
+}
+
+function findingsOf({ verdict, loops = [] }: VersionSwitch) {
+  return [verdict, ...loops.map((loop) => loop.verdict)].flatMap((each) => each?.findings ?? []);
+}
+
+export function FromNowOn(props: {
+  to: WfSpecId;
+  rule?: SwitchRule;
+  obstacle?: string;
+  started: (job: BulkJob) => void;
+}) {
+  const { to: wfSpecId, rule, obstacle } = props;
+  const [isOpen, open] = useState(false);
+  const [accept, consent] = useState<string[]>([]);
+  const asked = JSON.stringify({ wfSpecId, accept });
+  const { answer, trouble } = useLoaded(
+    async () => (isOpen && !obstacle ? { asked, ...(await preview({ wfSpecId, accept })) } : undefined),
+    [isOpen, asked],
+  );
+  const switches = answer?.switches ?? [];
+  const act = async () => {
+    await call("konik.v1.Runs/PutSwitchRule", { wfSpecId, accept });
+    const migrate = { wfSpecId, accept, ifCurrent: true, fromNowOn: true };
+    props.started(await call("konik.v1.Runs/MigrateWfRuns", { migrate }));
+  };
+  const accepted = rule && versionOf(rule.wfSpecId) === versionOf(wfSpecId) ? (rule.accept ?? []) : [];
+  return (
+    <Action
+      name="Switch from now on"
+      question={`Each live run will take version ${versionOf(wfSpecId)} at the next round of its loop, and its past stays as it is. Below is the dry run, which has changed nothing.`}
+      obstacle={obstacle}
+      opened={() => (consent(accepted), open(true))}
+      closed={() => open(false)}
+      act={act}
+      isIncomplete={answer?.asked !== asked || !switches.some((each) => each.verdict?.moves)}
+      isWide
+    >
+      {!answer && !trouble && <progress aria-label="Dry run" />}
+      {answer && switches.length === 0 && <p role="status">No live run has other code.</p>}
+      {switches.map((each) => (
+        <Version key={versionOf(each.wfSpecId)} of={each} />
+      ))}
+      <Consents
+        offered={new Set(switches.flatMap(findingsOf).flatMap((each) => each.consent ?? []))}
+        texts={CONSENTS}
+        accept={accept}
+        changed={consent}
+      />
+      <Trouble of={trouble} />
+    </Action>
+  );
+}
+
+function Version({ of: { wfSpecId, wfRuns = "0", hasMore, verdict, loops = [] } }: { of: VersionSwitch }) {
+  const ofLoops = new Set(loops.flatMap((loop) => loop.verdict?.findings ?? []).map((each) => each.text));
+  return (
+    <div class="version-switch">
+      <p role="status">
+        <span class="tag">{versionOf(wfSpecId)}</span>{" "}
+        <b>
+          {hasMore && "More than "}
+          {runsText(Number(wfRuns))}
+        </b>{" "}
+        <span class={`status ${verdict?.moves ? "good" : "still"}`}>
+          {verdict?.moves ? "will switch" : "cannot switch"}
+        </span>
+      </p>
+      {loops.map((loop) => (
+        <Loop of={loop} />
+      ))}
+      <Findings of={verdict?.findings?.filter((each) => !ofLoops.has(each.text))} />
+    </div>
+  );
+}
+
+function Loop({ of: { source, place, variables = [], verdict, switchesAtWait } }: { of: VersionSwitch_Loop }) {
+  const byKind = Map.groupBy(variables, (each) => each.kind ?? "KEPT");
+  return (
+    <>
+      <p>
+        {verdict?.moves ? "At the next round of" : "Not at"} <code>{source}</code>
+        {verdict?.moves && switchesAtWait && ", or at its first wait"} <span class="faint nowrap">{place}</span>
+      </p>
+      {variables.length > 0 && (
+        <table class="report variables" aria-label={`Variables at ${source}`}>
+          <tbody>
+            {(["KEPT", "RECOMPUTED", "NEW", "DROPPED"] as const)
+              .filter((kind) => byKind.has(kind))
+              .map((kind) => (
+                <tr>
+                  <th scope="row">{kind.toLowerCase()}</th>
+                  <td>
+                    <code>
+                      {byKind
+                        .get(kind)!
+                        .map((each) => (kind === "NEW" && each.source) || each.name)
+                        .join(", ")}
+                    </code>
+                  </td>
+                </tr>
+              ))}
+          </tbody>
+        </table>
+      )}
+      <Findings of={verdict?.findings} />
+    </>
+  );
+}
