@@ -277,6 +277,7 @@ class Comparison:
         is_late = _continues_late(before.records, after.records, cluster.engine.now_ms)
         has_waited |= is_late
         has_other_past = is_late or (after.past, after.grants) != (twin.past, twin.grants)
+        has_other_past |= bool(_retries_of_code(before) - _retries_of_code(twin))
         reason = has_other_past and _why_no_twin(before, twin, has_waited)
         if not reason and before.holds != twin.holds and _has_other_holds(old, new, verdict):
             reason = "a failure would have been held for another time"
@@ -567,10 +568,22 @@ def _continues_late(before, after, now_ms):
     return any(each.end_time.ToMilliseconds() < now_ms for each in failed)
 
 
+def _retries_of_code(moment):
+    """Returns the threads whose failed code has run again at a later time, each with that time."""
+    return {
+        (place(each.id)[:2], each.abandoned.time.seconds)
+        for each in moment.records["PART_NODE_RUN"]
+        if each.failures[:1] and each.failures[0].failure_name == "VAR_ERROR"
+        if each.abandoned.time.seconds > each.end_time.seconds
+    }
+
+
 def _why_no_twin(run, twin, has_waited):
     """Returns why the twin may have had another past than a run that moves, or None. Only the laws apply then."""
     if has_waited:
         return "the failure has waited for its fix"
+    if _retries_of_code(run) - _retries_of_code(twin):
+        return "code that the twin gets past has waited for its rescue"
     if rewinds := [time_s * 1000 for (time_s, name, *_), status in run.answers if (name, status) == ("rewind", "OK")]:
         if _until(run, rewinds[-1]) != _until(twin, rewinds[-1]):
             return "the steps before a rewind differ"

@@ -127,6 +127,16 @@ CASES = {
         "with timeout(timedelta(minutes=4)), hourly():\n    flaky(2)",
         [(180, "rescue"), (300, MOVE)],
     ),
+    "a failed program that the new code would have compensated after its hold": (
+        "letter = key[9]",
+        "undo(note, key)\nletter = key[9]",
+        [(3_600, MOVE)],
+    ),
+    "a fix of code that was rescued from its hold": (
+        "seats = 0\nnote(key)\nshare = 12 // seats\npaid.wait(key)",
+        "seats = 0\nnote(key)\nshare = 12 * seats\npaid.wait(key)",
+        [(60, "assign", "seats", 2), (120, "rescue"), (180, MOVE)],
+    ),
     "a wait that takes the place of a hold": ("note(key[9])", "paid.wait(key)", [(60, MOVE)]),
     **{
         f"a lower limit for {group}": (
@@ -194,6 +204,17 @@ def test_a_run_moves_rightly_or_stays(name):
     comparison = replayed(Case(tuple(version(each, options) for each in bodies), tuple(script)), [KEY], scripts.close)
     assert [violation for _, violation in comparison.failures] == []
     assert (comparison.counts["cases"], comparison.counts["moved"]) == (1, name not in STAYING)
+
+
+@pytest.mark.parametrize("repairs", [[], [(180, "rescue")]])
+def test_a_new_deadline_that_has_passed_needs_a_consent_and_ends_a_pause(repairs):
+    options = "hold_failures=timedelta(hours=1)"
+    versions = version("flaky(2)", options), version("flaky(2)", f"{options}, deadline=timedelta(minutes=5)")
+    script = (180, "pause"), *repairs, (600, MOVE), (601, "wait")
+    comparison = replayed(Case(versions, script), [KEY], lambda cluster: None)
+    assert [violation for _, violation in comparison.failures] == []
+    assert comparison.counts["moved with consent"] == 1
+    assert comparison.cluster.run().failure.failure_name == "TIMEOUT"
 
 
 def test_an_answer_keeps_a_field_that_the_new_code_lacks():

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from konik.api.pb.enums_pb2 import ERROR
 from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.repairs_pb2 import Finding
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.live.control import failure_holds
 from konik.statemachine.engines.python.retrace import findings, history
@@ -52,6 +52,19 @@ def _deadline_ms(tracer: Tracer, thread: int) -> int:
     """A program has only the deadline of its run."""
     if (cursor := tracer.cursors[thread]).state == AT_STEP:
         return next((each.due_ms for each in cursor.alarms if each.kind == each.DEADLINE), limits.TIME_MS_MAX)
+    return _run_deadline_ms(tracer)
+
+
+def becomes_overdue(own: Tracer, new: Tracer) -> bool:
+    """Returns whether only the new deadline of the run has passed, and would have ended a pause or a handler."""
+    run = own.run
+    if not (run.threads[0].halt_reasons or run.wf_run.concurrent_handlers):
+        return False
+    is_active = version.WHOLE_REQUESTS.is_active(run.context.txn)
+    return is_active and _run_deadline_ms(new) <= run.now_ms < _run_deadline_ms(own)
+
+
+def _run_deadline_ms(tracer: Tracer) -> int:
     try:
         time = requests.value(tracer.plan.entrypoint.spec.deadline, tracer.evaluator(0))
     except NodeFailed:

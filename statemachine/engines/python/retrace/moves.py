@@ -7,7 +7,7 @@ from collections import Counter
 
 from konik.api.pb.enums_pb2 import ERROR, RUNNING
 from konik.api.pb.node_run_pb2 import Failure, Repair
-from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, Verdict
+from konik.api.pb.repairs_pb2 import Finding, RepairAction, RepairResult, Verdict
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits, version
@@ -21,6 +21,7 @@ from konik.statemachine.engines.python.retrace import (
     failed_compensations,
     findings,
     given_values,
+    held_failures,
     history,
     installation,
     last_switch,
@@ -252,6 +253,7 @@ def _conclude(compared: VersionComparison) -> bool:
         for finding in open_steps.missed_events(compared.new, lasts):
             compared.add(finding)
     skips.check_undos_ahead(compared.progress, compared.own, compared.new)
+    _compare_deadlines(compared)
     _compare_interrupts(compared)
     _compare_values(compared, present)
     return True
@@ -374,6 +376,14 @@ def _is_inside_caught(compared: VersionComparison, thread: ThreadRun) -> bool:
     )
 
 
+def _compare_deadlines(compared: VersionComparison) -> None:
+    """Most steps report a deadline that has passed. A thread in clean-up or between two steps has none that does."""
+    is_reported = any(each.consent.startswith("timing:") for each in compared.progress.findings)
+    if not is_reported and held_failures.becomes_overdue(compared.own, compared.new):
+        text = "its new deadline has passed during a pause or a handler"
+        compared.add(Finding(kind=Verdict.DIFFERS, text=text, consent="timing:deadline"))
+
+
 def _compare_interrupts(compared: VersionComparison) -> None:
     run, plan = compared.run, compared.new.plan
     for pending in run.wf_run.pending_interrupts:
@@ -423,6 +433,7 @@ def _move(compared: VersionComparison) -> None:
     repair = Repair(kind=Repair.RESCUE) if is_retry else Repair(kind=Repair.MIGRATION, wf_spec_id=new.plan.spec.id)
     outcomes.keep_intact_inputs(run)
     repairs.record(run, lasts[0].node_run, repair)
+    is_overdue = held_failures.becomes_overdue(compared.own, new)
     undisturbed = {last.thread.number for last in lasts if _keeps_precedence(last, cursors[last.thread.number])}
     for last in lasts:
         if cursors[last.thread.number].HasField("cut"):
@@ -451,4 +462,4 @@ def _move(compared: VersionComparison) -> None:
         if thread.status == RUNNING and thread.number not in undisturbed:
             wakeups.wake(run, thread.number)
     if run.wf_run.status not in TERMINAL and (len(present) > 1 or run.threads[0].halt_reasons):
-        deadline.watch(run)
+        deadline.watch(run, is_overdue=is_overdue)

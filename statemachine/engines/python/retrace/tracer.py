@@ -335,8 +335,10 @@ class Tracer:
         return outcome != FailureHold.RELEASED and rescued_ms < milliseconds(step.node_run.end_time) + self.plan.hold_ms
 
     def would_clean_up(self, step: PastStep) -> bool:
-        """Returns whether this version has code for the failure of the step at which the thread stands."""
+        """Returns whether this version has code for the failure at which the thread stands."""
         cursor = self.cursors[step.thread.number]
+        if cursor.state == FAILED and self.is_faithful:  # A trace stops at an error of the code that was held.
+            return self._sink(step.thread.number, cursor, cursor.failure) is not None
         if cursor.state != AT_STEP or step.failure is None:
             return False
         return self._sink(step.thread.number, cursor, outcomes.failure(step, self.plan)) is not None

@@ -22,9 +22,12 @@ _TIMER: Final = b"deadline"
 """It sorts after the keys of NodeRuns, so their steps are cancelled before the run continues."""
 
 
-def watch(run: Run) -> None:
-    """Call it when something begins to hold the run. After the deadline, an operator can still pause the clean-up."""
-    if (due_ms := due_ms_of(run)) is not None and due_ms > run.now_ms:
+def watch(run: Run, *, is_overdue: bool = False) -> None:
+    """Call it when something begins to hold the run. After the deadline, an operator can still pause the clean-up.
+
+    `is_overdue` says that a move has just given the run a deadline that has passed.
+    """
+    if (due_ms := due_ms_of(run)) is not None and (is_overdue or due_ms > run.now_ms):
         _start_timer(run, due_ms)
 
 
