@@ -11,7 +11,7 @@ class TooComplex(Exception):
     """The analysis has reached a limit, or has met a graph that the compiler does not generate."""
 
 
-class Budget:
+class VisitBudget:
     def __init__(self) -> None:
         self.spent = 0
 

@@ -78,7 +78,7 @@ class LoopVerdict:
 
 
 @dataclass(frozen=True, slots=True)
-class Comparison:
+class LoopComparison:
     loops: dict[str, LoopVerdict]
     """By the head, a program node of the old version's entrypoint thread, in the order of the source."""
     obstacles: tuple[Remark, ...]

@@ -6,23 +6,23 @@ from weakref import WeakKeyDictionary
 
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.rounds import matching, steps
-from konik.statemachine.plan.rounds.budget import VISITS_MAX, Budget, TooComplex
-from konik.statemachine.plan.rounds.carry import Carry, Comparison, LoopVerdict, Remark
+from konik.statemachine.plan.rounds.budget import VISITS_MAX, TooComplex, VisitBudget
+from konik.statemachine.plan.rounds.carry import Carry, LoopComparison, LoopVerdict, Remark
 from konik.statemachine.plan.rounds.compensations import Compensations
 from konik.statemachine.plan.rounds.first_values import FirstValues
 from konik.statemachine.plan.rounds.graph import Point, with_branches
 from konik.statemachine.plan.rounds.loops import Loop, Version, heading
-from konik.statemachine.plan.rounds.transfer import Transfer
+from konik.statemachine.plan.rounds.transfer import HeapTransfer
 from konik.statemachine.plan.rounds.variables import Variables
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.rejection import Rejection
 
 _INSTEAD: Final = "Let these runs finish, or move them with `--migrate`"
 _CACHED_PER_PAIR_MAX: Final = 16
-_CACHE: Final = WeakKeyDictionary[Plan, WeakKeyDictionary[Plan, dict[frozenset[str], Comparison]]]()
+_CACHE: Final = WeakKeyDictionary[Plan, WeakKeyDictionary[Plan, dict[frozenset[str], LoopComparison]]]()
 
 
-def compare(old: Plan, new: Plan, pinned: frozenset[str] = frozenset()) -> Comparison:
+def compare(old: Plan, new: Plan, pinned: frozenset[str] = frozenset()) -> LoopComparison:
     """`pinned` has the variables that an operator has set in one run. The result is cached with the Plans."""
     cached = _CACHE.setdefault(old, WeakKeyDictionary()).setdefault(new, {})
     if (found := cached.get(pinned)) is None:
@@ -32,15 +32,17 @@ def compare(old: Plan, new: Plan, pinned: frozenset[str] = frozenset()) -> Compa
             found = _compare(old, new, pinned)
         except (TooComplex, Rejection, InvalidProgram):
             text = f"the workflow is too complex for its loops to be compared. {_INSTEAD}"
-            found = Comparison({}, (Remark(text),), (), VISITS_MAX)
+            found = LoopComparison({}, (Remark(text),), (), VISITS_MAX)
         cached[pinned] = found
     return found
 
 
-def _compare(old_plan: Plan, new_plan: Plan, pinned: frozenset[str]) -> Comparison:
+def _compare(old_plan: Plan, new_plan: Plan, pinned: frozenset[str]) -> LoopComparison:
     if not (old_plan.spec.module and new_plan.spec.module):
-        return Comparison({}, (Remark("only runs of a @workflow function can switch. Use a migration plan"),), (), 0)
-    budget = Budget()
+        return LoopComparison(
+            {}, (Remark("only runs of a @workflow function can switch. Use a migration plan"),), (), 0
+        )
+    budget = VisitBudget()
     old, new = Version(old_plan, pinned, budget), Version(new_plan, pinned, budget)
     matches = matching.match(old.loops, new.loops)
     pairs = {loop: found[0] for loop, found in matches.items() if len(found) == 1}
@@ -50,9 +52,9 @@ def _compare(old_plan: Plan, new_plan: Plan, pinned: frozenset[str]) -> Comparis
     }
     reasons = tuple(dict.fromkeys((*(x for each in loops.values() for x in each.obstacles), *_concurrent_loops(old))))
     if any(each.carry for each in loops.values()):
-        return Comparison(loops, (), reasons, budget.spent)
+        return LoopComparison(loops, (), reasons, budget.spent)
     no_loop = Remark(f"the old code has no loop with a step, so its runs have no next round. {_INSTEAD}")
-    return Comparison(loops, reasons or (no_loop,), (), budget.spent)
+    return LoopComparison(loops, reasons or (no_loop,), (), budget.spent)
 
 
 def _refusal(loop: Loop, *obstacles: Remark) -> LoopVerdict:
@@ -91,7 +93,7 @@ def _verdict(old: Loop, pairs: dict[Loop, Loop]) -> LoopVerdict:
     remarks = [*names.remarks, *owed.notes, *_alternatives(new, pairs)]
     for loop in (old, *(each for each in old.enclosing if each in pairs)):
         remarks += [*steps.crossings(loop, pairs[loop]), *steps.moves(loop, pairs[loop])]
-    transfer = Transfer(names, owed.statements)
+    transfer = HeapTransfer(names, owed.statements)
     new.version.plan.programs.module.statements(transfer.setup.program)  # It may exceed the limits of a program.
     carry = Carry(
         target=new.head.node.name,

@@ -55,7 +55,7 @@ def _role(first: FirstValues, name: str) -> Hashable:
     if first.is_constant(name) and not version.pinned:
         return loop, name  # Equal constants need not be related, and a new one is computed anyway.
     points = [each for each in with_branches([*loop.body, *version.handlers]) if not each.is_idle]
-    if not version.affects(version.changes(points), name, loop.head):
+    if first[name].dependency and not version.affects(version.changes(points), name, loop.head):
         return first[name].signature
     outline: list[object] = []
     for point in points:

@@ -11,7 +11,7 @@ from konik.statemachine.plan.rounds.graph import Point
 from konik.statemachine.plan.rounds.loops import Changes, Loop
 
 
-class Slice:
+class CodeSlice:
     """`present` has names that are read as they are at the head, provided that nothing has changed them meanwhile."""
 
     def __init__(self, loop: Loop, names: Iterable[str], present: Container[str] = ()) -> None:
@@ -148,14 +148,14 @@ class Slice:
         return found
 
 
-class FirstValues(dict[str, Slice]):
+class FirstValues(dict[str, CodeSlice]):
     """The slice of each name of one loop, made on first use."""
 
     def __init__(self, loop: Loop) -> None:
         self.loop = loop
 
-    def __missing__(self, name: str) -> Slice:
-        return self.setdefault(name, Slice(self.loop, [name]))
+    def __missing__(self, name: str) -> CodeSlice:
+        return self.setdefault(name, CodeSlice(self.loop, [name]))
 
     def is_constant(self, name: str) -> bool:
         """Returns whether the name depends on inputs and constants alone, and nothing changes it later."""

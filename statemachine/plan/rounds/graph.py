@@ -11,11 +11,11 @@ from google.protobuf.message import Message
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.plan.dataflow import OUTCOME, branches_of
-from konik.statemachine.plan.rounds.budget import Budget, TooComplex
+from konik.statemachine.plan.rounds.budget import TooComplex, VisitBudget
 from konik.statemachine.plan.rounds.code import Accesses, Code, forms_in, names_in, parse, plain_name
 from konik.statemachine.values.walk import walk
 
-HEAD: Final = re.compile(r"[0-9]+-loop(-[0-9]+)?-NOP")
+_HEAD: Final = re.compile(r"[0-9]+-loop(-[0-9]+)?-NOP")
 """The compiler's name for the program with which each round of a loop starts."""
 
 
@@ -70,12 +70,14 @@ def with_branches(points: Iterable[Point]) -> Iterator[Point]:
 class Graph:
     """`shared` has the names that handlers can read during any step."""
 
-    def __init__(self, plan: Plan, thread: str, budget: Budget, shared: Iterable[str] = (), depth: int = 0) -> None:
+    def __init__(
+        self, plan: Plan, thread: str, budget: VisitBudget, shared: Iterable[str] = (), depth: int = 0
+    ) -> None:
         self._plan, self._budget, self._shared, self._depth = plan, budget, set(shared), depth
         nodes = plan.threads[thread].nodes
         budget.spend(30 * len(nodes), depth)
         self._entries = {
-            name: Point("head" if HEAD.fullmatch(name) else "join", node, "".join(node.places[:1]))
+            name: Point("head" if _HEAD.fullmatch(name) else "join", node, "".join(node.places[:1]))
             for name, node in nodes.items()
         }
         for entry in self._entries.values():

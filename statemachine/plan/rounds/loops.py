@@ -7,15 +7,10 @@ from typing import NamedTuple
 
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.labels import label
-from konik.statemachine.plan.rounds.budget import Budget, TooComplex
+from konik.statemachine.plan.rounds.budget import TooComplex, VisitBudget
 from konik.statemachine.plan.rounds.code import Code, digest, names_in, plain_name, shape
-from konik.statemachine.plan.rounds.graph import HEAD, Graph, Point, expressions_in, with_branches
+from konik.statemachine.plan.rounds.graph import Graph, Point, expressions_in, with_branches
 from konik.statemachine.plan.rounds.objects import Objects
-
-
-def is_head(node: str) -> bool:
-    """Returns whether a round of a loop starts at the graph node with this name."""
-    return HEAD.fullmatch(node) is not None
 
 
 def heading(head: Point) -> str:
@@ -48,7 +43,7 @@ class Changes(NamedTuple):
 class Version:
     """`pinned` has the variables that an operator has set. That counts as an assignment by a handler."""
 
-    def __init__(self, plan: Plan, pinned: frozenset[str], budget: Budget) -> None:
+    def __init__(self, plan: Plan, pinned: frozenset[str], budget: VisitBudget) -> None:
         budget.spend(len(plan.spec.module) // 2)
         self.plan, self.pinned, self.budget, thread = plan, pinned, budget, plan.entrypoint
         self.module = plan.programs.document

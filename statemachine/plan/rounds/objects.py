@@ -10,7 +10,7 @@ from collections import defaultdict
 from collections.abc import Hashable, Iterable
 from typing import Any, Final, TypeAlias
 
-from konik.statemachine.plan.rounds.budget import Budget
+from konik.statemachine.plan.rounds.budget import VisitBudget
 from konik.statemachine.plan.rounds.code import Code, parse, parts_of, shape
 from konik.statemachine.plan.rounds.graph import Point, with_branches
 
@@ -50,7 +50,7 @@ _NONE: Final[Held] = frozenset()
 
 
 class Objects:
-    def __init__(self, module: Any, points: list[Point], budget: Budget) -> None:
+    def __init__(self, module: Any, points: list[Point], budget: VisitBudget) -> None:
         self.mutated = defaultdict[Point, set[int]](set)
         self.touched = defaultdict[Point, set[int]](set)
         self.unrepeatable: dict[Point, str] = {}

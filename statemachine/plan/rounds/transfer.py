@@ -4,11 +4,11 @@ import json
 
 from konik.statemachine.plan.rounds.carry import Setup
 from konik.statemachine.plan.rounds.code import Code, plain_name
-from konik.statemachine.plan.rounds.first_values import Slice
+from konik.statemachine.plan.rounds.first_values import CodeSlice
 from konik.statemachine.plan.rounds.variables import Variables
 
 
-class Transfer:
+class HeapTransfer:
     """`last` are further statements for the end of the program."""
 
     def __init__(self, names: Variables, last: list[Code]) -> None:
@@ -48,7 +48,7 @@ class Transfer:
     def _computation(self, names: list[str], present: set[str], prefix: str) -> list[Code]:
         if not names:
             return []
-        value = Slice(self._names.new, names, present)
+        value = CodeSlice(self._names.new, names, present)
         statements = value.statements({x: self._input(x, value) for x in value.inputs}, self._places, prefix)
         for name in names:
             assignment = "assign", ("var", name), ("local", prefix + name)
@@ -56,7 +56,7 @@ class Transfer:
             statements.append(assignment if is_certain else _unless_unbound(assignment, []))
         return statements
 
-    def _input(self, name: str, value: Slice) -> Code:
+    def _input(self, name: str, value: CodeSlice) -> Code:
         """Returns the expression for the value with which a run has got an input."""
         new = self._new
         is_mutated = new.changes(value.points).objects & new.objects.of(name, self._names.new.head)

@@ -5,7 +5,7 @@ from typing import Literal
 from konik.statemachine.plan.rounds import counterparts, kept_values
 from konik.statemachine.plan.rounds.carry import Carried, Remark
 from konik.statemachine.plan.rounds.code import names_in, plain_name, shape
-from konik.statemachine.plan.rounds.first_values import FirstValues, Slice, copied_name
+from konik.statemachine.plan.rounds.first_values import CodeSlice, FirstValues, copied_name
 from konik.statemachine.plan.rounds.graph import expressions_in
 from konik.statemachine.plan.rounds.loops import Loop
 
@@ -128,11 +128,11 @@ class Variables:
         old = self.old.version
         return name in old.inputs and old.affects(old.anywhere, name, self.old.head)
 
-    def missing_inputs(self, value: Slice) -> list[str]:
+    def missing_inputs(self, value: CodeSlice) -> list[str]:
         declared = self.new.version.plan.entrypoint.variables
         return [name for name in value.inputs if name not in self.old.version.inputs and declared[name].required]
 
-    def _compute(self, name: str, derived: Slice | None = None) -> None:
+    def _compute(self, name: str, derived: CodeSlice | None = None) -> None:
         if not (missing := self.missing_inputs(derived or self.after[name])):
             (self.derived if derived else self.computed).append(name)
             return
@@ -182,7 +182,7 @@ class Variables:
         return {name for name in (*self.kept, *self.computed) if plain_name(name)}
 
     def _derive(self, name: str) -> bool:
-        value = Slice(self.new, [name], self.present)
+        value = CodeSlice(self.new, [name], self.present)
         borrowed = {self.kept[each] for names in value.borrowed.values() for each in names if each in self.kept}
         is_copy = all(map(copied_name, value.points))
         if value.dependency or not borrowed or (not is_copy and self._kept_alias(name)):
@@ -245,7 +245,7 @@ class Variables:
 
     def _keep_sequence(self, old: Loop, new: Loop) -> None:
         self._keep(new.iterator, old.iterator, f"the sequence of `{new.source}`")
-        if Slice(old, [old.iterator]).signature == Slice(new, [new.iterator]).signature:
+        if CodeSlice(old, [old.iterator]).signature == CodeSlice(new, [new.iterator]).signature:
             return
         text = f"the sequence of `{new.source}` has changed, but a live run finishes its old sequence"
         names = list(zip(names_in(old.target), names_in(new.target), strict=False))

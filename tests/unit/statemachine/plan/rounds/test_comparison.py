@@ -1,6 +1,8 @@
 import functools
 import json
+import os
 import subprocess
+import sys
 
 import pytest
 
@@ -99,6 +101,21 @@ def test_a_variable_that_an_operator_has_set_is_kept():
 def test_a_variable_that_an_operator_has_set_is_not_dropped():
     (obstacle,) = compared("a renamed input", ["cents"]).obstacles
     assert "an operator has set `cents`" in obstacle.text
+
+
+@pytest.mark.parametrize(("step", "is_renamed"), [("charge", True), ("bill", False)])
+def test_a_value_that_an_operator_has_set_follows_only_a_rename(step, is_renamed):
+    edit = Edit(f"<<price|cents>> = 5\nwhile True:\n    <<charge(price)|{step}(cents)>>\n")
+    (loop,) = compare(plan_of(edit.source(False)), plan_of(edit.source(True)), frozenset(["price"])).loops.values()
+    assert summary(loop) == {"kept cents" if is_renamed else "stays"}
+
+
+@pytest.mark.thorough
+def test_results_and_costs_do_not_depend_on_the_hash_seed():
+    module = "tests.unit.statemachine.plan.rounds.test_comparison"
+    command = [sys.executable, "-c", f"from {module} import *; print(*map(compared, EDITS))"]
+    first, second = (subprocess.check_output(command, env=os.environ | {"PYTHONHASHSEED": seed}) for seed in "12")
+    assert first == second
 
 
 def test_the_work_is_bounded(monkeypatch):
