@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Callable, Container, Iterable
 from datetime import timedelta
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -57,11 +57,28 @@ def _result(n: int, price: int) -> int:
     return 100 * (1 + (0 if _can_move(n) else price) + n % 5 * price) + price
 
 
+def call_all(cluster: Partitioned, method: str, requests: list[Any], then: Callable[[bytes], object]) -> None:
+    """Sends the commands concurrently. `then` gets the last answer."""
+    answers = []
+
+    def on_answer(result: Result) -> None:
+        if result.code is not Code.OK:
+            raise Violation(f"{method} is answered with {result}")
+        answers.append(result.body)
+        if len(answers) == len(requests):
+            then(result.body)
+
+    for request in requests:
+        cluster.call(method, request, on_answer)
+    if not requests:
+        then(b"")
+
+
 class Migrator:
     """Again and again, it starts runs, registers a new price, migrates the runs to it, and lets some of them finish."""
 
     def __init__(self, cluster: Partitioned) -> None:
-        self._cluster = cluster
+        self._cluster, self._call = cluster, partial(call_all, cluster)
         self._count = 0
         self._waiting: list[int] = []
         """The numbers of the runs that have started, and whose events are not sent yet."""
@@ -76,22 +93,6 @@ class Migrator:
         else:
             event, code = subscription(0).compiled.events[0], without_backoff(subscription(0))
             self._call("PutExternalEventDef", [event], lambda _: self._call("PutWfSpec", [code], self._start_runs))
-
-    def _call(self, method: str, requests: list[Any], then: Callable[[bytes], object]) -> None:
-        """Sends the commands concurrently. `then` gets the last answer."""
-        answers = []
-
-        def on_answer(result: Result) -> None:
-            if result.code is not Code.OK:
-                raise Violation(f"{method} is answered with {result}")
-            answers.append(result.body)
-            if len(answers) == len(requests):
-                then(result.body)
-
-        for request in requests:
-            self._cluster.call(method, request, on_answer)
-        if not requests:
-            then(b"")
 
     def _start_runs(self, _: bytes = b"") -> None:
         if not self._cluster.is_faulty:

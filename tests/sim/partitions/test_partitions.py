@@ -16,6 +16,7 @@ from tests.sim.partitions.moves import Moving
 from tests.sim.partitions.permits import Limiting
 from tests.sim.partitions.splits import Splitting
 from tests.sim.partitions.steps import steps_of
+from tests.sim.partitions.switches import Switching
 
 SECONDS = 6.0
 
@@ -41,6 +42,11 @@ def test_runs_are_migrated_once_and_rightly_while_partitions_split(seed: int, tm
     run(seed, SECONDS, tmp_path, kind=Migrating)
 
 
+@pytest.mark.seeds(quick=0, thorough=4)
+def test_runs_switch_and_lose_no_event_while_partitions_split(seed: int, tmp_path: Path) -> None:
+    run(seed, SECONDS, tmp_path, kind=Switching)
+
+
 @pytest.mark.seeds(quick=0, thorough=6)
 def test_limits_hold_and_leak_no_permit_while_partitions_split(seed: int, tmp_path: Path) -> None:
     run(seed, SECONDS, tmp_path, kind=Limiting)
@@ -53,7 +59,13 @@ def test_every_change_arrives_in_the_order_of_its_run_while_partitions_split(see
 
 @pytest.mark.thorough
 @pytest.mark.parametrize(
-    ("kind", "event"), [(Migrating, "migrated runs"), (Limiting, "waiters seen"), (Subscribing, "changes read")]
+    ("kind", "event"),
+    [
+        (Migrating, "migrated runs"),
+        (Switching, "replaced waits"),
+        (Limiting, "waiters seen"),
+        (Subscribing, "changes read"),
+    ],
 )
 def test_a_simulation_reaches_what_it_checks(kind: type[Partitioned], event: str, tmp_path: Path) -> None:
     assert run(0, SECONDS, tmp_path, kind=kind).counts[event] > 0
