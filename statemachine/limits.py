@@ -372,6 +372,9 @@ FUEL_PER_RETRACED_STEP_MAX = 4_000_000
 HEAP_BYTES_RETRACED_MAX = 8_000_000
 """The stored values of a run that is retraced. One transaction replaces them."""
 
+CELLS_COPIED_MAX = 30_000
+"""The cells of a heap that a switch copies for retracing. Every caller of the partition waits for that transaction."""
+
 THREADS_RETRACED_MAX = 1_000
 """The threads that such a run has had unfinished at once. One transaction moves them."""
 

@@ -101,13 +101,14 @@ def test_a_call_that_fails_after_the_switch_is_rescued(started):
     assert run.variables["total"] == 13
 
 
-def test_a_heap_that_is_too_large_to_retrace_is_not_copied_and_still_switches(started, monkeypatch):
+@pytest.mark.parametrize("limit", ["HEAP_BYTES_RETRACED_MAX", "CELLS_COPIED_MAX"])
+def test_a_heap_that_is_too_large_to_retrace_is_not_copied_and_still_switches(started, monkeypatch, limit):
     cluster, run = started(costing(10))
     from_now_on(cluster, costing(12))
     with monkeypatch.context() as patched:
-        patched.setattr(limits, "HEAP_BYTES_RETRACED_MAX", 1)
+        patched.setattr(limits, limit, 1)
         assert charged(cluster) == [12]
-    with pytest.raises(FailedPrecondition, match="has held more than"):
+    with pytest.raises(FailedPrecondition, match="too many values"):
         run.rewind(to=charge)
 
 

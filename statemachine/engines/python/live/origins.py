@@ -4,6 +4,7 @@ It is the heap of the old version. Retracing repeats the switch, so a later fix 
 variables. The next switch replaces it.
 """
 
+from itertools import islice
 from typing import Final
 
 from konik.api.pb.internal_pb2 import KeptValue, SwitchOrigin
@@ -25,14 +26,26 @@ def stored(run: Run) -> SwitchOrigin:
 
 
 def store(run: Run, origin: SwitchOrigin, inputs: dict[str, KeptValue]) -> None:
-    """Call it before the heap changes. A heap that is too large to retrace is not copied."""
-    host = RunHost(run)
-    origin.has_heap = ProbingSession(run.plan.programs.module, host).heap_bytes <= limits.HEAP_BYTES_RETRACED_MAX
-    heap = kept.read_part(run, keys.PART_HEAP) if origin.has_heap else {}
-    kept.write_part(run, HEAP, {key: cells.standalone(host, key, cell) for key, cell in heap.items()})
+    """Call it before the heap changes."""
+    heap = _copy_of_heap(run)
+    origin.has_heap = heap is not None
+    kept.write_part(run, HEAP, heap or {})
     run.context.txn.put(run.prefix + keys.PART_CARRIED, origin.SerializeToString(deterministic=True))
     for name, first in inputs.items():
         run.context.save(KEPT_VALUES, run.prefix + first_input_part(name), first)
+
+
+def _copy_of_heap(run: Run) -> dict[bytes, bytes] | None:
+    """Returns None if the heap is too large."""
+    host, prefix = RunHost(run), run.prefix + keys.PART_HEAP
+    if ProbingSession(run.plan.programs.module, host).heap_bytes > limits.HEAP_BYTES_RETRACED_MAX:
+        return None
+    found = islice(run.context.txn.scan(prefix, keys.after(prefix)), limits.CELLS_COPIED_MAX + 1)
+    heap = {key.removeprefix(prefix): cell for key, cell in found}
+    run.context.fuel += limits.FUEL_PER_PROGRAM * len(heap)
+    if len(heap) > limits.CELLS_COPIED_MAX:
+        return None
+    return {key: cells.standalone(host, key, cell) for key, cell in heap.items()}
 
 
 def drop_heap(run: Run) -> None:

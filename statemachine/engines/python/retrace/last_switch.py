@@ -4,7 +4,6 @@ from collections.abc import Iterator
 
 from konik.api.pb.repairs_pb2 import Finding
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine import limits
 from konik.statemachine.engines.python.live import kept, origins
 from konik.statemachine.engines.python.live.switches import attempts, drafts
 from konik.statemachine.engines.python.live.switches.drafts import CannotSwitch, DraftHeap
@@ -21,7 +20,7 @@ def repeat(tracer: Tracer) -> None:
     """Takes a new trace to the head of the loop. Raises Untraceable."""
     run, plan, origin = tracer.run, tracer.plan, origins.stored(tracer.run)
     if not origin.has_heap:
-        raise Incomplete(f"it has held more than {limits.HEAP_BYTES_RETRACED_MAX:,} bytes of values")
+        raise Incomplete("it has switched versions with too many values to keep a copy")
     old, heap = outcomes.first_version(run), kept.read_part(run, origins.HEAP)
     loop, draft = attempts.loop_of(origin, old, plan), DraftHeap(run, _inputs(run, old), origin.time_ms, heap)
     try:
