@@ -257,7 +257,7 @@ def workflow(function: Any = None, /, **options: Unpack[WorkflowOptions]) -> Any
     aborts are not held.
 
     With `from_now_on`, each deploy switches the live runs to the new code at the next round of a loop, unless it
-    migrates them. `register` and a worker's start never do.
+    migrates them. `register` never does, nor does a worker without `--reload`.
 
     The function is compiled on first use, so the order of definitions in a module does not matter.
     """

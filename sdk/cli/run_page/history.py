@@ -113,8 +113,19 @@ def _is_undone(step: NodeRun) -> bool:
 async def read_history(client: Client, run: WfRun) -> History:
     request = ListNodeRunsRequest(wf_run_id=run.id, limit=PAGE)
     found: list[NodeRun] = await every_page(client, "ListNodeRuns", request, NodeRunList)
-    found.sort(key=lambda each: (each.arrival_time.ToNanoseconds(), each.id.thread_run_number, each.id.position))
-    return History(run, found)
+    return History(run, _by_arrival(found))
+
+
+def _by_arrival(node_runs: list[NodeRun]) -> list[NodeRun]:
+    """A wait that a switch has replaced keeps its earlier start, but is listed after the switch."""
+    switched_ns = {each.id.position: each.arrival_time.ToNanoseconds() for each in node_runs if each.HasField("switch")}
+
+    def order(step: NodeRun) -> tuple[int, int, int]:
+        thread, position = step.id.thread_run_number, step.id.position
+        earliest_ns = 0 if thread else switched_ns.get(position - 1, 0)
+        return max(step.arrival_time.ToNanoseconds(), earliest_ns), thread, position
+
+    return sorted(node_runs, key=order)
 
 
 async def read_log(client: Client, history: History) -> list[tuple[NodeRun, LogLine]]:

@@ -24,8 +24,12 @@ def _switch(step: NodeRun, carried: StepVariables) -> list[str]:
     versions = f"from {version_text(switch.old_wf_spec_id)} to {version_text(step.wf_spec_id)}"
     lines = [f"  {moment(step.arrival_time)} {versions}, at `{switch.source}`  {switch.place}"]
     for kind, names in (("kept", switch.kept), ("recomputed", switch.recomputed), ("new", switch.added)):
-        lines += [f"    {kind:13}{name}{values.get(name, '')}" for name in names]
-    return lines + [f"    {'dropped':13}{name}" for name in switch.dropped]
+        lines += [f"    {kind:13}{_named(name)}{values.get(name, '')}" for name in names]
+    return lines + [f"    {'dropped':13}{_named(name)}" for name in switch.dropped]
+
+
+def _named(variable: str) -> str:
+    return f"{variable[1:]} (in a helper)" if variable.startswith("%") else variable
 
 
 def pending_switch(page: Page) -> list[str]:

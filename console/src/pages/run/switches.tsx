@@ -55,7 +55,7 @@ function Switch({ step }: { step: NodeRun }) {
           <tbody>
             {rows.map(({ kind, name, before, masked }) => (
               <tr>
-                <th scope="row">{name}</th>
+                <th scope="row">{name.replace(/^%(.*)/, "$1 (in a helper)")}</th>
                 <td class="faint nowrap">{kind}</td>
                 <td>{before && <Value of={before} masked={masked} />}</td>
               </tr>

@@ -156,7 +156,8 @@ def apply(run: Run, prepared: Prepared) -> Switch:
         wakeups.wake(run, 0)
     row = Switch(old_wf_spec_id=old.spec.id, node_name=carry.target, source=carry.source, place=carry.place)
     for each in carry.variables:
-        getattr(row, "added" if each.kind == "new" else each.kind).append(each.name)
+        name = each.name if each.slot == each.name else f"%{each.name}"  # A helper may reuse a name of the workflow.
+        getattr(row, "added" if each.kind == "new" else each.kind).append(name)
     return row
 
 

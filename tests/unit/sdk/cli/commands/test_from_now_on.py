@@ -5,6 +5,7 @@ import re
 
 import pytest
 
+from konik.sdk import workflow
 from tests.unit.sdk.cli.commands.test_repairs import konik as konik_with_input
 from tests.unit.sdk.cli.terminal import connect, konik
 from tests.workflows import test_deploys_from_now_on as billing
@@ -76,6 +77,32 @@ def test_a_run_shows_its_pending_switch_and_then_the_carried_values(cluster, tmp
     assert "It will switch" not in shown and CARD not in shown + document
     assert json.loads(document)["switches"][0]["variables"]["card"] == {"str": "*****"}
     assert "it has switched" in konik("record", "ada", str(tmp_path / "run.json"), code=1).stderr
+
+
+def listen(step: int) -> None:
+    count = 0
+    while billing.said.wait("room"):
+        count += step
+
+
+def listener(step):
+    @workflow
+    def room(count: int) -> int:
+        listen(step)
+        return count
+
+    return room
+
+
+def test_a_switch_at_a_wait_in_a_helper_precedes_that_wait_and_shows_no_value_of_a_namesake(cluster):
+    cluster.deploy(old := listener(1))
+    cluster.start(old.options(id="room"), 77)
+    cluster.send(billing.said, "room", "hello")
+    cluster.skip(MONTH)
+    cluster.deploy(listener(2), from_now_on=True)
+    shown = konik("show", "room").stdout
+    assert "kept         count (in a helper)\n" in shown
+    assert shown.index("switch to version 0.1") < shown.rindex("RUNNING")
 
 
 def test_a_run_shows_why_it_has_not_switched(cluster):
