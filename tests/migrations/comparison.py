@@ -275,6 +275,7 @@ class Comparison:
                 broken.append(("a verdict lists each change", f"it is SAME, although {changed} change"))
         # A thread that gets past an old failure starts its next step now, even if no step has ended since.
         is_late = _continues_late(before.records, after.records, cluster.engine.now_ms)
+        is_late |= has_waited and before.holds != after.holds and not _has_other_holds(old, new, verdict)
         has_waited |= is_late
         has_other_past = is_late or (after.past, after.grants) != (twin.past, twin.grants)
         has_other_past |= bool(_retries_of_code(before) - _retries_of_code(twin))
@@ -475,7 +476,7 @@ class Comparison:
             self.counts["moved with consent"] += 1
             cluster.work()
             broken = list(laws.at_the_move(cluster, before.records, cluster.records(), consents))
-            broken += laws.at_the_end(cluster, self._finish(index).records)
+            broken += laws.at_the_end(cluster, self._finish(index).records, consents)
             _require_none((rule, f"{detail}, with {consents}") for rule, detail in broken)
 
 
@@ -552,7 +553,7 @@ def _until(moment, time_ms):
     records = moment.records
     steps = [each for each in records["PART_NODE_RUN"] if place(each.id) in records.abandoned]
     attempts = [each for each in moment.calls if each.time_ms <= time_ms]
-    return attempts, [(each.end_time, _subject(records, each)) for each in steps]
+    return attempts, [(each.end_time, _subject(records, each), _terms(records, each)) for each in steps]
 
 
 def _has_other_holds(old, new, verdict):
@@ -565,7 +566,8 @@ def _continues_late(before, after, now_ms):
     given_up = after.abandoned - before.abandoned
     caught = {(run, thread, position - 1) for run, thread, position in given_up - before.steps.keys()}
     failed = [step for at, step in before.steps.items() if step.failures and at in given_up | caught]
-    return any(each.end_time.ToMilliseconds() < now_ms for each in failed)
+    # A deadline that ends a hold is a second failure, and replaces the end time of the first.
+    return any((each.arrival_time if each.failures[1:] else each.end_time).ToMilliseconds() < now_ms for each in failed)
 
 
 def _retries_of_code(moment):

@@ -14,7 +14,7 @@ def at_the_move(cluster, before, after, consents):
     yield from _old_options(cluster, after)
 
 
-def at_the_end(cluster, records):
+def at_the_end(cluster, records, consents=()):
     arguments, keys = {}, {}
     for call, id in zip(cluster.calls, cluster.task_runs, strict=True):
         key = id.wf_run_id.id, id.task_guid
@@ -23,7 +23,7 @@ def at_the_end(cluster, records):
         # A rewind repeats its step with the arguments that it had.
         if call.task == "pay" and keys.setdefault(call.arguments[0], key) != key and not cluster.has_done("rewind"):
             yield "no draw is given out twice", str(call)
-    yield from _lost_events(cluster, records)
+    yield from _lost_events(cluster, records, consents)
 
 
 def after_another_hold_time(cluster, verdict):
@@ -71,7 +71,7 @@ def _old_options(cluster, after):
                         yield "a waiting call has the options of its code", name
 
 
-def _lost_events(cluster, records):
+def _lost_events(cluster, records, consents):
     """Each event has its own content. It must be at its key, or in a run and not taken by an abandoned step."""
     if any(each.restarts for each in records["PART_WF_RUN"]) or cluster.has_expiring_events:
         return  # Both delete events.
@@ -81,6 +81,7 @@ def _lost_events(cluster, records):
         each.external_event.external_event_id.guid
         for each in records["PART_NODE_RUN"]
         if abandoned and place(each.id) in abandoned and each.status == COMPLETED
+        if f"discard:{each.external_event.external_event_def_id.name}" not in consents
     }
     taken -= {each.external_event.external_event_id.guid for each in records.steps.values()} if taken else set()
     for each in records["PART_EXTERNAL_EVENT"]:

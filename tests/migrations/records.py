@@ -1,5 +1,6 @@
 """Compares all that is stored for a run and for its twin. A table or a field may differ only if it is listed here."""
 
+import json
 import re
 from collections import defaultdict
 from functools import cached_property, lru_cache
@@ -191,7 +192,7 @@ class Records:
             start = keys.end_of_wf_run(key) + 1
             run, name = key[:start], key[start:]
             if name[:1] == b"n":
-                reached.append((run, name, cell))
+                reached += [(run, name, cell)] * (not self._repeats_input(run[:-1], name, cell))
             elif name[:1] == b"o" and name[7:8] != b"c":
                 objects[run, b"%d" % int.from_bytes(name[1:7])].append((run, name[7:], cell))
             elif name == b"h":
@@ -208,6 +209,13 @@ class Records:
                 content = content.replace(b"[%s]" % address, b"<%d>" % numbers[run, address])
             rows.append((run, (name, _PLACES.sub(b"", content))))
         return rows
+
+    def _repeats_input(self, run, name, cell):
+        """An input gets its cell when code first reads it, which a move can do earlier or later than a live run."""
+        part = tables.variable_part(int.from_bytes(name[1:5]), name[5:].decode(errors="replace"))
+        variable = self.rows["PART_VARIABLE"].get(run + part)
+        kind = variable and variable.value.WhichOneof("value")
+        return kind in ("int", "str") and cell == b"|" + json.dumps([getattr(variable.value, kind)]).encode()
 
     def ordered(self, table):
         """Returns the keys and records of a table, in an order that does not depend on generated ids."""

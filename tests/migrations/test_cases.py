@@ -46,6 +46,7 @@ def on_nudged(content: str) -> None:
 label = paid.wait(key)
 share = 12 // seats
 note(str(share))"""
+FLAKY_HANDLER = "@interrupt(poked)\ndef on_poked(content: str) -> None:\n    flaky(2)"
 RECOMPUTED_CALL = "total = 2\ntotal += flaky(total)\npaid.wait(key)\nnote(str(total))"
 
 CASES = {
@@ -137,6 +138,38 @@ CASES = {
         "seats = 0\nnote(key)\nshare = 12 * seats\npaid.wait(key)",
         [(60, "assign", "seats", 2), (120, "rescue"), (180, MOVE)],
     ),
+    "a hold of a failure that the new code catches": (
+        "flaky(2)",
+        "try:\n    flaky(2)\nexcept Exception:\n    note(key)",
+        [(180, MOVE)],
+    ),
+    "a hold in a handler whose failure the new body catches": (
+        f"{FLAKY_HANDLER}\npaid.wait(key)",
+        f"{FLAKY_HANDLER}\ntry:\n    paid.wait(key)\nexcept Exception:\n    note(key)",
+        [(0, "interrupt", "poked", "fail"), (120, MOVE)],
+    ),
+    "a failed run whose finally has received an event": (
+        "try:\n    flaky(2)\nfinally:\n    paid.wait(key)",
+        "try:\n    flaky(2)\nfinally:\n    paid.wait(key)\nnote(key)",
+        [(180, "send", "paid", "first"), (180, MOVE)],
+    ),
+    "a rate for a call that a rewind has abandoned": (
+        "slow(1)\nnote(key)\nsleep(timedelta(hours=1))",
+        "slow(1)\nnote.options(limit=hourly)(key)\nsleep(timedelta(hours=1))",
+        [(60, "report"), (120, "rewind", "slow"), (180, MOVE)],
+    ),
+    **{
+        f"a failed call that the new code catches, after {end} its hold": (
+            "undo(slow, 1)\nflaky(2)",
+            "undo(slow, 1)\ntry:\n    flaky(2)\nexcept Exception:\n    note(key)",
+            script,
+        )
+        for end, script in {
+            "an abort of": [(180, "abort"), (240, MOVE)],
+            "a paused rescue from": [(180, "pause"), (180, "rescue"), (240, MOVE)],
+            "a pause beyond": [(180, "pause"), (7_200, MOVE)],
+        }.items()
+    },
     "a wait that takes the place of a hold": ("note(key[9])", "paid.wait(key)", [(60, MOVE)]),
     **{
         f"a lower limit for {group}": (
@@ -215,6 +248,14 @@ def test_a_new_deadline_that_has_passed_needs_a_consent_and_ends_a_pause(repairs
     assert [violation for _, violation in comparison.failures] == []
     assert comparison.counts["moved with consent"] == 1
     assert comparison.cluster.run().failure.failure_name == "TIMEOUT"
+
+
+def test_another_deadline_for_a_pause_in_cleanup_needs_a_consent():
+    body = "try:\n    pass\nfinally:\n    flaky(1)\n    paid.wait(key)"
+    versions = tuple(version(body, f"deadline=timedelta(minutes={minutes})") for minutes in (10, 5))
+    comparison = replayed(Case(versions, ((60, "pause"), (660, MOVE))), [KEY], scripts.close)
+    assert [violation for _, violation in comparison.failures] == []
+    assert comparison.counts["moved with consent"] == 1
 
 
 def test_an_answer_keeps_a_field_that_the_new_code_lacks():

@@ -9,7 +9,7 @@ from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.live.steps import STEPS
-from konik.statemachine.engines.python.retrace import alignment, findings, history, outcomes
+from konik.statemachine.engines.python.retrace import alignment, findings, history, losses, outcomes
 from konik.statemachine.engines.python.retrace.history import PastStep
 from konik.statemachine.engines.python.retrace.tracer import AT_STEP, BEFORE_STEP, Tracer, Turn
 from konik.statemachine.plan.labels import label
@@ -103,13 +103,15 @@ def mark(last: PastStep, cut: TraceCursor.Cut) -> None:
 def since(record: PastStep, position: int) -> list[Finding]:
     """Returns a finding for each step of clean-up from a position on, or none if anything else has happened since."""
     tail = _tail(history.last_record(record.run, record.thread))[1:]
-    steps = [each.plan for each in tail if tail[0].position <= position <= each.position and each.plan.kind != "nop"]
-    return [
+    steps = [each for each in tail if tail[0].position <= position <= each.position and each.plan.kind != "nop"]
+    lost = (it for each in steps if each.plan.kind in ("external_event", "user_task") for it in losses.of(each))
+    taken = [
         Finding(
             kind=Verdict.DIFFERS,
             text=f"it has {findings.done(step)} in a `finally` block after its failure",
             place=findings.place_of(step),
             consent=f"cleanup:{label(step.node).name}",
         )
-        for step in steps
+        for step in (each.plan for each in steps)
     ]
+    return [*taken, *(Finding(kind=Verdict.DIFFERS, text=each.text, consent=each.consent) for each in lost)]

@@ -7,13 +7,13 @@ from collections import Counter
 
 from konik.api.pb.enums_pb2 import ERROR, RUNNING
 from konik.api.pb.node_run_pb2 import Failure, Repair
-from konik.api.pb.repairs_pb2 import Finding, RepairAction, RepairResult, Verdict
+from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, Verdict
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.live import handover, holds, inputs, masks, migration, rescue, wakeups
-from konik.statemachine.engines.python.live.control import deadline
+from konik.statemachine.engines.python.live.control import deadline, failure_holds
 from konik.statemachine.engines.python.live.host import RunHost
 from konik.statemachine.engines.python.retrace import (
     cleanups,
@@ -253,7 +253,10 @@ def _conclude(compared: VersionComparison) -> bool:
         for finding in open_steps.missed_events(compared.new, lasts):
             compared.add(finding)
     skips.check_undos_ahead(compared.progress, compared.own, compared.new)
-    _compare_deadlines(compared)
+    for finding in held_failures.compare_run_deadlines(compared.own, compared.new, compared.progress.findings):
+        compared.add(finding)
+    for last in (each for each in lasts if held_failures.is_newly_caught(each, compared.own, compared.new)):
+        compared.add(findings.change("the new code catches the held failure", findings.place_of(last.plan)))
     _compare_interrupts(compared)
     _compare_values(compared, present)
     return True
@@ -376,14 +379,6 @@ def _is_inside_caught(compared: VersionComparison, thread: ThreadRun) -> bool:
     )
 
 
-def _compare_deadlines(compared: VersionComparison) -> None:
-    """Most steps report a deadline that has passed. A thread in clean-up or between two steps has none that does."""
-    is_reported = any(each.consent.startswith("timing:") for each in compared.progress.findings)
-    if not is_reported and held_failures.becomes_overdue(compared.own, compared.new):
-        text = "its new deadline has passed during a pause or a handler"
-        compared.add(Finding(kind=Verdict.DIFFERS, text=text, consent="timing:deadline"))
-
-
 def _compare_interrupts(compared: VersionComparison) -> None:
     run, plan = compared.run, compared.new.plan
     for pending in run.wf_run.pending_interrupts:
@@ -434,6 +429,7 @@ def _move(compared: VersionComparison) -> None:
     outcomes.keep_intact_inputs(run)
     repairs.record(run, lasts[0].node_run, repair)
     is_overdue = held_failures.becomes_overdue(compared.own, new)
+    caught = [last for last in lasts if held_failures.is_newly_caught(last, compared.own, new)]
     undisturbed = {last.thread.number for last in lasts if _keeps_precedence(last, cursors[last.thread.number])}
     for last in lasts:
         if cursors[last.thread.number].HasField("cut"):
@@ -450,6 +446,8 @@ def _move(compared: VersionComparison) -> None:
     for last in lasts:
         if not cursors[last.thread.number].HasField("cut"):
             installation.carry_over(last, compared.own, new)
+    for last in caught:
+        failure_holds.lift(history.last_record(run, last.thread))
     for thread in continuing:
         installation.continue_thread(run, thread, cursors[thread.number])
         cleanups.mark(history.last_record(run, thread), cursors[thread.number].cut)
