@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from typing import Final
 from weakref import WeakKeyDictionary
 
+from konik.statemachine.plan import misreadings
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.rounds import matching, steps
 from konik.statemachine.plan.rounds.budget import VISITS_MAX, TooComplex, VisitBudget
@@ -90,7 +91,7 @@ def _verdict(old: Loop, pairs: dict[Loop, Loop]) -> LoopVerdict:
     obstacles = [*_split_rounds(old, pairs, names)] or [*names.obstacles, *owed.obstacles, *_lost_constants(old, new)]
     if obstacles:
         return _refusal(old, *obstacles)
-    remarks = [*names.remarks, *owed.notes, *_alternatives(new, pairs)]
+    remarks = [*names.remarks, *owed.notes, *_alternatives(new, pairs), *_misread_events(old, new)]
     for loop in (old, *(each for each in old.enclosing if each in pairs)):
         remarks += [*steps.crossings(loop, pairs[loop]), *steps.moves(loop, pairs[loop])]
     transfer = HeapTransfer(names, owed.statements)
@@ -134,6 +135,11 @@ def _split_rounds(inner: Loop, pairs: dict[Loop, Loop], names: Variables) -> Ite
                 text = f"the code around `{inner.source}` has changed too"
                 yield Remark(f"{text}, so a run in it first finishes its round of `{outer.source}`", inner.place)
                 return
+
+
+def _misread_events(old: Loop, new: Loop) -> Iterator[Remark]:
+    for name in sorted(misreadings.of_events(old.version.plan, new.version.plan)):
+        yield Remark(f"the new code would misread `{name}` in an event that is already queued", "", f"value:{name}")
 
 
 def _alternatives(new: Loop, pairs: dict[Loop, Loop]) -> Iterator[Remark]:

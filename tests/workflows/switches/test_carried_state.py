@@ -1,9 +1,11 @@
 """What a run keeps when it switches, and what happens if it cannot."""
 
+from enum import Enum
 from typing import Annotated
 from uuid import uuid4
 
 from konik.sdk import (
+    Event,
     Limit,
     Var,
     interrupt,
@@ -301,3 +303,48 @@ def test_a_restart_forgets_the_switch(started):
     assert charged(cluster, 2) == [12, 12]
     run.rewind(to=charge)
     assert (run.read().switch_position, run.variables["total"]) == (0, 34)
+
+
+def test_a_queued_event_keeps_its_meaning(started):
+    def grading(members):
+        Tier = Enum("Tier", members)
+        graded = Event("graded", Tier, queue=5)
+
+        def grade():
+            while True:
+                sleep(DAY)
+                note(graded.wait("key").name)
+
+        return grade, graded, Tier.GOLD
+
+    old, graded, gold = grading("FREE GOLD")
+    cluster, run = started(old)
+    cluster.send(graded, "key", gold)
+    assert from_now_on(cluster, grading("FREE SILVER GOLD")[0]).stayed == 1
+    cluster.skip(DAY)
+    assert (made(cluster), obstacles(run)) == (["note GOLD"], ["value:Tier.GOLD"])
+
+
+def test_a_child_does_not_switch_to_a_result_that_its_parent_would_misread(started):
+    def grading(members):
+        Tier = Enum("Tier", members)
+
+        @workflow
+        def grade() -> Tier:
+            for _ in range(3):
+                sleep(DAY)
+            return Tier.GOLD
+
+        return grade
+
+    child = grading("FREE GOLD SILVER")
+
+    def parent() -> str:
+        return child().name
+
+    cluster, run = started(parent)
+    cluster.deploy(grading("FREE SILVER GOLD"), from_now_on=True, force=True)
+    cluster.skip(DAY)
+    assert "value:Tier.GOLD" in obstacles(cluster.runs(child)[0])
+    cluster.skip(2 * DAY)
+    assert run.result == "GOLD"

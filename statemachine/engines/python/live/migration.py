@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from konik.api.pb.enums_pb2 import HALTED
 from konik.api.pb.node_run_pb2 import LogLine, NodeRun, Repair
+from konik.api.pb.repairs_pb2 import Finding, Verdict
 from konik.api.pb.user_task_pb2 import DONE
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
@@ -18,6 +19,7 @@ from konik.statemachine.engines.python.live import blocks, inputs, node_runs, pr
 from konik.statemachine.engines.python.live.evaluation import WARNING, evaluator
 from konik.statemachine.engines.python.live.host import ReadOnlyHost
 from konik.statemachine.engines.python.live.steps import STEPS
+from konik.statemachine.plan import misreadings
 from konik.statemachine.plan.carryover import WAITS, Carryover, carryover
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.programs import class_changes
@@ -26,7 +28,7 @@ from konik.statemachine.rejection import Rejection, failed_precondition, invalid
 from konik.statemachine.runs import indexed_inputs, repairs, user_tasks, variables
 from konik.statemachine.runs.events import external_events
 from konik.statemachine.runs.node_type import At
-from konik.statemachine.runs.wf_runs import Run, destination
+from konik.statemachine.runs.wf_runs import Run, awaiting_parent, destination
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import NODE_RUNS, VARIABLES, node_run_part, variable_part, wf_spec_key
 
@@ -234,6 +236,15 @@ def misread_input(run: Run, new: Plan, names: list[str]) -> str | None:
         if (problem := inputs.problem(before, after, name, module.definitions.classes)) is not None:
             return f"the input {name} {problem}"
     return None
+
+
+def misread_by_parent(run: Run, new: Plan) -> list[Finding]:
+    """A child changes its version alone, and its parent can keep the old classes of the result."""
+    if (parent := awaiting_parent(run)) is None:
+        return []
+    names = misreadings.of_result(new, parent.plan) - misreadings.of_result(run.plan, parent.plan)
+    text = "its parent would misread `{}` in the result; move the parent first"
+    return [Finding(kind=Verdict.DIFFERS, text=text.format(name), consent=f"value:{name}") for name in sorted(names)]
 
 
 def _check_values(run: Run, has_record_keys: bool = False) -> None:

@@ -9,20 +9,19 @@ from konik.api.pb.enums_pb2 import TASK_RUNNING
 from konik.api.pb.repairs_pb2 import Finding, Verdict
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python.live import inputs, masks
+from konik.statemachine.engines.python.live import inputs, masks, migration
 from konik.statemachine.engines.python.live.steps import child_wf, task
 from konik.statemachine.engines.python.retrace import findings, history, outcomes
 from konik.statemachine.engines.python.retrace.history import Incomplete
-from konik.statemachine.plan import reachability
+from konik.statemachine.plan import misreadings, reachability
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.dataflow import lists_in, names_in, programs_of
+from konik.statemachine.plan.dataflow import names_in, programs_of
 from konik.statemachine.plan.value_flows import Source
 from konik.statemachine.programs import class_changes
 from konik.statemachine.programs.codec.messages import document_of
 from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.meter import LimitExceeded, Meter
 from konik.statemachine.programs.values.classes import ExceptionClass
-from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.wf_runs import Run
 
 
@@ -32,7 +31,9 @@ def judge_inputs(run: Run, plan: Plan, verdict: Verdict) -> None:
         return
     is_retraced = all(each.consent != findings.UNCHECKED for each in verdict.findings)
     renamed = outcomes.renamed_inputs(run, plan) if is_retraced else {}
-    for finding in chain(_of_inputs(run, plan, renamed), _of_awaited_results(run, plan)):
+    for finding in chain(
+        _of_inputs(run, plan, renamed), _of_awaited_results(run, plan), _of_values_in_flight(run, plan)
+    ):
         if finding.kind == Verdict.STAYS:
             verdict.CopyFrom(findings.staying(finding.text))
             return
@@ -79,25 +80,15 @@ def _of_inputs(run: Run, plan: Plan, renamed: dict[str, str]) -> Iterator[Findin
 
 def _of_awaited_results(run: Run, plan: Plan) -> Iterator[Finding]:
     """A parent and its child move separately, and either can stay."""
-    if (parent := wf_runs.awaiting_parent(run)) is not None:
-        for name in sorted(_misread(plan, parent.plan) - _misread(run.plan, parent.plan)):
-            yield _finding(name, f"its parent would misread `{name}` in the result; move the parent first")
+    yield from migration.misread_by_parent(run, plan)
     if run.plan.programs.document.get("classes") == plan.programs.document.get("classes"):
         return
     lasts = history.last_records(run, is_complete=True)
     waits = (each for each in lasts if each.node_run.wait_for_child_wf.HasField("child_wf_run_id"))
     children = filter(None, map(child_wf.child_of, waits))
     for writer in {each.plan.spec.id.SerializeToString(): each.plan for each in children}.values():
-        for name in sorted(_misread(writer, plan) - _misread(writer, run.plan)):
+        for name in sorted(misreadings.of_result(writer, plan) - misreadings.of_result(writer, run.plan)):
             yield _finding(name, f"it would misread `{name}` in the result of a child, unless that moves too")
-
-
-def _misread(child: Plan, parent: Plan) -> set[str]:
-    """Returns the fields and enum members of the child's result that would not arrive as themselves."""
-    if not (child.semantics.can_be_retraced and parent.semantics.can_be_retraced):
-        return set()
-    exits = (each.node for each in child.entrypoint.nodes.values() if each.kind == "exit")
-    return _misread_types(child, chain.from_iterable(map(programs_of, exits)), parent, ["wait_for_child_wf"])
 
 
 def _of_values_in_flight(run: Run, plan: Plan) -> Iterator[Finding]:
@@ -115,45 +106,10 @@ def _of_values_in_flight(run: Run, plan: Plan) -> Iterator[Finding]:
     ahead = reachability.reachable(own, starts)
     run.context.fuel += limits.FUEL_PER_PROGRAM * len(ahead)
     awaited.update((spec, name) for spec, name in ahead if own.threads[spec].nodes[name].kind == "external_event")
-    for name in sorted(_misread_types(own, output_types(own, awaited), plan, ["task", "external_event"])):
+    for name in sorted(
+        misreadings.of_types(own, misreadings.output_types(own, awaited), plan, ["task", "external_event"])
+    ):
         yield _finding(name, f"it would misread `{name}` in a queued event or a result that the old code has written")
-
-
-def _misread_types(writer: Plan, types: Iterable[object], reader: Plan, kinds: Sequence[str]) -> set[str]:
-    """Only the classes that the reader gets from these kinds of steps count, also as renamed ones."""
-    if not (written := _classes_in(writer, types)):
-        return set()
-    steps = ((spec, it.name) for spec, each in reader.threads.items() for it in each.nodes.values() if it.kind in kinds)
-    read, document = sorted(_classes_in(reader, output_types(reader, steps))), reader.programs.document
-    old, new = (each.programs.module.definitions.classes for each in (writer, reader))
-    fields = class_changes.doubts(
-        writer.programs.document, document | {"classes": {id: document["classes"][id] for id in read}}
-    )
-    members = class_changes.misread_members(old, {id: new[id] for id in read})
-    return {
-        *(each.name for each in fields if each.is_misread and each.class_id in written),
-        *(f"{each.cls.name}.{each.name}" for each in members if each.cls.id in written),
-    }
-
-
-def output_types(plan: Plan, steps: Iterable[reachability.Position]) -> Iterator[object]:
-    """Yields the types as which the code reads the outputs of these steps."""
-    for spec, name in steps:
-        nodes = plan.threads[spec].nodes
-        for edge in nodes[name].edges:
-            yield from (each for each in lists_in([*programs_of(nodes[edge.sink].node)]) if each[:1] == ["output"])
-
-
-def _classes_in(plan: Plan, code: Iterable[object]) -> set[str]:
-    """Returns the ids of the classes that the types in the code name, also through fields."""
-    classes, found, pending = plan.programs.document.get("classes", {}), set[str](), list(code)
-    while pending:
-        for part in lists_in(pending.pop()):
-            match part:
-                case ["record" | "enum", str(id), *_] if id in classes and id not in found:
-                    found.add(id)
-                    pending.append(classes[id].get("fields"))
-    return found
 
 
 def of_restart(run: Run, plan: Plan) -> Iterator[Finding]:
@@ -244,7 +200,7 @@ class MemberChanges:
 
     def findings(self, types: Iterable[object], load: Callable[[], VariableValue]) -> Iterator[Finding]:
         """`types` are those as which the run's own version reads the value."""
-        classes = _classes_in(self._run.plan, types) if self._members else set()
+        classes = misreadings.classes_in(self._run.plan, types) if self._members else set()
         if not (members := [each for each in self._members if each.cls.id in classes]):
             return
         with suppress(Raised, LimitExceeded, Incomplete):  # It may then have any of them.

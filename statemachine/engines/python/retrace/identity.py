@@ -22,6 +22,7 @@ from konik.statemachine.engines.python.retrace.comparison import VersionComparis
 from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
 from konik.statemachine.engines.python.retrace.tracer import Tracer
 from konik.statemachine.engines.python.retrace.workspace import Workspace
+from konik.statemachine.plan import misreadings
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.labels import label
 from konik.statemachine.plan.value_flows import Source
@@ -92,7 +93,7 @@ class IdentityComparison(VersionComparison):
             self.add(finding)
 
     def _output_types(self, thread_spec: str, step: str) -> Iterator[object]:
-        return given_values.output_types(self.own.plan, [(thread_spec, step)])
+        return misreadings.output_types(self.own.plan, [(thread_spec, step)])
 
     def _variable_types(self, name: str) -> Iterator[object]:
         name, module = kept.name_in(self.run.plan, self.run, name), self.run.plan.programs.document

@@ -72,6 +72,9 @@ def prepare(run: Run, plan: Plan, head: str, accept: Sequence[str], ms: int) -> 
     if origin.pinned:  # All other runs share one comparison, which is cached like a compiled WfSpec.
         run.context.fuel += compare(run.plan, plan, frozenset(origin.pinned)).cost
     verdict = switch_reports.of_loop(loop, accept)
+    if verdict.moves and (misread := migration.misread_by_parent(run, plan)):
+        verdict.findings.extend(misread)
+        verdict.kind, verdict.moves = Verdict.DIFFERS, not switch_reports.obstacles(verdict, accept)
     if loop.carry is None or not verdict.moves:
         return verdict, None
     try:
