@@ -94,9 +94,13 @@ class Moment:
 
     @property
     def holds(self):
-        """The failures that are or were held, and the times at which holds have expired."""
-        held = [(at[:2], each.hold) for at, each in self.records.steps.items() if each.HasField("hold")]
-        return [(thread, each.outcome, each.outcome == each.EXPIRED and each.until) for thread, each in held]
+        """The failures that are or were held, and the times at which holds have expired or met a deadline."""
+        held = [
+            (at[:2], each.hold, "DeadlineReached" in each.failures[-1].classes)
+            for at, each in self.records.steps.items()
+            if each.HasField("hold")
+        ]
+        return [(at, it.outcome, (is_due or it.outcome == it.EXPIRED) and it.until) for at, it, is_due in held]
 
     @property
     def grants(self):
@@ -274,9 +278,9 @@ class Comparison:
             ]:
                 broken.append(("a verdict lists each change", f"it is SAME, although {changed} change"))
         # A thread that gets past an old failure starts its next step now, even if no step has ended since.
-        is_late = _continues_late(before.records, after.records, cluster.engine.now_ms)
-        is_late |= has_waited and before.holds != after.holds and not _has_other_holds(old, new, verdict)
-        has_waited |= is_late
+        fixed = _fixed_failures(before.records, after.records, lifts=not _has_other_holds(old, new, verdict))
+        is_late = any(_is_old(each, cluster) for each in fixed)
+        has_waited |= is_late or any(_is_overtaken(each, before.records) for each in fixed)
         has_other_past = is_late or (after.past, after.grants) != (twin.past, twin.grants)
         has_other_past |= bool(_retries_of_code(before) - _retries_of_code(twin))
         reason = has_other_past and _why_no_twin(before, twin, has_waited)
@@ -341,9 +345,9 @@ class Comparison:
         """Returns the twin at the time of the move, and whether that is simply the new version's course.
 
         The twin is given what no move can change. It runs the old code up to a restart, and in the child workflows
-        that have finished. It gets no request that the run has refused, no pause or abort that came after the run's
-        end, and no answer to a field that the run's form has lacked. Its limits and events are declared again when the
-        run's are.
+        that have finished. It gets no request or rewind that the run has refused, no pause or abort that came after the
+        run's end, and no answer to a field that the run's form has lacked. Its limits and events are declared again
+        when the run's are.
         """
         cluster, (index, new) = self.cluster, moves[-1]
         code, plain = self._codes[new], self._course(new).moments[index]
@@ -352,7 +356,8 @@ class Comparison:
         refused = [
             it
             for it, status in run.answers
-            if (status == "TOO_LATE" or (it[1] == "request" and status != "OK")) and (it, "OK") in plain.answers
+            if (status == "TOO_LATE" or (it[1] in ("request", "rewind") and status != "OK"))
+            and (it, "OK") in plain.answers
         ]
         fields = {
             each.results["text"].str: each.results
@@ -561,13 +566,27 @@ def _has_other_holds(old, new, verdict):
     return periods[0] != periods[1] or any(re.search("deadline.* hold", each.text) for each in verdict.findings)
 
 
-def _continues_late(before, after, now_ms):
-    """Whether the move has taken a thread past an earlier failure. A hold or a slow sibling delays the run's end."""
+def _fixed_failures(before, after, lifts):
+    """Returns the failed steps that the move has given up or caught. With `lifts`, a hold that is gone was caught."""
     given_up = after.abandoned - before.abandoned
     caught = {(run, thread, position - 1) for run, thread, position in given_up - before.steps.keys()}
-    failed = [step for at, step in before.steps.items() if step.failures and at in given_up | caught]
+    had, has = ({at for at, step in each.steps.items() if step.HasField("hold")} for each in (before, after))
+    places = given_up | caught | (had - has if lifts else set())
+    return [step for at, step in before.steps.items() if step.failures and at in places]
+
+
+def _is_old(failed, cluster):
+    """Whether time has passed since the failure, or an operator has paused the run or set a variable."""
     # A deadline that ends a hold is a second failure, and replaces the end time of the first.
-    return any((each.arrival_time if each.failures[1:] else each.end_time).ToMilliseconds() < now_ms for each in failed)
+    if (failed.arrival_time if failed.failures[1:] else failed.end_time).ToMilliseconds() < cluster.engine.now_ms:
+        return True
+    commands = {name for (time_s, name, *_), status in cluster.answers if (time_s, status) == (cluster.now_s, "OK")}
+    return not commands.isdisjoint(("pause", "assign"))
+
+
+def _is_overtaken(failed, records):
+    """Whether other threads have taken steps during its hold, which in the twin come after the code that has failed."""
+    return failed.HasField("hold") and any(each.sequence > failed.sequence for each in records.steps.values())
 
 
 def _retries_of_code(moment):

@@ -170,6 +170,12 @@ CASES = {
             "a pause beyond": [(180, "pause"), (7_200, MOVE)],
         }.items()
     },
+    "a fix after a pause at the start of a hold": ("note(key[9])", "paid.wait(key)", [(0, "pause"), (0, MOVE)]),
+    "a rewind that only the new time limit would have allowed": (
+        "with timeout(timedelta(minutes=5)):\n    note(key)\npaid.wait(key)",
+        "with timeout(timedelta(minutes=20)):\n    note(key)\npaid.wait(key)",
+        [(600, "rewind", "note"), (660, MOVE)],
+    ),
     "a wait that takes the place of a hold": ("note(key[9])", "paid.wait(key)", [(60, MOVE)]),
     **{
         f"a lower limit for {group}": (
