@@ -20,7 +20,7 @@ from konik.statemachine.version import KNOWN, PYTHON_WORKFLOWS, RETRACEABLE_HIST
 from tests.migrations import laws, variables
 from tests.migrations.cluster import MOVE, Cluster, arguments_of, compiled, has_failed, has_just_failed, is_live
 from tests.migrations.parameters import CALLEES
-from tests.migrations.records import Records, differences, place
+from tests.migrations.records import Records, differences, is_seen, place
 
 DETAILS_MAX = 6
 _EDITS_OF_CALLS = {"change_task_argument"} | {
@@ -395,6 +395,10 @@ class Comparison:
             return False
         if cluster.has_done("upgrade") and root.restarts and _edit_name(old, new) not in _EDITS_OF_NO_PROGRAM:
             return False  # Such code has no digests of the arguments of `restart` either.
+        if {"add_task_parameter", "add_field"} & {each.name for each in old.edits - new.edits}:
+            made = (each for each in cluster.records()["PART_TASK_RUN"] if is_seen(each) or each.cancelled)
+            if any("optional" in str(each.input_variables) for each in made):
+                return False  # A call has passed a value that the new code drops, so the edit has reached the run.
         stage = inf if cluster.has_done("rewind") else int(cluster.variables().get("stage", 0))
         is_unreached = stage < (changed := _first_changed_stage(old, new)) or changed == inf
         is_unreached |= has_same_past and _edit_name(old, new) in _EDITS_OF_CALLS
