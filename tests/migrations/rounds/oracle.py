@@ -1,0 +1,531 @@
+"""Runs a workflow on CPython: the old code up to the start of a round, and the new code from there.
+
+From the engine it takes only the loops at which a deploy has promised a switch, and which runs retracing has moved.
+"""
+
+import ast
+import inspect
+import sys
+from collections import defaultdict
+from contextlib import contextmanager
+from copy import deepcopy
+from datetime import UTC, datetime, timedelta
+from functools import lru_cache, partial
+from heapq import heappop, heappush
+from itertools import count
+from math import inf
+from types import SimpleNamespace
+from typing import NamedTuple
+
+from konik.sdk import Aborted, Task
+from konik.sdk.language.primitives import NotInTime
+from tests.migrations.cluster import KEY
+from tests.migrations.comparison import Violation
+from tests.migrations.rounds.variables import FirstValues
+from tests.migrations.rounds.versions import Version, blocks, original
+
+STATEMENTS_MAX = 2_000
+MILLISECOND = timedelta(milliseconds=1)
+_EPOCH = datetime.fromtimestamp(0, UTC)
+_LOCK, _CLEANUP = "lock", "cleanup"
+_first_values = lru_cache(FirstValues)
+
+
+class Release(NamedTuple):
+    version: Version
+    numbers: dict[str, tuple[int, int]]
+    """The major version and the revision of each of its workflows."""
+    plans: dict
+
+
+class Promise(NamedTuple):
+    """What a deploy has said about one loop."""
+
+    switches: bool
+    at_wait: bool
+    consents: frozenset[str]
+
+
+class Rule(NamedTuple):
+    release: Release
+    promises: dict[tuple, list[Promise]]
+    """By the old version's numbers and the loop's id. A loop in a helper function has one for each call."""
+    accept: list[str]
+
+
+class Undecided(Exception):
+    """The oracle does not model this case. The argument says why."""
+
+
+class _Leave(BaseException):
+    """Ends the execution of a version. No further statement of it runs, not even in `finally`."""
+
+
+class _Cancelled(BaseException):
+    """The argument is the deadline of the `timeout` block."""
+
+
+class _Wait(NamedTuple):
+    mailbox: tuple | None
+    due_ms: float
+
+
+class World:
+    """The clock, the stimuli, and what the runs have done."""
+
+    def __init__(self, now_ms, stimuli, moves):
+        self.now_ms, self.moves = now_ms, moves
+        """By a run's number and its count of switches: the versions to which retracing moves it later."""
+        self.agenda, self._order = [], count()
+        for time_ms, name, *arguments in stimuli:
+            self.schedule(time_ms, partial(getattr(self, name), *arguments))
+        self.calls, self.published, self.switches, self.waits, self.features = [], [], [], [], set()
+        self.runs, self.rules, self.mailboxes = [], {}, defaultdict(list)
+        self.blocks = []
+        """The deadlines, locks and `finally` blocks around the current statement, including those of parent runs."""
+        self.sleeping_handlers, self.statements = 0, 0
+        self.is_stopped, self._error = False, None
+
+    def ending(self, release, inputs):
+        """Returns the result, or the name of the exception, with its time. Returns None if the run still waits."""
+        try:
+            outcome = Run(self, release, "flow", inputs).result()
+        except (Exception, Aborted, _Leave) as error:
+            outcome = type(error).__name__
+        if self._error:
+            raise self._error
+        return None if self.is_stopped else (outcome, self.now_ms)
+
+    def stop(self, error=None):
+        """Ends the execution in a way that the workflow cannot catch."""
+        self.is_stopped, self._error = True, self._error or error
+        raise _Leave
+
+    def schedule(self, time_ms, action):
+        heappush(self.agenda, (time_ms, next(self._order), action))
+
+    def advance(self):
+        self.now_ms, _, action = heappop(self.agenda)
+        action()
+
+    # Stimuli
+
+    def send(self, event, content):
+        self.mailboxes[event, KEY].append((self.now_ms, content))
+
+    def interrupt(self, event, content):
+        self.mailboxes[event, 0].append((self.now_ms, content))
+        self.start_handlers()
+        self.runs[0].try_again()
+
+    request = interrupt
+
+    def start_handlers(self):
+        """An event without a handler stays in its mailbox, where the handler of a later version finds it."""
+        root = self.runs[0]
+        while filled := [(self.mailboxes[each, 0], each) for each in root.handlers if self.mailboxes[each, 0]]:
+            mailbox, event = min(filled)
+            self.waits.append(self.now_ms)
+            self.features.add("a handler after the switch" if root.switches else "a handler before the switch")
+            with root.handling():
+                started = root.handlers[event](mailbox.pop(0)[1])
+            if inspect.isgenerator(started):
+                self.sleeping_handlers += 1
+                self._resume(started)
+
+    def _resume(self, handler):
+        with self.runs[0].handling():
+            duration = next(handler, None)
+        if duration is None:
+            self.sleeping_handlers -= 1
+            self.runs[0].try_again()
+        else:
+            self.schedule(self.now_ms + duration // MILLISECOND, partial(self._resume, handler))
+
+    def assign(self, name, value):
+        root = self.runs[0]
+        (name,) = (each for each in root.version.variables if original(each) == f"flow.{name}")
+        root.names[name] = value
+        root.pinned.add(original(name))
+        root.try_again()
+
+    def abort(self):
+        self.require_no_cleanup(self.blocks)
+        raise Aborted
+
+    def require_no_cleanup(self, blocks):
+        if _CLEANUP in blocks:
+            self.stop(Undecided("a cancellation during clean-up"))
+
+    def set_rules(self, rules):
+        self.rules = self.rules | rules
+
+    def move(self, number, release):
+        for run in self.runs[number : number + 1]:
+            run.release = release
+
+    def switch_waiting_runs(self):
+        for run in self.runs:
+            run.switch_at_wait()
+
+
+class Run:
+    def __init__(self, world, release, workflow, inputs):
+        self.world, self.release, self.workflow, self.number = world, release, workflow, len(world.runs)
+        world.runs.append(self)
+        self._spec = workflow.replace("_", "-")
+        self.version = world.moves.get((self.number, 0), [release.version])[-1]
+        self.inputs, self.pinned, self.switches, self._owed = inputs, set(), 0, []
+        self._path, self._sought, self._is_leaving, self._is_handling = [], (), False, False
+        self._has_tried = False
+        """Whether a switch was refused. The run then also tries whenever it is woken at the first wait of a round."""
+        self._hidden = {}
+        """By a statement's id: the sequence and position of a `for`, a block's deadline, or a `try`'s exception."""
+        self._round, self._first_wait, self._wait_start_ms, self._has_jumped = None, None, None, False
+        """`_round` is the path of the loop whose round has begun, until that round has taken a step."""
+        self._steps, self._ledgers = {}, []
+        """The steps of each loop's current round; and the rounds before and after each switch without a consent."""
+        self._load(self.version, self._arguments(self.version))
+
+    def result(self):
+        try:
+            result = self._execute()
+            while self.number == 0 and self.world.sleeping_handlers:
+                self.world.advance()
+            return result
+        except (Exception, Aborted, _Cancelled):
+            self._check_exception()
+            for task, arguments in reversed(self._owed):
+                self.world.features.update(["compensations after the switch"] * self.switches)
+                self.names.get(task.args[0].function.__name__, task)(*arguments)
+            raise
+        finally:
+            self._check_ledgers()
+
+    def _execute(self):
+        while True:
+            try:
+                return self._function(**self.inputs)
+            except _Leave:
+                if self.world.is_stopped:
+                    raise
+                self._is_leaving = False
+
+    def _arguments(self, version):
+        """An input keeps the default that the run has got."""
+        function = version.flow.function.__globals__[self.workflow].function
+        parameters = inspect.signature(function).parameters
+        self.inputs = {name: self.inputs.get(name, each.default) for name, each in parameters.items()}
+        return {f"{self.workflow}.{name}": deepcopy(value) for name, value in self.inputs.items()}
+
+    def _load(self, version, variables):
+        module, world = version.flow.function.__globals__, self.world
+        self.version, self.handlers, self._is_racing = version, {}, False
+        self.names = module | variables
+        self.names |= {name: partial(self._call, each) for name, each in module.items() if isinstance(each, Task)}
+        self.names |= {name: SimpleNamespace(wait=partial(self._receive, name)) for name in ("paid", "queued", "own")}
+        self.names |= {
+            "RUN": self,
+            "workflow": lambda **_: self._define,
+            "interrupt": lambda event, **_: partial(self.handlers.__setitem__, event.name),
+            "datetime": SimpleNamespace(now=lambda _: _EPOCH + world.now_ms * MILLISECOND),
+            "logging": SimpleNamespace(info=lambda *_: None),
+            "progress": SimpleNamespace(throw=self._publish),
+            "undo": lambda task, *arguments: self._owed.append((task, arguments)),
+            "sleep": lambda until: self._wait(_Wait(None, self._due_ms(until))),
+            "first": self._first,
+            "parallel": lambda items, limit: items,
+            "timeout": self._due_ms,
+            "lock": lambda: _LOCK,
+        }
+        exec(version.code, self.names)
+
+    def _define(self, function):
+        if function.__name__ == self.workflow:
+            self._function = function
+        return partial(self._child, function.__name__)
+
+    @contextmanager
+    def handling(self):
+        body, self._path, self._is_handling = self._path, [], True
+        yield
+        self._path, self._is_handling = body, False
+
+    # Steps
+
+    def _step(self, kind):
+        if not self._is_handling:
+            self._round = self._wait_start_ms = None
+            for each in self._path:
+                self._steps.get(each.id, []).append((kind, self._path[-1].id))
+
+    def _let_handlers_start(self):
+        if not self._is_handling and self.number == 0 and self._path:
+            self.world.start_handlers()
+
+    def _call(self, task, *arguments):
+        self._step("call")
+        self.world.calls.append((self.world.now_ms, task, deepcopy(arguments)))
+        self._let_handlers_start()
+        return task.function(*arguments)
+
+    def _publish(self, content):
+        self._step("call")
+        self.world.published.append((self.number, self.world.now_ms, content))
+        self._let_handlers_start()
+
+    def _child(self, name, key, given):
+        self._step("call")
+        return Run(self.world, self.release, name, {"key": key, "given": given}).result()
+
+    def _due_ms(self, until):
+        if isinstance(until, datetime):
+            return (until - _EPOCH) // MILLISECOND
+        return (self._wait_start_ms or self.world.now_ms) + until // MILLISECOND
+
+    def _receive(self, event, key, timeout=None):
+        return self._wait(_Wait((event, key), self._due_ms(timeout) if timeout else inf))
+
+    def _first(self, *branches):
+        self._is_racing = True
+        waits = [each() for each in branches]
+        self._is_racing = False
+        return self._wait(*waits)
+
+    def _wait(self, *waits):
+        if self._is_racing:
+            return waits[0]
+        self._first_wait = self._round and (self._round, self._wait_start_ms or self.world.now_ms, self._durations())
+        self._step("wait")
+        try:
+            self._let_handlers_start()
+            return self._outcome(waits)
+        finally:
+            self._first_wait = None
+            self.world.waits.append(self.world.now_ms)
+
+    def _outcome(self, waits):
+        world, timer = self.world, min(waits, key=lambda each: each.due_ms)
+        keys = [key for each in waits if each.mailbox for key in (each.mailbox, (each.mailbox[0], self.number))]
+        deadlines = [each for each in world.blocks if isinstance(each, int)]
+        due_ms = min([timer.due_ms, *deadlines])
+        while not (filled := [world.mailboxes[key] for key in keys if world.mailboxes[key]]):
+            if [timer.due_ms, world.agenda[0][0], *deadlines].count(due_ms) > 1:
+                world.stop(Undecided("timers that tie"))
+            if world.agenda[0][0] < due_ms:
+                world.advance()
+                continue
+            world.now_ms = max(world.now_ms, due_ms)
+            if due_ms in deadlines:
+                index = world.blocks.index(due_ms)
+                world.require_no_cleanup(world.blocks[index:])
+                world.blocks[index] = None
+                raise _Cancelled(due_ms)
+            if timer.mailbox:
+                raise NotInTime
+            return None
+        return min(filled).pop(0)[1]
+
+    # What the rewritten code calls. A `number` is that of a statement.
+
+    def is_seeking(self):
+        return bool(self._sought)
+
+    def executes(self, number):
+        self._continue_leaving()
+        self.world.statements += 1
+        if self.world.statements > STATEMENTS_MAX:
+            self.world.stop(Undecided("a very long run"))
+        return not self._sought or self.version.statements[number] in self._sought
+
+    def _continue_leaving(self):
+        if self._is_leaving or self.world.is_stopped:
+            raise _Leave
+
+    @contextmanager
+    def statement(self, number):
+        path, statement = self._path, self.version.statements[number]
+        path.append(statement)
+        self._has_jumped = isinstance(statement, ast.Return | ast.Break | ast.Continue)
+        try:
+            yield
+        finally:
+            path.pop()
+            if not self._is_leaving and isinstance(statement, ast.For | ast.While):
+                self._steps.pop(statement.id, None)
+        if not self._is_handling and isinstance(statement, ast.Assign | ast.AugAssign | ast.For | ast.While):
+            self._round = None
+
+    def bind(self, function, *arguments):
+        if not self._sought and function != self.workflow:
+            self.names.update(zip(self.version.parameters[function], arguments, strict=True))
+
+    def seeks_in(self, number, block):
+        return any(each in self._sought for each in blocks(self.version.statements[number])[block])
+
+    def _kept(self, number, value):
+        """Stores a statement's hidden state, or returns the old version's while a loop is sought."""
+        statement = self.version.statements[number]
+        if not self._sought:
+            self._hidden[statement.id] = value
+        elif statement.id not in self._hidden:
+            self.world.stop(Violation("a run stands only in blocks that it has entered", f"line {statement.lineno}"))
+        return self._hidden[statement.id]
+
+    def items(self, number, sequence):
+        state = self._kept(number, SimpleNamespace(sequence=sequence, taken=0))
+        while (is_inside := self.passes_head(number)) or state.taken < len(state.sequence):
+            state.taken += not is_inside
+            yield state.sequence[state.taken - 1]
+
+    @contextmanager
+    def block(self, number, value):
+        value, blocks = value if value == _LOCK else self._kept(number, value), self.world.blocks
+        if value == _LOCK and _LOCK in blocks:
+            self.world.stop(Undecided("a lock inside itself"))
+        blocks.append(value)
+        try:
+            yield
+        except _Cancelled as cancelled:
+            raise (NotInTime() if cancelled.args == (value,) else cancelled) from None
+        finally:
+            blocks.pop()
+
+    def raise_again(self, number):
+        """Leads to a sought loop in an `except` or `finally` block."""
+        if self._sought and not self.seeks_in(number, 0) and (error := self._kept(number, None)):
+            raise self.world.stop(error) if isinstance(error, Undecided) else error
+
+    def sought_class(self, number):
+        self._continue_leaving()
+        return BaseException if self.seeks_in(number, -1) else ()
+
+    def catch(self, number):
+        self._check_exception()
+        self._kept(number, sys.exception())
+
+    def _check_exception(self):
+        if isinstance(error := sys.exception(), NameError):
+            is_misplaced = "round_" in str(error) or "error_" in str(error) or not self.switches
+            violation = Violation("each variable has a value after a switch", str(error))
+            self.world.stop(Undecided("an edit reads a variable outside its block") if is_misplaced else violation)
+
+    @contextmanager
+    def cleanup(self, number):
+        self._continue_leaving()
+        self._kept(number, Undecided("a switch in `finally` after a jump") if self._has_jumped else sys.exception())
+        self.world.blocks.append(_CLEANUP)
+        try:
+            yield
+        finally:
+            self.world.blocks.pop()
+
+    def passes_head(self, number):
+        """Begins a round. Returns True instead if the sought loop is inside this one's current round."""
+        loop, path = self.version.statements[number], tuple(self._path)
+        if self._sought and loop is not self._sought[-1]:
+            return True
+        if not self._is_handling:
+            if not self._sought:
+                if promise := self._promise(path):
+                    self._switch(path, promise)
+                self._steps[loop.id] = []
+            self._sought, self._round = (), path
+        return False
+
+    # The switch
+
+    def _paths(self, version, loop):
+        return [each for each in version.paths(version.functions[self.workflow].body) if each[-1].id == loop.id]
+
+    def _promise(self, path):
+        """Returns the promise that the run switches at this loop now, if there is one."""
+        rule, numbers = self.world.rules.get(self._spec), self.release.numbers[self._spec]
+        if not rule or numbers >= rule.release.numbers[self._spec]:
+            return None
+        if not (promises := rule.promises.get((numbers, path[-1].id))):
+            return None
+        promise = promises[self._paths(self.version, path[-1]).index(path) if len(set(promises)) > 1 else 0]
+        self._has_tried = True
+        if promise.switches and self.number == 0 and self.world.sleeping_handlers:
+            self.world.features.add("a running handler delays the switch")
+            return None
+        return promise if promise.switches else None
+
+    def _durations(self):
+        """Of the current wait, as it would compute them now. A handler or an operator may have changed a variable."""
+        calls = [each for each in ast.walk(self._path[-1]) if isinstance(each, ast.Call)]
+        found = [each.args[0] for each in calls if getattr(each.func, "id", "") == "sleep"]
+        return [eval(compile(ast.Expression(each), "duration", "eval"), self.names) for each in found]
+
+    def try_again(self):
+        if self._has_tried:
+            self.switch_at_wait()
+
+    def switch_at_wait(self):
+        if self._first_wait and (promise := self._promise(self._first_wait[0])) and promise.at_wait:
+            path, start_ms, durations = self._first_wait
+            if self._durations() != durations:
+                return
+            self._wait_start_ms = start_ms
+            if isinstance(path[-1], ast.For):
+                self._hidden[path[-1].id].taken -= 1
+            self.world.features.add("at the first wait")
+            self._switch(path, promise)
+
+    def _switch(self, path, promise):
+        world, loop = self.world, path[-1]
+        self.release, self.switches = world.rules[self._spec].release, self.switches + 1
+        world.switches.append((self.number, world.now_ms, self.release.numbers[self._spec]))
+        world.features.update(self._features(path))
+        before, self._steps[loop.id] = self._steps.get(loop.id, []), []
+        if not promise.consents:
+            self._ledgers.append((before, self._steps[loop.id]))
+        for version in (self.release.version, *world.moves.get((self.number, self.switches), ())):
+            ids = {each.id for each in path}
+            target = max(self._paths(version, loop), key=lambda it: len(ids & {each.id for each in it}))
+            self._load(version, self._carried(path, version, target, promise.consents))
+            path = target
+        self._sought, self._is_leaving, self._has_tried = path, True, False
+        raise _Leave
+
+    def _features(self, path):
+        kinds = ["helper" if self.version.helper(each) else type(each).__name__.lower() for each in path]
+        facts = {"in a child": self.number, "after set": self.pinned, "second switch": self.switches > 1}
+        facts["before the first round"] = path[-1].id not in self._steps
+        return [f"{kinds[-1]} loop", *(f"inside {each}" for each in kinds[:-1]), *filter(facts.get, facts)]
+
+    def _carried(self, path, version, target, consents):
+        """Returns the variables with which the new version continues."""
+        old = _first_values(self.version, self.workflow, path, frozenset(self.pinned))
+        new = _first_values(version, self.workflow, target, frozenset(self.pinned))
+        values = {original(name): self.names[name] for name in self.version.variables if name in self.names}
+        exec(old.code, earlier := self.version.flow.function.__globals__ | self._arguments(self.version))
+        first = version.flow.function.__globals__ | self._arguments(version)
+        exec(new.code, first)
+        # A total that an earlier switch has turned into a constant is reset only by another first value.
+        constant = {original(name): repr(earlier[name]) for name in old.constant}
+        # A renamed variable keeps its value, unless the deploy has asked.
+        reset = {
+            name
+            for name in version.variables - self.version.variables
+            if f"reset:{name.rpartition('.')[2]}" in consents
+        }
+        recomputed = {it for it in new.constant if constant.get(original(it)) not in (None, repr(first[it]))} | reset
+        kept = {name: values[original(name)] for name in version.variables - recomputed if original(name) in values}
+        if recomputed:
+            self.world.features.add("a recomputed value differs")
+        # A new name for a kept list must not become a second list.
+        lists = {id(first[name]): value for name, value in kept.items() if isinstance(first.get(name), list)}
+        added = {name: lists.get(id(first[name]), first[name]) for name in first.keys() & version.variables}
+        return added | kept | {name: first[name] for name in recomputed & first.keys()}
+
+    def _check_ledgers(self):
+        """A call and a wait that each round has once must alternate across a switch."""
+        for before, after in self._ledgers:
+            periodic = [each for each in before if before.count(each) == after.count(each) == 1]
+            for call, wait in ((a, b) for a in periodic for b in periodic if (a[0], b[0]) == ("call", "wait")):
+                self.world.features.add("a periodic call in the ledger")
+                ledger = [each for each in (*before, *after) if each in (call, wait)]
+                if ledger[:2] != ledger[2:]:
+                    self.world.stop(Violation("a periodic call is made once in each period", str(ledger)))

@@ -1,0 +1,34 @@
+"""A run that switches does what CPython does with the old code for some rounds, and the new code after them."""
+
+import pytest
+
+from tests.campaigns import FIRST_SEED, sized
+from tests.migrations.rounds import campaigns
+
+SEEDS = {"change_constant": 0, "add_step": 1, "add_variable": 2, "add_event": 6, "rotate_round": 7, "insert": 3}
+FEATURES = (
+    *("while loop", "for loop", "inside for", "inside try", "inside with", "inside helper", "in a child"),
+    *("before the first round", "at the first wait", "second switch", "a move by retracing", "after set"),
+    *("a recomputed value differs", "a periodic call in the ledger", "compensations after the switch"),
+    *("a handler after the switch", "a running handler delays the switch"),
+)
+UNDECIDED_SHARE_MAX = 0.05
+
+
+@pytest.mark.parametrize("edit", SEEDS)
+def test_a_run_switches_rightly_at_every_round(edit):
+    found = campaigns.check_seed(SEEDS[edit], edit, scripts=1)
+    found.require_no_failure()
+    assert found.counts["with: while loop"] + found.counts["with: for loop"]
+
+
+@pytest.mark.thorough
+def test_many_runs_switch_rightly(capsys):
+    """A sample is too short to have every feature."""
+    cases = sized(1_000, 20_000)
+    with capsys.disabled():
+        print(found := campaigns.run(range(FIRST_SEED, FIRST_SEED + cases), 2, cases))
+    found.require_no_failure()
+    assert [each for each in sized(FEATURES[:1], FEATURES) if not found.counts[f"with: {each}"]] == []
+    undecided = sum(count for name, count in found.counts.items() if name.startswith("undecided"))
+    assert undecided < cases * sized(1, UNDECIDED_SHARE_MAX)

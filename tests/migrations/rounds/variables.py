@@ -1,0 +1,133 @@
+"""Decides from the syntax trees which variables a switch recomputes. It shares no code with the engine's analysis.
+
+A variable is recomputed if, in both versions, it depends on inputs and constants alone, conditions included, and
+nothing later assigns or mutates it. A new variable needs only a first value of that kind.
+"""
+
+import ast
+import re
+
+from tests.migrations.rounds.versions import LOOPS, original
+
+CONSTANTS = {"FEE", "Decimal", "Order", "Line", "len", "str", "int", "sum", "round", "range", "list", "each"}
+_WITHOUT_STEP = CONSTANTS | {"now", "total_seconds", "append", "undo", "info", "Declined", "ValueError"}
+_MUTABLE = re.compile(r"\b(items|alias|order|line|prices|tiers|view|added)(\b|_)")
+
+
+def _root(node):
+    return node.id if isinstance(node, ast.Name) else _root(node.value)
+
+
+def _shared(value):
+    """Returns the variables whose objects the value may be or contain."""
+    match value:
+        case ast.Name(name) | ast.Attribute(ast.Name(name), "lines") if _MUTABLE.search(name):
+            return {name}
+        case ast.Call(ast.Name("Order"), [*_, lines]):
+            return _shared(lines)
+    return set()
+
+
+def _has_step(statement):
+    called = [each.func for each in ast.walk(statement) if isinstance(each, ast.Call)]
+    return not {each.id if isinstance(each, ast.Name) else each.attr for each in called} <= _WITHOUT_STEP
+
+
+def _split(statement):
+    """Returns simple assignments in place of a parallel or an annotated one."""
+    match statement:
+        case ast.Assign([ast.Tuple(targets)], ast.Tuple(values)):
+            return [ast.Assign([target], value) for target, value in zip(targets, values, strict=True)]
+        case ast.AnnAssign(target, _, value):
+            return [ast.Assign([target], value)]
+    return [statement]
+
+
+class FirstValues:
+    """Of the variables of one workflow, at the loop at the end of `path`. An operator has set the `pinned`."""
+
+    def __init__(self, version, workflow, path, pinned):
+        self._version, self._path, self._aliases = version, path, {}
+        for each in (each for it in version.statements for each in _split(it) if isinstance(each, ast.Assign)):
+            names = {_root(each.targets[0]), *_shared(each.value)}
+            group = names.union(*(self._aliases.get(name, ()) for name in names))
+            self._aliases |= dict.fromkeys(group, group)
+        block = version.functions[workflow].body
+        handlers = [it for each in block if getattr(each, "name", "").startswith("on_") for it in each.body]
+        self._during_steps = self._written(handlers) | {each for each in version.variables if original(each) in pinned}
+        self.known = set(version.parameters[workflow])
+        """The variables that have a first value from inputs and constants."""
+        self.changed = set(self._during_steps)
+        """Those that are assigned or mutated later."""
+        body = []
+        for statement, following in zip(path, (*path[1:], None), strict=True):
+            index = block.index(statement)
+            body += self._slice(block[:index])
+            self.changed |= self._written(block[index + 1 :])
+            inside = version.inside(statement)
+            block = next((each for each in inside if following in each), None)
+            if isinstance(statement, LOOPS):
+                self.changed |= self._written([statement])
+                self._forget([statement] if following else [])
+            elif isinstance(statement, ast.Try):
+                self._forget([] if block is statement.body else statement.body)
+                self.changed |= self._written([it for each in inside if each is not block for it in each])
+            elif helper := version.helper(statement):
+                self.changed |= self._written(getattr(statement, "targets", ()))
+                pairs = zip(version.parameters[helper.name], statement.value.args, strict=True)
+                body += self._slice([ast.Assign([ast.Name(name, ast.Store())], value) for name, value in pairs])
+        self.code = compile(ast.fix_missing_locations(ast.Module(body, [])), "first values", "exec")
+
+    @property
+    def constant(self):
+        return self.known - self.changed
+
+    def _written(self, statements):
+        found, version = set(), self._version
+        for node in (node for each in statements if not isinstance(each, ast.FunctionDef) for node in ast.walk(each)):
+            match node:
+                case ast.Name(name, ast.Store()):
+                    found.add(name)
+                case ast.Attribute(attr="append") | ast.Attribute(ctx=ast.Store()) | ast.Subscript(ctx=ast.Store()):
+                    found |= self._aliases.get(_root(node), {_root(node)})
+                case ast.stmt() if helper := version.helper(node):
+                    if node in self._path or helper.name not in version.top_level:
+                        found |= {*version.parameters[helper.name], *self._written(helper.body)}
+        return found
+
+    def _forget(self, statements):
+        self.known -= self._written(statements) | (self._during_steps if any(map(_has_step, statements)) else set())
+
+    def _is_known(self, node):
+        read = {each.id for each in ast.walk(node) if isinstance(each, ast.Name) and isinstance(each.ctx, ast.Load)}
+        read |= {_root(node.target)} if isinstance(node, ast.AugAssign) else set()
+        return read <= self.known | CONSTANTS
+
+    def _slice(self, block):
+        """Returns the statements that depend on inputs and constants alone, and updates `known`."""
+        found = []
+        for each in (each for statement in block for each in _split(statement)):
+            match each:
+                case ast.Assign() | ast.AugAssign() | ast.Expr() if self._is_known(each):
+                    self.known |= {_root(it) for it in getattr(each, "targets", ())}
+                    found.append(each)
+                case ast.If(test, body, orelse) if self._is_known(test):
+                    before, body = set(self.known), self._slice(body)
+                    after, self.known = self.known, before
+                    found.append(ast.If(test, body or [ast.Pass()], self._slice(orelse)))
+                    self.known &= after
+                case ast.With():
+                    self.known -= self._during_steps if "lock" in ast.unparse(each.items[0]) else set()
+                    found += self._slice(each.body)
+                case ast.Try(body, handlers, _, cleanup):
+                    # An `except` block that raises again does not lead to the loop.
+                    if caught := [it for one in handlers if type(one.body[-1]) is not ast.Raise for it in one.body]:
+                        self._forget([*body, *caught])
+                    found += self._slice(cleanup if caught else [*body, *cleanup])
+                case ast.Expr() if helper := self._version.helper(each):
+                    found += self._slice(helper.body)
+                case ast.FunctionDef() | ast.Pass() | ast.Nonlocal():
+                    pass
+                case _:
+                    self._forget([each])
+        return found
