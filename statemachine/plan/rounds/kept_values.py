@@ -18,13 +18,16 @@ from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.programs.values.classes import RecordClass
 
 _PRIMITIVES: Final = {BOOL: "bool", DOUBLE: "float", INT: "int", STR: "str"}
+_AMBIGUOUS: Final = ("float", "str")
+"""A variable has one of these primitive types also if it is a Decimal, a date, a timedelta, a UUID or an enum."""
+_CONSTRUCTORS: Final = {"decimal.Decimal": "decimal", "datetime.date": "date", "datetime.timedelta": "timedelta"}
 
 
 def problems(old: FirstValues, source: str, new: FirstValues, name: str, subject: str) -> Iterator[Remark]:
     """Yields obstacles. `source` is the old name, and `subject` is how a sentence calls the value."""
     is_input = source in old.loop.version.inputs and name in new.loop.version.inputs
     found = list(_changed_definitions(old.loop, source, new.loop, name, subject))
-    if not (found or is_input or fits(type_of(old, source), type_of(new, name))):
+    if not (found or is_input or _keeps_type(old, source, new, name)):
         advice = "Keep its type, or add a variable with another name and convert the value inside the loop"
         found.append(Remark(f"{subject} keeps its value, but has another type in the new code. {advice}"))
     if (key := _missing_key(old, source, new, name)) is not None:
@@ -36,6 +39,18 @@ def problems(old: FirstValues, source: str, new: FirstValues, name: str, subject
         yield each._replace(place=new[name].place or new.loop.place)
 
 
+def _keeps_type(old: FirstValues, source: str, new: FirstValues, name: str) -> bool:
+    """Konik 0.2.0 has recorded only primitive types. Equal code for the first value then shows an equal type."""
+    is_vague = "locals" not in old.loop.version.module and _primitive(old, source) in _AMBIGUOUS
+    is_same = _primitive(old, source) == _primitive(new, name) and old[source].signature == new[name].signature
+    return (is_vague and is_same) or fits(type_of(old, source), type_of(new, name))
+
+
+def _primitive(first: FirstValues, name: str) -> str:
+    types = first.loop.version.plan.entrypoint.types
+    return _PRIMITIVES.get(types[name].primitive_type, "any") if name in types else "any"
+
+
 def type_of(first: FirstValues, name: str) -> Any:
     """Returns type JSON. Helpers and the modules of old releases record no types, but a first value may show one."""
     version = first.loop.version
@@ -44,12 +59,16 @@ def type_of(first: FirstValues, name: str) -> Any:
             with suppress(InvalidProgram):  # Registration does not check the types of local variables.
                 version.plan.programs.module.definitions.codec.link(table[name])
                 return table[name]
-    if name in (types := version.plan.entrypoint.types) and types[name].primitive_type in _PRIMITIVES:
-        return _PRIMITIVES[types[name].primitive_type]
+    if (primitive := _primitive(first, name)) not in ("any", *_AMBIGUOUS):
+        return primitive
     for point in reversed(first[name].points) if plain_name(name) else ():
         match point.code:
             case ("assign", ("var", _), bool() | int() | float() | str() as value):
-                return type(value).__name__
+                return type(value).__name__ if primitive == "any" else primitive
+            case ("assign", ("var", _), ("call", str(function), *_)) if function in _CONSTRUCTORS:
+                return _CONSTRUCTORS[function]
+            case ("assign", ("var", _), ("member", class_id, _)):
+                return ["enum", class_id]
             case ("assign", ("var", _), ("output", described)):
                 return described
             case ("assign", ("var", _), ("list" | "set" | "dict" as kind, *_)):
@@ -58,7 +77,7 @@ def type_of(first: FirstValues, name: str) -> Any:
                 return ["record", class_id]
         if not copied_name(point):
             break
-    return "any"
+    return primitive
 
 
 def fits(old: Any, new: Any) -> bool:

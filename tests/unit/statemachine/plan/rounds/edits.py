@@ -10,6 +10,7 @@ LIBRARY = """
 import enum, random
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
+from decimal import Decimal
 from typing import Annotated
 from konik.sdk import *
 
