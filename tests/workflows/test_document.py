@@ -13,7 +13,7 @@ ROOT = Path(__file__).parents[2]
 PROJECTS = {"django.md"}
 """Guides whose blocks are the files of a project. A test in tests/integrations/ builds and runs each."""
 GUIDES = sorted(page for page in (ROOT / "docs" / "guides").glob("*.md") if page.name not in PROJECTS)
-PAGES = [ROOT / "docs" / "workflows.md", *GUIDES]
+PAGES = [ROOT / "docs" / "workflows.md", ROOT / "docs" / "deploys.md", *GUIDES]
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.stem)
@@ -37,5 +37,6 @@ def test_the_program_on_a_page_passes_its_tests(page: Path, tmp_path: Path) -> N
         del sys.modules["page"]
 
 
-def test_the_guide_to_repairs_needs_none_of_the_servers_terms() -> None:
-    assert not re.findall(r"(?i)wf_?spec|wf_?run|\bnodes?\b", (ROOT / "docs" / "guides" / "repairs.md").read_text())
+@pytest.mark.parametrize("page", ["guides/changing-code.md", "guides/repairs.md", "live-runs.md"])
+def test_changing_and_repairing_runs_needs_none_of_the_servers_terms(page: str) -> None:
+    assert not re.findall(r"(?i)wf_?spec|wf_?run|\bnodes?\b", (ROOT / "docs" / page).read_text())
