@@ -284,7 +284,9 @@ class Comparison:
         has_other_past = is_late or (after.past, after.grants) != (twin.past, twin.grants)
         has_other_past |= bool(_retries_of_code(before) - _retries_of_code(twin))
         reason = has_other_past and _why_no_twin(before, twin, has_waited)
-        if not reason and before.holds != twin.holds and _has_other_holds(old, new, verdict):
+        # The rescue of a child workflow reopens the wait for it, which erases its hold.
+        may_have_held = before.past != twin.past and len(runs) > 1 and cluster.has_done("rescue")
+        if not reason and (before.holds != twin.holds or may_have_held) and _has_other_holds(old, new, verdict):
             reason = "a failure would have been held for another time"
             broken += laws.after_another_hold_time(cluster, verdict)
         if reason:

@@ -43,8 +43,18 @@ def _repeated_calls(before, after, consents):
             name = call.task_def_id.name
             later = [after.call_of(step) for it, step in after.steps.items() if it[:2] == at[:2] and it > at]
             is_repeated = any(each and each.task_def_id.name == name and each.id != call.id for each in later[:1])
+            if is_repeated and _is_rescued_after_set(before, at, later[0], consents):
+                continue
             if is_repeated and not {f"again:{name}", f"extra:{name}"} & set(consents):
                 yield "law 12: a seen call keeps its key", f"{name} starts again"
+
+
+def _is_rescued_after_set(before, at, call, consents):
+    """`cleanup` rescues a failed call, and law 12 makes that a new one if a `set` has changed its arguments."""
+    step = before.steps[at]
+    is_set = any(each.name for each in before["PART_KEPT_REPAIR"])
+    is_rescued = step.failures and any(each.startswith("cleanup:") for each in consents)
+    return is_set and is_rescued and call.input_variables != before.call_of(step).input_variables
 
 
 def _changed_forms(before, after):
