@@ -6,6 +6,7 @@ from konik.api.pb.enums_pb2 import INT, RUNNING
 from konik.api.pb.expressions_pb2 import UTActionTrigger, VariableAssignment
 from konik.api.pb.ids_pb2 import UserTaskRunId
 from konik.api.pb.internal_pb2 import Timer, UserTaskAction
+from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.user_task_pb2 import ASSIGNED, CANCELLED, UNASSIGNED, UserTaskEvent, UserTaskRun, UserTaskRunStatus
 from konik.statemachine import version
 from konik.statemachine.context import Context
@@ -103,7 +104,7 @@ def move_reminders(at: At, old_ms: Mapping[int, int], new_ms: Mapping[int, int])
             _start_action(at, task, number, _FIRST_EPOCH, due_ms)
 
 
-def change_reminders(at: At, task: UserTaskRun) -> None:
+def change_reminders(at: At, task: UserTaskRun, *, is_reassigned: bool) -> None:
     """Gives the unfinished reminders the options of the node's actions. They have started in order of delay."""
     scope = Scope(at.run, at.thread)
     started = [each.task_executed.task_run for each in task.events if each.HasField("task_executed")]
@@ -114,7 +115,17 @@ def change_reminders(at: At, task: UserTaskRun) -> None:
         if reminder and reminder.task_run.status in task_runs.OPEN and reminder.task_def == node.task_def_id.name:
             wanted = fresh_task_run(node, at.node_run.wf_spec_id)
             creation.fill_route(at.run, wanted, node, scope)
+            if is_reassigned and changes.is_unseen(reminder):
+                _address(reminder.task_run, task)
             changes.apply(reminder, wanted)
+
+
+def _address(reminder: TaskRun, task: UserTaskRun) -> None:
+    trigger = reminder.source.user_task_trigger
+    for field in ("user_id", "user_group"):
+        trigger.ClearField(field)
+        if task.HasField(field):
+            setattr(trigger, field, getattr(task, field))
 
 
 def _start_action(at: At, task: UserTaskRun, number: int, epoch: int, due_ms: int) -> None:
@@ -172,9 +183,7 @@ def _remind(at: At, task: UserTaskRun, action: UTActionTrigger, epoch: int) -> N
     trigger = reminder.source.user_task_trigger
     trigger.node_run_id.CopyFrom(at.node_run.id)
     trigger.user_task_event_number = len(task.events)
-    for field in ("user_id", "user_group"):
-        if task.HasField(field):
-            setattr(trigger, field, getattr(task, field))
+    _address(reminder, task)
     try:
         creation.create(at.run, reminder, action.task.task, Scope(at.run, at.thread), may_be_held=True)
     except (NodeFailure, EvaluationError, Rejection):

@@ -176,6 +176,11 @@ CASES = {
         "with timeout(timedelta(minutes=20)):\n    note(key)\npaid.wait(key)",
         [(600, "rewind", "note"), (660, MOVE)],
     ),
+    "another assignee for a reminder that became due during a pause": (
+        "ask(Review, group='sales', reminders=[reminder(timedelta(minutes=2), note, key)])",
+        "ask(Review, group='legal', reminders=[reminder(timedelta(minutes=2), note, key)])",
+        [(60, "pause"), (180, MOVE)],
+    ),
     "a wait that takes the place of a hold": ("note(key[9])", "paid.wait(key)", [(60, MOVE)]),
     **{
         f"a lower limit for {group}": (
