@@ -9,7 +9,7 @@ python -m tests.explorer --replay "Script([Wait()], [Start(), Pause(), Send('a')
 import argparse
 import sys
 
-from tests.explorer import bounds, campaigns, clusters, failure_holds, permits, scripts, variants
+from tests.explorer import bounds, campaigns, clusters, failure_holds, permits, scripts, switches, variants
 
 CLUSTERS = {each.__name__: each for each in (clusters.OnePartition, clusters.TwoPartitions, clusters.SmallBatches)}
 CLUSTERS["Holding"] = failure_holds.Holding
@@ -27,6 +27,7 @@ def _arguments():
     parser.add_argument("--basic", action="store_true", help="with --size: only basic constructs and stimuli")
     parser.add_argument("--cluster", choices=CLUSTERS, default="OnePartition", help="with --size or --seeds")
     parser.add_argument("--repairs", action="store_true", help="with --size or --seeds: also migrate, set and rewind")
+    parser.add_argument("--switches", action="store_true", help="in place of --repairs: also deploy from now on")
     parser.add_argument("--limits", action="store_true", help="with --size or --seeds: add locks and limited tasks")
     parser.add_argument("--variants", action="store_true", help="with --size or --seeds: add those of variants.py")
     parser.add_argument("--rule", default="", help="print only the violations of rules whose names contain this")
@@ -51,6 +52,7 @@ def main():
     parts = [variants.Varied(each) if given.variants else each for each in _parts(given)]
     parts = [permits.Limited(each) if given.limits else each for each in parts]
     parts = [campaigns.Repaired(each) if given.repairs else each for each in parts]
+    parts = [switches.Switched(each) if given.switches else each for each in parts]
     found = campaigns.run(parts, given.processes).of_rules(lambda rule: given.rule in rule)
     for rule, script in found.kinds():
         print(f"\n{rule}\n{script.described()}", flush=True)

@@ -9,6 +9,7 @@ from tests.explorer.failure_holds import Holding
 from tests.explorer.mixed import Mixed
 from tests.explorer.permits import Limited
 from tests.explorer.restarts import Restarting
+from tests.explorer.switches import Switched
 from tests.explorer.variants import Varied
 
 
@@ -36,6 +37,7 @@ GATE = (
     Limited(Sampled(range(60, 64), walks=4)),
     Varied(Sampled(range(70, 72), walks=4)),
     Mixed(range(2), Holding, size=4, length=14, walks=3),
+    Switched(Sampled(range(80, 82), size=4, walks=3)),
 )
 
 THOROUGH = (
@@ -67,6 +69,10 @@ THOROUGH = (
     Repaired(Varied(Sampled(_seeds(100, 120)))),
     Limited(Varied(Sampled(_seeds(120, 135)))),
     Mixed(_seeds(0, 100), Holding, size=4, length=14, walks=6),
+    Switched(_share(Exhaustive(size=1, depth=2), one_in=2)),
+    Switched(Sampled(_seeds(900, 940), walks=6)),
+    Switched(Sampled(_seeds(940, 950), TwoPartitions, walks=6)),
+    Switched(Limited(Sampled(_seeds(950, 965), Holding, walks=6))),
 )
 
 SOAK = (

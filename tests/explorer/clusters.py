@@ -53,12 +53,18 @@ class OnePartition:
             self.home.view.write = self._write_and_keep_replaced
         for version in filter(None, (program.revised, program)):
             workflows = [library.next_waiter.compiled, *version.workflows]
-            finish(register_workflows(EngineClient(self.engines[0]), workflows))
+            finish(register_workflows(EngineClient(self.engines[0]), workflows, is_deploy=True))
         self._settle()
         self.start_worker()
 
     def _start(self):
         return [Engine()]
+
+    def deploy(self, version):
+        """Makes a version of the program current again, under the next revision. Returns its WfSpecs."""
+        specs = finish(register_workflows(EngineClient(self.engines[0]), version.workflows, is_deploy=True))
+        self._settle()
+        return specs
 
     def _write_and_keep_replaced(self, changes):
         """One log entry can end a child and replace it. No query between two entries would see its last steps."""
@@ -150,7 +156,7 @@ class OnePartition:
         return engines, self.is_connected, self.replaced
 
     def restore(self, snapshot):
-        """The machines keep their caches, which hold only definitions. No stimulus changes those."""
+        """The machines keep their caches, which hold only definitions. A revision always has the same code."""
         engines, self.is_connected, self.replaced = snapshot
         for engine, (view, *counters) in zip(self.engines, engines, strict=True):
             engine.view.restore(view)

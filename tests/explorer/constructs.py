@@ -160,6 +160,11 @@ class Repairable(Construct):
         to.revision()
 
 
+@construct
+class Switchable(Repairable):
+    """Also makes `Switch` possible. Each block of a main thread becomes a loop with one statement in each round."""
+
+
 # Statements with blocks
 
 

@@ -145,6 +145,10 @@ class Repairs(NamedTuple):
     """What the stimuli of `repairs.py` have done to the run."""
 
     migrations: int = 0
+    switches: int = 0
+    """The deploys from now on."""
+    switch_position: int = 0
+    """Of the run's latest switch, where retracing begins."""
     setting: int = 0
     is_released: bool = False
     """This and `setting` are the values that were assigned to the variables of these names."""
@@ -307,6 +311,7 @@ def observed(ledger, cluster):
     if current.first_position != ledger.first_position:  # A restart begins with new variables.
         ledger = ledger._replace(repairs=ledger.repairs._replace(setting=0, is_released=False))
     ledger = ledger._replace(
+        repairs=ledger.repairs._replace(switch_position=current.switch_position),
         first_position=current.first_position,
         is_restarting=current.is_restarting,
         runs=tuple(current.runs),
@@ -379,7 +384,7 @@ class _Reader:
 
     def __init__(self, ledger, cluster):
         self.runs, self.steps, self.marks, self.handlers, self.sends = [], [], [], [], []
-        self.first_position, self.is_restarting = 0, False
+        self.first_position, self.switch_position, self.is_restarting = 0, 0, False
         self._program, self._scope, self._cluster = ledger.program, ledger.scope, cluster
 
     def read_handlers(self, id):
@@ -403,7 +408,7 @@ class _Reader:
         run = cluster.get("GetWfRun", id, WfRun)
         self.runs.append(Run(id.SerializeToString(), started_by, run.status, _outcome(run.status, run.failure)))
         if started_by is None:
-            self.first_position = run.first_position
+            self.first_position, self.switch_position = run.first_position, run.switch_position
         scopes = {} if started_by else {each.thread: each.scope for each in self.handlers}
         for node in cluster.get("ListNodeRuns", ListNodeRunsRequest(wf_run_id=id), NodeRunList).results:
             kind, failures = node.WhichOneof("node_type"), node.failures

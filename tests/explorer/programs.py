@@ -3,13 +3,24 @@
 import linecache
 import sys
 import types
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from copy import copy
 from functools import cached_property
 from itertools import count
 
 from konik.sdk.language.workflows import with_children
-from tests.explorer.constructs import Deadline, OnInterrupt, Release, Repairable, Restart, Until
+from tests.explorer.constructs import (
+    Child,
+    Deadline,
+    Group,
+    OnInterrupt,
+    Release,
+    Repairable,
+    Restart,
+    Switchable,
+    Undo,
+    Until,
+)
 
 IMPORTS = """\
 import asyncio
@@ -75,9 +86,9 @@ class Site:
 class Writer:
     """Collects the source. Each line is kept with the site whose step it starts."""
 
-    def __init__(self, prefix, is_revised):
+    def __init__(self, prefix, has_rounds, is_revised):
         self.lines, self._function, self._depth, self._prefix = [], [], 0, prefix
-        self._is_revised = is_revised
+        self._has_rounds, self._is_revised = has_rounds, is_revised
 
     def line(self, text, site=None):
         self._function.append(("    " * self._depth + text, site))
@@ -102,8 +113,27 @@ class Writer:
         self._depth -= 1
 
     def block(self, sites):
+        rounds = []
         for site in sites:
-            site.construct.write(site, self)
+            is_concurrent = any(not each.is_a(Child) for each in site.inside(Child | Group | OnInterrupt)[:1])
+            if not self._has_rounds or is_concurrent or site.is_a(OnInterrupt | Repairable):
+                site.construct.write(site, self)
+            elif rounds and site.is_a(Undo):  # The laws promise more for an `undo` that directly follows its step.
+                rounds[-1].append(site)
+            else:
+                rounds.append([site])
+        if rounds:
+            self._loop(f"round_{sites[0].number}", rounds)
+
+    def _loop(self, name, rounds):
+        """A single round has no condition, so that it can begin with a wait."""
+        self.line(f"{name} = 0")
+        with self.indented(f"while {name} < {len(rounds)}:"):
+            for index, sites in enumerate(rounds):
+                with self.indented(f"if {name} == {index}:") if len(rounds) > 1 else nullcontext():
+                    for site in sites:
+                        site.construct.write(site, self)
+            self.line(f"{name} += 1")
 
     def workflow(self, name, sites, has_flag=False):
         outer, self._function, self._depth = (self._function, self._depth), [], 0
@@ -138,10 +168,11 @@ class Program:
         self.handlers = {site.construct.action: site for site in self.find(OnInterrupt)}
         self.revised = None
         """The other version of a `Repairable` program. It is registered first, so that runs start on this one."""
+        has_rounds = bool(self.find(Switchable))
         if self.find(Repairable):
             self.revised = copy(self)
-            self.revised._write(Writer(prefix, is_revised=True))
-        self._write(Writer(prefix, is_revised=False))
+            self.revised._write(Writer(prefix, has_rounds, is_revised=True))
+        self._write(Writer(prefix, has_rounds, is_revised=False))
 
     def _write(self, writer):
         writer.workflow("flow", self.body, has_flag=bool(self.find(Until | Release)))
@@ -177,7 +208,7 @@ class Program:
 
     def site_of(self, node_run):
         """Returns the site of a NodeRun, or None."""
-        version = self.revised if self.revised and node_run.wf_spec_id.revision == 0 else self
+        version = self.revised if self.revised and node_run.wf_spec_id.revision % 2 == 0 else self
         return version._site_of_node.get((node_run.wf_spec_id.name, node_run.node_name))
 
     @cached_property

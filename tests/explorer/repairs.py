@@ -1,12 +1,13 @@
 """The stimuli of an operator who repairs a run. They are possible only in a workflow that is `Repairable`."""
 
+from konik.api.pb.bulk_migration_pb2 import SwitchRule
 from konik.api.pb.enums_pb2 import ERROR
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.repairs_pb2 import RepairResult, RepairWfRunRequest
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import to_value
 from konik.testing.engine import Refused
-from tests.explorer.constructs import Child, Repairable, Undo, Until
+from tests.explorer.constructs import Child, Repairable, Switchable, Undo, Until
 from tests.explorer.ledger import MAIN, OK
 from tests.explorer.stimuli import Stimulus, stimulus
 
@@ -55,7 +56,7 @@ class Migrate(Stimulus):
         reasons = []
         for each in (each for each in ledger.runs if each.outcome is None or each is ledger.runs[0]):
             run = cluster.get("GetWfRun", WfRunId.FromString(each.id), WfRun)
-            run.wf_spec_id.revision = 1 - run.wf_spec_id.revision
+            run.wf_spec_id.revision = 1 - run.wf_spec_id.revision % 2
             migrate = {"wf_spec_id": run.wf_spec_id, "failed": each.outcome is not None}
             try:
                 verdict = _repair(cluster, run.id, migrate=migrate).verdict
@@ -63,6 +64,27 @@ class Migrate(Stimulus):
             except Refused as refused:
                 reasons.append(refused.message)
         return _with(ledger, migrations=ledger.repairs.migrations + 1, refusal="; ".join(reasons))
+
+
+class Switch(Stimulus):
+    """Deploys the other version from now on, and does with each run what the deploy's bulk job does."""
+
+    weight = 6.0
+
+    @staticmethod
+    def is_possible(ledger):
+        is_possible = _is_repairable(ledger) and ledger.is_connected and bool(ledger.program.find(Switchable))
+        return is_possible and ledger.repairs.switches < REPAIRS_MAX
+
+    def apply(self, ledger, cluster):
+        version = ledger.program if ledger.repairs.switches % 2 else ledger.program.revised
+        ids = {each.id.name: each.id for each in cluster.deploy(version)}
+        for id in ids.values():
+            cluster.call("PutSwitchRule", SwitchRule(wf_spec_id=id))
+        for each in (each for each in ledger.runs if each.outcome is None and not ledger.repairs.is_rewinding):
+            run = cluster.get("GetWfRun", WfRunId.FromString(each.id), WfRun)
+            _repair(cluster, run.id, migrate={"wf_spec_id": ids[run.wf_spec_id.name], "from_now_on": True})
+        return _with(ledger, switches=ledger.repairs.switches + 1)
 
 
 @stimulus
@@ -90,7 +112,7 @@ class Set(Stimulus):
 
 @stimulus
 class Rewind(Stimulus):
-    """Rewinds the run to one of the steps that its body has taken since its start or restart."""
+    """Rewinds the run to one of the steps that its body has taken since its start, restart or switch."""
 
     index: int
     compensate: bool
@@ -98,7 +120,7 @@ class Rewind(Stimulus):
     @staticmethod
     def _steps(ledger):
         steps = [each for each in ledger.steps if each.thread == MAIN and each.site is not None]
-        steps = [each for each in steps if each.position > ledger.first_position]
+        steps = [each for each in steps if each.position > max(ledger.first_position, ledger.repairs.switch_position)]
         return [each for each in steps if each.kind not in ("nop", "exit", "entrypoint", None)]
 
     @classmethod

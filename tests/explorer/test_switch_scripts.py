@@ -1,0 +1,24 @@
+"""Histories in which a run switches, and meets the other features."""
+
+import pytest
+
+from tests.explorer import scripts
+
+SCRIPTS = {
+    "owed-compensation": "[Switchable(), Task(), Undo(), Wait()], [Start(), Switch(), Succeed(0), Abort()]",
+    "queued-event": "[Switchable(), Task(), Wait('queued')], [Start(), Send('queued'), Switch(), Succeed(0)]",
+    "time-limit": "[Switchable(), Timeout([Task(), Wait()])], [Start(), Switch(), Succeed(0), Time()]",
+    "later-repairs": "[Switchable(), Task(), Wait()], [Start(), Switch(), Succeed(0), Migrate(), Rewind(0, False)]",
+    "first-wait": "[Switchable(), First([Wait()], [Sleep()])], [Start(), Switch()]",
+    "paused-first-wait": "[Switchable(), Sleep()], [Start(), Pause(), Switch(), Resume()]",
+}
+
+
+@pytest.mark.parametrize("name", SCRIPTS)
+def test_the_laws_hold_across_a_switch(name):
+    script = scripts.parse(f"Script({SCRIPTS[name]})")
+    history, violations = script.replay()
+    assert not violations, script.described()
+    played = history[1 : 1 + len(script.stimuli)]
+    assert [each.stimulus for each in played] == script.stimuli
+    assert played[-1].node.ledger.repairs.switch_position
