@@ -5,12 +5,14 @@ from decimal import Decimal
 from functools import lru_cache
 from itertools import zip_longest
 from typing import NamedTuple
+from unittest.mock import patch
 
 from konik.api.pb.bulk_migration_pb2 import MigrationPreview, PreviewMigrationRequest, SwitchRule
 from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.task_run_pb2 import VarNameAndVal
 from konik.sdk import from_value, to_value
+from konik.statemachine import limits
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.rounds.comparison import compare
 from konik.statemachine.storage import keys, tables
@@ -22,6 +24,8 @@ from tests.migrations.rounds.versions import Version
 
 INPUTS = {"key": KEY, "count": 1, "prices": [Decimal("2.50"), Decimal(4)], "currency": "dollar"}
 CALLS_MAX = 200
+FUEL_PER_SHARE = 2_000_000
+"""A switch after a `set` can exceed the usual share. The tenant would then rest, which delays the next call."""
 HARMLESS = ("add_logging", "change_result")
 """Retracing must move a run that has switched to a version with one of these edits."""
 
@@ -42,10 +46,14 @@ class SwitchingCluster(Cluster):
 
     def __init__(self, versions, active_version):
         super().__init__(active_version)
-        self.versions, self.told, self.on_change = versions, Told(), self._limit_calls
+        self.versions, self.told, self.on_change = versions, Told(), self._limit_work
         self._plans = {}
         self.deploy(0)
         self.start(self.code, INPUTS)
+
+    def play(self, script):
+        with patch.object(limits, "FUEL_PER_SHARE", FUEL_PER_SHARE):
+            super().play(script)
 
     def snapshot(self):
         return super().snapshot(), self.told, dict(self._tasks)
@@ -56,8 +64,9 @@ class SwitchingCluster(Cluster):
         self.engine.evict(key for key, value in before.items() if self.engine.view.pairs.get(key) != value)
         self._tasks = dict(tasks)
 
-    def _limit_calls(self):
-        if len(self.calls) > CALLS_MAX:
+    def _limit_work(self):
+        """A `continue` can make a loop endless."""
+        if len(self.calls) > CALLS_MAX or self.engine.view.get(keys.RESTING + keys.text(self.engine.tenant)):
             raise Undecided("a very long run")
 
     def _record(self, field, item):

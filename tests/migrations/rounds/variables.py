@@ -76,6 +76,9 @@ class FirstValues:
                 self.changed |= self._written(getattr(statement, "targets", ()))
                 pairs = zip(version.parameters[helper.name], statement.value.args, strict=True)
                 body += self._slice([ast.Assign([ast.Name(name, ast.Store())], value) for name, value in pairs])
+        # For a helper's variable, only an assignment inside the loop counts.
+        own = {name for name in self.changed if name.startswith("helper") and not _MUTABLE.search(name)}
+        self.changed -= own - self._written(path[-1:])
         self.code = compile(ast.fix_missing_locations(ast.Module(body, [])), "first values", "exec")
 
     @property
