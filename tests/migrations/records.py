@@ -325,7 +325,23 @@ def differences(run, twin, before):
                         continue
                     if name == "UserTaskRun.results" and _is_fuller_answer(before.rows[table].get(key), one, other):
                         continue
+                    if name in _RECEIPTS and found in _late_receipts(run, before):
+                        continue
                     yield name, f"it is {_brief(found)}, and the twin has {_brief(expected)}, in {key}"
+
+
+_RECEIPTS = ("ExternalEvent.created_at", "ExternalEventNodeRun.event_time")
+
+
+def _late_receipts(run, before):
+    """A wait listens at a new key from the move on. Returns when such waits have got the events that were there."""
+    guids = set()
+    for at in before.steps.keys() & run.steps.keys():
+        old, new = before.steps[at].external_event, run.steps[at].external_event
+        if (old.external_event_def_id, old.correlation_key) != (new.external_event_def_id, new.correlation_key):
+            guids |= {new.offered_guid, new.external_event_id.guid}
+    events = (each for each in run["PART_EXTERNAL_EVENT"] if each.id.guid in guids)
+    return [each.created_at for each in events if each.content.str in before.event_contents]
 
 
 def _is_fuller_answer(before, form, twin):

@@ -181,6 +181,11 @@ CASES = {
         "ask(Review, group='legal', reminders=[reminder(timedelta(minutes=2), note, key)])",
         [(60, "pause"), (180, MOVE)],
     ),
+    "a new key whose event has come during a pause": (
+        "paid.wait('other')",
+        "paid.wait(key)",
+        [(60, "pause"), (120, "send", "paid", "first"), (180, MOVE)],
+    ),
     "a wait that takes the place of a hold": ("note(key[9])", "paid.wait(key)", [(60, MOVE)]),
     **{
         f"a lower limit for {group}": (
