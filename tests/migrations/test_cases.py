@@ -186,6 +186,11 @@ CASES = {
         "paid.wait(key)",
         [(60, "pause"), (120, "send", "paid", "first"), (180, MOVE)],
     ),
+    "a failed run whose error has overtaken an abort": (
+        "try:\n    pass\nfinally:\n    slow(1)\nletter = key[9]\nnote(key)",
+        "try:\n    pass\nfinally:\n    slow(1)\nletter = key[0]\nnote(key)",
+        [(60, "abort"), (120, "report"), (120, MOVE)],
+    ),
     "a wait that takes the place of a hold": ("note(key[9])", "paid.wait(key)", [(60, MOVE)]),
     **{
         f"a lower limit for {group}": (

@@ -350,6 +350,9 @@ def _check_revival(compared: VersionComparison, lasts: list[PastStep]) -> None:
             _require_time_left(last, cursors[thread.number])
         elif thread.status in HAS_FAILED and not thread.rescuable and not _is_inside_caught(compared, thread):
             raise Untraceable("it has already cleaned up after its failure", last.thread.failure.place)
+    main = run.threads[0]
+    if main.aborted and not main.aborted_by_parent and version.WHOLE_REQUESTS.is_active(run.context.txn):
+        raise Untraceable("it has failed after it was aborted, and continuing could lose that abort")
     if (obstacle := rescue.obstacle_in_parents(run)) is not None:
         raise Untraceable(obstacle)
 
