@@ -110,7 +110,9 @@ class Moment:
         threads = [each.thread_run for each in self.records["PART_INACTIVE_THREAD_RUN"]]
         members = [(each.parent_thread_id, each.group_index, each.start_time) for each in threads if each.group_index]
         over = [(each.schedule_time, each.status, each.end_time) for each in attempts if each.HasField("end_time")]
-        return rates, over, [each.schedule_time for each in attempts if each.paused], members
+        # A call's last failure stands even if a pause or a handler has kept its thread from raising it.
+        retries = [len(each.attempts) for _, each in self.records.ordered("PART_TASK_RUN")]
+        return rates, over, retries, [each.schedule_time for each in attempts if each.paused], members
 
 
 def _subject(records, step):

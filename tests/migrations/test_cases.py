@@ -191,6 +191,11 @@ CASES = {
         "try:\n    pass\nfinally:\n    slow(1)\nletter = key[0]\nnote(key)",
         [(60, "abort"), (120, "report"), (120, MOVE)],
     ),
+    "more retries for a call that has failed during a pause": (
+        "slow(1)",
+        "slow.options(retries=2)(1)",
+        [(60, "pause"), (120, "crash"), (120, MOVE)],
+    ),
     "a wait that takes the place of a hold": ("note(key[9])", "paid.wait(key)", [(60, MOVE)]),
     **{
         f"a lower limit for {group}": (
