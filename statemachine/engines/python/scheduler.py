@@ -42,6 +42,7 @@ from konik.statemachine.engines.python.live.control import (
 from konik.statemachine.engines.python.live.evaluation import evaluator
 from konik.statemachine.engines.python.live.states import ThreadState, ThreadTurn
 from konik.statemachine.engines.python.live.steps import STEPS, group
+from konik.statemachine.engines.python.live.switches import attempts
 from konik.statemachine.engines.python.retrace import rewinds
 from konik.statemachine.runs import failures, node_type
 from konik.statemachine.runs.failures import NodeFailed
@@ -239,6 +240,8 @@ def _continue(turn: ThreadTurn) -> Next:
     # A pause or an abort reaches a child workflow through the node that waits for it, so the thread must get there.
     if at.plan.kind == "run_child_wf" or discarding.is_committed(at):
         return states.of_node(at)
+    if run.wf_run.switch_position and attempts.lets_handlers_start(at):
+        return [0]
     if backlog.may_catch(run.context) if at.plan.kind == "nop" else slices.may_move(run, thread.number):
         return states.of_node(at)
     if transitions.is_between_steps(at):

@@ -23,6 +23,7 @@ from tests.workflows.retracing.library import (
     made,
     moved,
     note,
+    paid,
     release,
 )
 from tests.workflows.switches.subscriptions import charged, costing, from_now_on, obstacles, variables_at
@@ -348,3 +349,30 @@ def test_a_child_does_not_switch_to_a_result_that_its_parent_would_misread(start
     assert "value:Tier.GOLD" in obstacles(cluster.runs(child)[0])
     cluster.skip(2 * DAY)
     assert run.result == "GOLD"
+
+
+def test_a_stored_interrupt_goes_before_a_later_event_as_at_a_start(started):
+    def old():
+        while True:
+            note(f"paid {paid.wait('key')}")
+            sleep(DAY)
+
+    def new():
+        city = ""
+
+        @interrupt(moved)
+        def on_moved(to: str) -> None:
+            nonlocal city
+            city = to
+
+        while True:
+            note(f"paid {paid.wait('key')} {city}")
+            sleep(DAY)
+
+    cluster, run = started(old)
+    cluster.send(paid, "key", 1)
+    from_now_on(cluster, new)
+    cluster.interrupt(run, moved, "Rome")
+    cluster.interrupt(run, paid, 2)
+    cluster.skip(DAY)
+    assert made(cluster)[-1] == "note paid 2 Rome"

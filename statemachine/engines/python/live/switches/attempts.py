@@ -22,6 +22,7 @@ from konik.statemachine.plan.rounds.comparison import compare
 from konik.statemachine.programs.session import ProgramFailed, Session
 from konik.statemachine.programs.storage.cells import name_key
 from konik.statemachine.runs import indexed_inputs, switch_reports, switch_rules
+from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
@@ -156,12 +157,21 @@ def apply(run: Run, prepared: Prepared) -> Switch:
     if old.has_blocks and not plan.has_blocks:  # Otherwise the next step releases what it does not need.
         claims.release(run.context, run.id_of(main))
     if wf_run.has_stored_interrupts:
+        if plan.entrypoint.interrupts.keys() - old.entrypoint.interrupts.keys():
+            interrupts.on_start(run)  # What was sent before its handler existed goes first, as in a new run.
         wakeups.wake(run, 0)
     row = Switch(old_wf_spec_id=old.spec.id, node_name=carry.target, source=carry.source, place=carry.place)
     for each in carry.variables:
         name = each.name if each.slot == each.name else f"%{each.name}"  # A helper may reuse a name of the workflow.
         getattr(row, "added" if each.kind == "new" else each.kind).append(name)
     return row
+
+
+def lets_handlers_start(at: At) -> bool:
+    """Returns whether thread 0 is at its first step after a switch, and must end its turn for queued interrupts."""
+    wf_run = at.run.wf_run
+    is_first = at.node_run.id.position <= wf_run.switch_position + 2  # A NodeRun with log lines can lie between.
+    return is_first and at.thread.number == 0 and at.plan.kind != "nop" and bool(wf_run.pending_interrupts)
 
 
 def _update_variables(run: Run, old: Plan, draft: DraftHeap) -> None:
