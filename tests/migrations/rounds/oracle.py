@@ -284,7 +284,9 @@ class Run:
         return (self._wait_start_ms or self.world.now_ms) + until // MILLISECOND
 
     def _receive(self, event, key, timeout=None):
-        return self._wait(_Wait((event, key), self._due_ms(timeout) if timeout else inf))
+        """A timeout that has passed when its wait starts still lets the wait poll, and ends it a millisecond later."""
+        due_ms = max(self._due_ms(timeout), self.world.now_ms + 1) if timeout else inf
+        return self._wait(_Wait((event, key), due_ms))
 
     def _first(self, *branches):
         self._is_racing = True
