@@ -580,7 +580,16 @@ def _fixed_failures(before, after, lifts):
     caught = {(run, thread, position - 1) for run, thread, position in given_up - before.steps.keys()}
     had, has = ({at for at, step in each.steps.items() if step.HasField("hold")} for each in (before, after))
     places = given_up | caught | (had - has if lifts else set())
-    return [step for at, step in before.steps.items() if step.failures and at in places]
+    fixed = [step for at, step in before.steps.items() if step.failures and at in places]
+    return fixed + [step for step in before.steps.values() if any(_has_delayed(step, each) for each in fixed)]
+
+
+def _has_delayed(held, failed):
+    """Whether a branch, handler or child workflow has held the failure until its time was over, and passed it on."""
+    if held.hold.outcome != held.hold.EXPIRED or place(held.id)[:2] == place(failed.id)[:2]:
+        return False
+    is_meanwhile = failed.arrival_time.seconds <= held.hold.until.seconds <= failed.end_time.seconds
+    return is_meanwhile and held.failures[0].failure_name == failed.failures[0].failure_name
 
 
 def _is_old(failed, cluster):

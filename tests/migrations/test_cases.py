@@ -246,6 +246,11 @@ CASES = {
         )
         for send, recipient in (("own.interrupt", "run_id()"), ("paid.send", "key"))
     },
+    "a clause for the failure of a branch whose hold has just expired": (
+        "for each in parallel(range(1)):\n    slow(1)",
+        "try:\n    for each in parallel(range(1)):\n        slow(1)\nexcept Exception:\n    note(key)",
+        [(60, "crash"), (3_660, MOVE)],
+    ),
 }
 STAYING = [name for name in CASES if name.startswith("a failed")]
 
@@ -303,3 +308,49 @@ def test_an_exit_at_which_a_handler_has_failed_has_the_result_of_the_new_code():
     comparison = replayed(Case(versions, script), [KEY], scripts.close)
     assert [violation for _, violation in comparison.failures] == []
     assert comparison.counts["moved"] == 1
+
+
+def moved(versions, *script):
+    """Returns the cluster at the end of a script in which the run has moved rightly."""
+    comparison = replayed(Case(tuple(versions), script), [KEY], lambda cluster: None)
+    assert [violation for _, violation in comparison.failures] == []
+    assert comparison.counts["moved"] == 1
+    return comparison.cluster
+
+
+@pytest.mark.parametrize("holds", ["", "hold_failures=timedelta(hours=1)"])
+@pytest.mark.parametrize("later", [[], [(360, "rewind", "note")]])
+def test_fixed_code_before_the_first_step_keeps_the_deadline_of_its_run(holds, later):
+    bodies = (f"letter = key[{index}]\nnote(letter)\npaid.wait(key)" for index in (9, 0))
+    versions = (version(each, f"deadline=timedelta(minutes=10), {holds}") for each in bodies)
+    cluster = moved(versions, (300, MOVE), *later, (1_200, "wait"))
+    assert len(cluster.calls) == 1 + len(later)
+    assert cluster.run().end_time.ToMilliseconds() == cluster.started_ms + 600_000
+
+
+def test_a_rescue_before_the_first_step_keeps_the_deadline_of_its_run():
+    options = "deadline=timedelta(minutes=10), hold_failures=timedelta(hours=1)"
+    versions = (version(f"letter = key[4]\npaid.wait(key)\nnote('{text}')", options) for text in "ab")
+    cluster = moved(versions, (300, "assign", "key", "grace"), (300, "rescue"), (360, MOVE), (1_200, "wait"))
+    assert cluster.run().end_time.ToMilliseconds() == cluster.started_ms + 600_000
+
+
+HOLDING_CHILDREN = """\
+@workflow(hold_failures=timedelta(hours=1))
+def child(key: str) -> None:
+    slow.options(retries=0)(1)
+@workflow
+def middle(key: str) -> None:
+    with parallel():
+        child(key)
+        paid.wait(key)
+"""
+
+
+@pytest.mark.parametrize("call", ["child(key)", "middle(key)", "for each in parallel(range(1)): child(key)"])
+@pytest.mark.parametrize(("caught", "time_s"), [("Exception", 60), ("Exception", 300), ("IndexError", 300)])
+def test_a_new_clause_ends_the_hold_of_a_child_whose_failure_it_catches(call, caught, time_s):
+    sources = (version(f"try:\n    {call}\nexcept {each}:\n    note(key)", "").source for each in ("KeyError", caught))
+    versions = (Version(each.replace("@workflow", f"{HOLDING_CHILDREN}@workflow")) for each in sources)
+    cluster = moved(versions, (60, "crash"), (time_s, MOVE))
+    assert [each.task for each in cluster.calls] == ["slow", *["note"] * (caught == "Exception")]

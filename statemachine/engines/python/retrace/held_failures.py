@@ -4,15 +4,17 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from konik.api.pb.enums_pb2 import ERROR
-from konik.api.pb.node_run_pb2 import FailureHold, Repair
+from konik.api.pb.node_run_pb2 import Failure, FailureHold, Repair
 from konik.api.pb.repairs_pb2 import Finding, Verdict
 from konik.api.pb.wf_run_pb2 import CHILD
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import requests, task_groups
 from konik.statemachine.engines.python.live.control import failure_holds
+from konik.statemachine.engines.python.live.steps import child_wf
 from konik.statemachine.engines.python.retrace import findings, history
-from konik.statemachine.engines.python.retrace.history import PastStep
+from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
 from konik.statemachine.engines.python.retrace.tracer import AT_STEP, Tracer
+from konik.statemachine.plan.compiled import PYTHON
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.wf_runs import TERMINAL
@@ -71,15 +73,56 @@ def _deadline_ms(tracer: Tracer, thread: int) -> int:
     return _run_deadline_ms(tracer)
 
 
-def is_newly_caught(last: PastStep, own: Tracer, new: Tracer) -> bool:
-    """Returns whether the thread holds a failure that only the new code catches, in that thread or above it."""
-    if not failure_holds.is_held(last) or new.cursors[last.thread.number].HasField("cut"):
-        return False
-    return version.WHOLE_REQUESTS.is_active(last.run.context.txn) and _catches(new, last) and not _catches(own, last)
+def newly_caught(lasts: Sequence[PastStep], own: Tracer, new: Tracer) -> Iterator[tuple[PastStep, PastStep]]:
+    """Finds the held failures that only the new code catches, in the run and in the child workflows that it awaits.
+
+    Yields the step of the run, and the step that holds the failure.
+    """
+    if not version.WHOLE_REQUESTS.is_active(own.run.context.txn):
+        return
+    kept = [each for each in lasts if not new.cursors[each.thread.number].HasField("cut")]
+    pending = [(it, it) for it in kept if failure_holds.is_held(it) or _awaits_under_new_clause(it, own, new)]
+    for last, step in pending:
+        if failure_holds.is_held(step):
+            if _catches(new, last, step) and not _catches(own, last, step):
+                yield last, step
+        elif _awaits_child(step) and (child := child_wf.child_of(step)) is not None and child.plan.semantics is PYTHON:
+            pending += ((last, each) for each in history.last_records(child, is_complete=True))
+            if len(pending) > len(kept) + limits.THREADS_RETRACED_MAX:
+                text = "it waits for too many child workflows and branches under a new `except`; try again later"
+                raise Untraceable(text, findings.place_of(last.plan))
 
 
-def _catches(tracer: Tracer, last: PastStep) -> bool:
-    thread, failure = last.thread, failures.of_child(tracer.plan, last.version, last.node_run.failures[0])
+def _awaits_child(step: PastStep) -> bool:
+    return step.node_run.wait_for_child_wf.HasField("child_wf_run_id") and step.node_run.status not in TERMINAL
+
+
+def _awaits_under_new_clause(last: PastStep, own: Tracer, new: Tracer) -> bool:
+    def caught(tracer: Tracer, number: int) -> set[tuple[str, ...]]:
+        cursor = tracer.cursors[number]
+        return {tuple(each.classes) for each in tracer.plan.programs.clauses[cursor.thread_spec].around(cursor.node)}
+
+    thread = last.thread if _awaits_child(last) else None
+    while thread is not None and thread.number in new.cursors:
+        if caught(new, thread.number) - caught(own, thread.number):
+            return True
+        thread = last.run.parent(thread)
+    return False
+
+
+def _arriving(tracer: Tracer, held: PastStep) -> Failure:
+    """Returns the failure as it reaches the tracer's run, with the classes of the tracer's version."""
+    plan, failure = held.version, held.node_run.failures[0]
+    for above, raised in failure_holds.way_up(held.run, held.thread, failure) if held.run is not tracer.run else ():
+        if above.run.prefix == tracer.run.prefix:
+            break
+        plan, failure = above.run.plan, raised
+    return failures.of_child(tracer.plan, plan, failure)
+
+
+def _catches(tracer: Tracer, last: PastStep, held: PastStep | None = None) -> bool:
+    """`held` is the step that has failed, if `last` only waits for it."""
+    thread, failure = last.thread, _arriving(tracer, held or last)
     while not tracer.catches(tracer.cursors[thread.number], failure):
         if (parent := last.run.parent(thread)) is None or parent.number not in tracer.cursors:
             return False

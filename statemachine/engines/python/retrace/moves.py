@@ -255,7 +255,7 @@ def _conclude(compared: VersionComparison) -> bool:
     skips.check_undos_ahead(compared.progress, compared.own, compared.new)
     for finding in held_failures.compare_run_deadlines(compared.own, compared.new, compared.progress.findings):
         compared.add(finding)
-    for last in (each for each in lasts if held_failures.is_newly_caught(each, compared.own, compared.new)):
+    for last, _ in held_failures.newly_caught(lasts, compared.own, compared.new):
         compared.add(findings.change("the new code catches the held failure", findings.place_of(last.plan)))
     _compare_interrupts(compared)
     _compare_values(compared, present)
@@ -432,7 +432,7 @@ def _move(compared: VersionComparison) -> None:
     outcomes.keep_intact_inputs(run)
     repairs.record(run, lasts[0].node_run, repair)
     is_overdue = held_failures.becomes_overdue(compared.own, new)
-    caught = [last for last in lasts if held_failures.is_newly_caught(last, compared.own, new)]
+    caught = [held for _, held in held_failures.newly_caught(lasts, compared.own, new)]
     undisturbed = {last.thread.number for last in lasts if _keeps_precedence(last, cursors[last.thread.number])}
     for last in lasts:
         if cursors[last.thread.number].HasField("cut"):
@@ -449,8 +449,10 @@ def _move(compared: VersionComparison) -> None:
     for last in lasts:
         if not cursors[last.thread.number].HasField("cut"):
             installation.carry_over(last, compared.own, new)
-    for last in caught:
-        failure_holds.lift(history.last_record(run, last.thread))
+    for held in caught:
+        failure_holds.lift(history.last_record(held.run, held.thread))
+        if held.run is not run:
+            wakeups.wake(held.run, held.thread.number)
     for thread in continuing:
         installation.continue_thread(run, thread, cursors[thread.number])
         cleanups.mark(history.last_record(run, thread), cursors[thread.number].cut)

@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import partial
+from operator import eq
 
 from konik.api.pb.enums_pb2 import ERROR
 from konik.api.pb.expressions_pb2 import VariableAssignment
@@ -57,6 +58,8 @@ class Tracer:
         self.session = ProbingSession(plan.programs.module, self.host, plan.entrypoint.variables)
         self.is_faithful = version.FAITHFUL_REPAIRS.is_active(run.context.txn)
         self._charged = 0
+        self._delay_ms = 0
+        """How long after its failure the code of this turn runs again."""
 
     def node(self, cursor: TraceCursor) -> NodePlan:
         return self.plan.threads[cursor.thread_spec].nodes[cursor.node]
@@ -223,6 +226,7 @@ class Tracer:
         The values that were set take effect there. To find that point, the code's first run counts those changes.
         """
         self.host.ms, self.host.failure, self.host.load_output = record.ms, None, lambda: None
+        self._delay_ms = record.ms - milliseconds(record.node_run.arrival_time)
         self.session.count_again()
         may_run_again = (
             self.is_faithful and not repaired_at and (record.plan.kind == "nop" or record.plan.node.shielded)
@@ -387,8 +391,11 @@ class Tracer:
                 programs, clause = self._catch(thread, cursor, clause[0], self.trace.failures[clause[1]]), None
             if (node := nodes[cursor.node]).kind != "nop":
                 return
-            node, failure, _ = flow.advance(nodes, node, partial(may_run, meter.used), thread.aborted, programs)
-            cursor.node = node.name
+            admits, ms = partial(may_run, meter.used), self.host.ms
+            if self._delay_ms and self._starts_deadline(node):  # A repair gives the run no further time.
+                admits, self.host.ms = partial(eq, node.name), ms - self._delay_ms
+            node, failure, _ = flow.advance(nodes, node, admits, thread.aborted, programs)
+            cursor.node, self.host.ms = node.name, ms
             if failure is not None:
                 failures.shorten(failure)
                 self._fail(cursor, failure)
@@ -398,6 +405,13 @@ class Tracer:
                     if stops_at_crash:
                         return
         raise Untraceable("the code between two steps needs too much fuel", findings.place_of(self.node(cursor)))
+
+    def _starts_deadline(self, program: NodePlan) -> bool:
+        """Version 3 started the deadline again, and the history of its runs does not say which version has repaired."""
+        main = self.plan.entrypoint
+        if not main.spec.HasField("deadline") or not version.WHOLE_REQUESTS.is_in(self.run.wf_run.machine_version):
+            return False
+        return program is main.nodes[main.nodes[main.entrypoint].edges[0].sink]
 
     def _catch(self, thread: ThreadRun, cursor: TraceCursor, sink: str, failure: Failure) -> Evaluator:
         self.host.failure, self.host.load_output = Failure(), lambda: None

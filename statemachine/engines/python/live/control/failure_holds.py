@@ -68,17 +68,24 @@ def will_be_caught(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure
     """
     if flow.is_caught(run.plan_of(thread), thread.thread_spec_name, node.name, failure):
         return True
-    for above in _above(run, thread):
+    for above, raised in way_up(run, thread, failure):
         if thread.type == INTERRUPT and interrupts.replies(run, thread):
             return True
+        run, thread = above.run, above.thread
+        if flow.is_caught(run.plan_of(thread), thread.thread_spec_name, above.plan.name, raised):
+            return True
+    return False
+
+
+def way_up(run: Run, thread: ThreadRun, failure: Failure) -> Iterator[tuple[At, Failure]]:
+    """Yields each node above the thread, with what the thread's failure would become there."""
+    for above in _above(run, thread):
         if above.run is not run:
             failure = failures.of_child(above.run.plan, run.plan, failure)
         elif thread.type == CHILD:
             failure = task_groups.raised_at(above.plan, failure)
         run, thread = above.run, above.thread
-        if flow.is_caught(run.plan_of(thread), thread.thread_spec_name, above.plan.name, failure):
-            return True
-    return False
+        yield above, failure
 
 
 def _above(run: Run, thread: ThreadRun) -> Iterator[At]:
