@@ -16,7 +16,7 @@ MUTANTS = (
     Mutant(
         "a switch does not recompute a variable that an operator has set",
         f"{ENGINE}.live.switches.attempts",
-        "compare(old, new, frozenset(origin.pinned))",
+        "compare(old, new, frozenset(origin.pinned), origin.head)",
         "compare(old, new)",
         TESTS + "test_carried_state.py::test_a_variable_that_an_operator_has_set_is_never_recomputed",
     ),

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-VISITS_MAX: Final = 2_000_000
+VISITS_MAX: Final = 1_000_000
 DEPTH_MAX: Final = 100
 """How deeply expressions, the functions that they call, types and branches are followed."""
 
@@ -12,10 +12,11 @@ class TooComplex(Exception):
 
 
 class VisitBudget:
-    def __init__(self) -> None:
-        self.spent = 0
+    def __init__(self, shares: int = 1) -> None:
+        """The budget is one of this many equal shares of the limit."""
+        self.spent, self._limit = 0, VISITS_MAX // shares
 
     def spend(self, visits: int, depth: int = 0) -> None:
         self.spent += visits
-        if self.spent > VISITS_MAX or depth > DEPTH_MAX:
+        if self.spent > self._limit or depth > DEPTH_MAX:
             raise TooComplex

@@ -86,4 +86,4 @@ class LoopComparison:
     notes: tuple[Remark, ...]
     """The loops at which no run switches, although runs switch at others, each with the reason."""
     cost: int
-    """The work of the analysis in visits of about a microsecond. It is the same with and without a cache."""
+    """The work of the analysis in visits of under a microsecond. It is the same with and without a cache."""

@@ -1,7 +1,7 @@
 """Compares the loops of two versions of a workflow."""
 
 from collections.abc import Iterator
-from typing import Final
+from typing import Final, TypeAlias
 from weakref import WeakKeyDictionary
 
 from konik.statemachine.plan import misreadings
@@ -18,27 +18,32 @@ from konik.statemachine.plan.rounds.variables import Variables
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.rejection import Rejection
 
+_Question: TypeAlias = tuple[frozenset[str], str]
+
 _INSTEAD: Final = "Let these runs finish, or move them with `--migrate`"
 _CACHED_PER_PAIR_MAX: Final = 16
-_CACHE: Final = WeakKeyDictionary[Plan, WeakKeyDictionary[Plan, dict[frozenset[str], LoopComparison]]]()
+_CACHE: Final = WeakKeyDictionary[Plan, WeakKeyDictionary[Plan, dict[_Question, LoopComparison]]]()
 
 
-def compare(old: Plan, new: Plan, pinned: frozenset[str] = frozenset()) -> LoopComparison:
-    """`pinned` has the variables that an operator has set in one run. The result is cached with the Plans."""
+def compare(old: Plan, new: Plan, pinned: frozenset[str] = frozenset(), head: str = "") -> LoopComparison:
+    """`pinned` has the variables that an operator has set in one run. With `head`, only that loop gets a verdict.
+
+    The result is cached with the Plans.
+    """
     cached = _CACHE.setdefault(old, WeakKeyDictionary()).setdefault(new, {})
-    if (found := cached.get(pinned)) is None:
+    if (found := cached.pop((pinned, head), None)) is None:
         if len(cached) >= _CACHED_PER_PAIR_MAX:
-            cached.clear()
+            del cached[next(iter(cached))]  # The least recently used.
         try:
-            found = _compare(old, new, pinned)
+            found = _compare(old, new, pinned, head)
         except (TooComplex, Rejection, InvalidProgram):
             text = f"the workflow is too complex for its loops to be compared. {_INSTEAD}"
             found = LoopComparison({}, (Remark(text),), (), VISITS_MAX)
-        cached[pinned] = found
+    cached[pinned, head] = found
     return found
 
 
-def _compare(old_plan: Plan, new_plan: Plan, pinned: frozenset[str]) -> LoopComparison:
+def _compare(old_plan: Plan, new_plan: Plan, pinned: frozenset[str], head: str) -> LoopComparison:
     if not (old_plan.spec.module and new_plan.spec.module):
         return LoopComparison(
             {}, (Remark("only runs of a @workflow function can switch. Use a migration plan"),), (), 0
@@ -50,6 +55,7 @@ def _compare(old_plan: Plan, new_plan: Plan, pinned: frozenset[str]) -> LoopComp
     loops = {
         loop.head.node.name: _verdict(loop, pairs) if loop in pairs else _refusal(loop, _unmatched(loop, found, pairs))
         for loop, found in matches.items()
+        if head in ("", loop.head.node.name)
     }
     reasons = tuple(dict.fromkeys((*(x for each in loops.values() for x in each.obstacles), *_concurrent_loops(old))))
     if any(each.carry for each in loops.values()):
@@ -87,6 +93,7 @@ def _verdict(old: Loop, pairs: dict[Loop, Loop]) -> LoopVerdict:
         if all(each.node.node.shielded or each.node.node.HasField("shielded_if") for each in loop.steps):
             text = f"`{loop.source}` is clean-up, in `finally` or after a cancellation, where no run switches"
             return _refusal(old, Remark(f"{text}. {_INSTEAD}", loop.place))
+    old.version.budget.spend(60 * (len(old.variables) + len(new.variables)))
     names, owed = Variables(old, new, pairs), Compensations(old, new)
     obstacles = [*_split_rounds(old, pairs, names)] or [*names.obstacles, *owed.obstacles, *_lost_constants(old, new)]
     if obstacles:
@@ -153,7 +160,7 @@ def _lost_constants(old: Loop, new: Loop) -> Iterator[Remark]:
     """A run keeps an object of the module under a digest of its first value, so an edit would reset it."""
     before, after = old.version.objects, new.version.objects
     keys = after.tagged("shared", after.tags)
-    for point in with_branches([*old.future, *old.version.handlers]):
+    for point in with_branches([*old.future, *old.version.handlers]) if any(before.constants.values()) else ():
         named = frozenset(before.constants[point])
         if before.inside(named) & old.version.anywhere.objects and not before.tagged("shared", named) <= keys:
             text = "a run can have changed the object of the module that this line uses, and would lose that change"

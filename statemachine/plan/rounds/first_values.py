@@ -1,6 +1,7 @@
 """Slices the code before a loop: finds the statements and conditions that give names their values at its head."""
 
-from collections.abc import Container, Iterable
+from bisect import bisect_left
+from collections.abc import Container, Iterable, Iterator
 from functools import cached_property, partial
 from typing import Any
 
@@ -33,7 +34,7 @@ class CodeSlice:
         loop, version = self._loop, self._version
         # A handler or an enclosing loop may change a name after it has its first value, but not before it is read.
         wanted, read = {loop.head: set(self._names)}, {loop.head: set[str]()}
-        for point in reversed(list(loop.approach)[:-1]):
+        for point in self._backwards(wanted, read):
             needed = set[str]()
             for table in (wanted, read):
                 table[point] = set()
@@ -58,6 +59,25 @@ class CodeSlice:
                     self._depend_on_handlers(read[point], point)
         return wanted[version.graph.points[0]] | read[version.graph.points[0]]
 
+    def _backwards(self, wanted: dict[Point, set[str]], read: dict[Point, set[str]]) -> Iterator[Point]:
+        """Yields the approach without the stretches between dominators that change no needed name, which are most."""
+        loop, version = self._loop, self._version
+        points, dominators, end = version.graph.points, loop.dominators, loop.head
+        while True:
+            names, changers = wanted[end] | read[end], 0
+            version.budget.spend(6 + len(names) // 4)
+            for name in names:
+                changers |= version.changers(name)
+            # The first dominator after the latest change needs the same names.
+            index = bisect_left(dominators, (changers & loop.approach_bits & ((1 << end.number) - 1)).bit_length())
+            start = points[dominators[index]]
+            wanted[start], read[start] = wanted[end], read[end]
+            if index == 0:
+                return
+            end = points[dominators[index - 1]]
+            version.budget.spend((start.number - end.number) // 20)
+            yield from filter(loop.approach.__contains__, reversed(points[end.number : start.number]))
+
     def _affected(self, changes: Changes, names: set[str], at: Point) -> set[str]:
         return {x for x in names if self._version.affects(changes, x, at)} if changes.objects else names & changes.names
 
@@ -71,7 +91,7 @@ class CodeSlice:
     def _include(self, point: Point, changed: set[str]) -> set[str]:
         """Returns the names that the point needs."""
         objects, self.points[point] = self._version.objects, changed
-        self._version.budget.spend(point.size)
+        self._version.budget.spend(10 + (point.size if point.kind == "step" else len(point.reads)))
         self.place = self.place or point.place
         if point.kind == "step":
             self._depend(f"the step {label(point.node.node).name}")
@@ -102,6 +122,11 @@ class CodeSlice:
     @cached_property
     def signature(self) -> str:
         """Equal for slices that compute the same from the inputs, under any names and through any copies."""
+        known, guards = self._version.signatures, self._loop.guards
+        key = *self._names, *((point, frozenset(changed), *guards[point]) for point, changed in self.points.items())
+        return known.get(key) or known.setdefault(key, self._digest())
+
+    def _digest(self) -> str:
         values, forks = {name: name for name in self._version.inputs}, dict[Point, str]()
         for point, changed in self.points.items():
             guards = [(forks.get(fork), fork.successors.index(way)) for fork, way in self._loop.guards[point]]
@@ -137,6 +162,7 @@ class CodeSlice:
 
         found: list[Code] = [("assign", ("local", prefix + name), inputs[name]) for name in self.inputs]
         for point in self.points:
+            self._version.budget.spend(point.size)
             code = rewritten(point.code, partial(localised, self.borrowed[point]))
             if point.kind == "test":
                 found += [("assign", taken(point, way), False) for way in point.following]

@@ -2,8 +2,12 @@
 
 import json
 import re
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
+from copy import copy
 from dataclasses import dataclass, field, replace
+from functools import reduce
+from operator import attrgetter
 from typing import Final, Literal
 
 from google.protobuf.message import Message
@@ -94,16 +98,22 @@ class Graph:
         self.reads = self.live[self.points[0]] - {OUTCOME}
         self.writes = {name for point in self.points for name in point.writes} - {OUTCOME}
 
+    def charging(self, budget: VisitBudget) -> "Graph":
+        view = copy(self)
+        view._budget = budget
+        return view
+
     def reach(self, starts: Iterable[Point], onward: Callable[[Point], Iterable[Point]]) -> dict[Point, None]:
         """Returns the starts and all that `onward` leads to, in the order of their numbers."""
-        pending = list(found := dict.fromkeys(starts))
+        pending, edges = list(found := dict.fromkeys(starts)), 0
         while pending:
             for point in onward(pending.pop()):
-                self._budget.spend(1)
+                edges += 1
                 if point not in found:
                     found[point] = None
                     pending.append(point)
-        return dict.fromkeys(sorted(found, key=lambda point: point.number))
+        self._budget.spend(edges)
+        return dict.fromkeys(sorted(found, key=attrgetter("number")))
 
     def _add_node(self, entry: Point) -> None:
         node = entry.node
@@ -160,9 +170,10 @@ class Graph:
     def _add(
         self, kind: Literal["join", "test", "statement", "step"], code: Code, tails: list[Point], place: str
     ) -> Point:
-        node, size = tails[0].node, 5 + (len(json.dumps(code)) // 4 if code else 0)
-        self._budget.spend(3 * size + len(node.node.failure_edges))
-        if any(form[0] == "exit" for form in forms_in(code)):
+        node, text = tails[0].node, json.dumps(code) if code else ""
+        size = 5 + len(text) // 4
+        self._budget.spend(2 * size + len(node.node.failure_edges))
+        if '["exit"' in text and any(form[0] == "exit" for form in forms_in(code)):
             raise TooComplex
         found = Accesses(code)
         point = Point(kind, node, place, code, size, found.reads, found.writes, found.certain)
@@ -215,29 +226,50 @@ class Graph:
         self._order(start)
 
     def _liveness(self, reads: Callable[[Point], set[str]]) -> dict[Point, set[str]]:
-        live, size = {point: set(reads(point)) for point in self.points}, -1
+        """Most points change nothing, and share the set of the next one. So no set may be changed in place."""
+        live, size = dict.fromkeys(self.points, set[str]()), -1
         while size != (size := sum(map(len, live.values()))):
             for point in reversed(self.points):
-                for each in point.following:
-                    live[point] |= live[each] - point.certain
+                names = reduce(self._union, [live[each] for each in point.following] or [set()])
+                if not names.isdisjoint(point.certain):
+                    self._budget.spend(len(names) // 30)
+                    names = names - point.certain
                 for each in point.failing:
-                    live[point] |= live[each]
-                self._budget.spend(len(point.successors) * (1 + len(live[point]) // 30))
+                    names = self._union(names, live[each])
+                live[point] = self._union(names, reads(point))
         return live
 
+    def _union(self, names: set[str], others: set[str]) -> set[str]:
+        self._budget.spend(1 + len(others) // 30)
+        if others <= names:
+            return names
+        self._budget.spend(len(names) // 30)
+        return names | others
+
     def _boundness(self) -> dict[Point, set[str]]:
-        bound, size = {self.points[0]: set[str]()}, -1
-        while size != (size := len(bound) + sum(map(len, bound.values()))):
-            for point in self.points:
+        """Points share sets, as in `_liveness`."""
+        # The variables of a helper, such as `%3.x`, end with the assignment of its result to `%3`.
+        ending = defaultdict[str, set[str]](set)
+        for name in {name for point in self.points for name in point.certain if "." in name}:
+            ending[name.partition(".")[0]].add(name)
+        bound, stale = {self.points[0]: set[str]()}, {self.points[0]}
+        while stale:
+            self._budget.spend(len(self.points) // 10)
+            for point in filter(stale.__contains__, self.points):
+                stale.remove(point)
                 before = after = bound[point]
-                if point.writes:
-                    # The variables of a helper, such as `%3.x`, end with the assignment of its result to `%3`.
-                    after = {name for name in before if name.partition(".")[0] not in point.certain} | point.certain
-                    after -= point.writes if point.form in ("forget", "delete") else set()
+                if ended := [ending[name] for name in point.certain if name in ending]:
+                    after = after.difference(*ended)
+                after = self._union(after, point.certain)
+                if point.form in ("forget", "delete"):
+                    after = after - point.writes
                 for names, successors in ((after, point.following), (before, point.failing)):
                     for each in successors:
-                        bound[each] = bound.get(each, names) & names
-                self._budget.spend(len(point.successors) * (1 + len(after) // 15))
+                        known = bound.get(each)
+                        self._budget.spend(1 + len(known or ()) // 30)
+                        if known is None or not known <= names:
+                            bound[each] = names if known is None else known & names
+                            stale.add(each)
         return bound
 
 

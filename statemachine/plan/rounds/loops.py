@@ -1,8 +1,9 @@
 """The loops of one version, and what the code before, in and after each of them can change."""
 
 import json
-from collections.abc import Callable, Iterable
-from functools import cached_property
+from collections import defaultdict
+from collections.abc import Callable, Hashable, Iterable
+from functools import cached_property, lru_cache
 from typing import NamedTuple
 
 from konik.statemachine.plan.compiled import Plan
@@ -40,36 +41,72 @@ class Changes(NamedTuple):
     objects: set[int]
 
 
+@lru_cache(maxsize=4)
+def _analysis(plan: Plan) -> tuple[Graph, list[Point], Objects, int]:
+    """Returns what depends on neither the other version nor a run: the graph, handlers, objects, and their cost."""
+    budget, thread = VisitBudget(shares=2), plan.entrypoint
+    budget.spend(len(plan.spec.module) // 2)
+    handlers = [Graph(plan, name, budget) for _, name in sorted(thread.interrupts.items())]
+    shared = {name for each in handlers for name in each.reads} & plan.programs.owned[thread.name]
+    graph, points = Graph(plan, thread.name, budget, shared), [point for each in handlers for point in each.points]
+    if any(x.number <= point.number and x.kind != "head" for point in graph.points for x in point.successors):
+        raise TooComplex
+    return graph, points, Objects(plan.programs.document, graph.points + points, budget), budget.spent
+
+
 class Version:
     """`pinned` has the variables that an operator has set. That counts as an assignment by a handler."""
 
     def __init__(self, plan: Plan, pinned: frozenset[str], budget: VisitBudget) -> None:
-        budget.spend(len(plan.spec.module) // 2)
+        graph, self.handlers, objects, cost = _analysis(plan)
+        budget.spend(cost)  # Also if it was cached, because the caches of replicas differ.
+        self.graph, self.objects = graph.charging(budget), objects.charging(budget)
         self.plan, self.pinned, self.budget, thread = plan, pinned, budget, plan.entrypoint
         self.module = plan.programs.document
         self.inputs = plan.programs.module.definitions.inputs
         self.names = plan.programs.owned[thread.name]
         self.stack = f"%undo-{thread.name}"
-        handlers = [Graph(plan, name, budget) for _, name in sorted(thread.interrupts.items())]
-        self.handlers = [point for each in handlers for point in each.points]
-        self.graph = Graph(plan, thread.name, budget, {name for each in handlers for name in each.reads} & self.names)
         self.points = self.graph.points + self.handlers
-        self.objects = Objects(self.module, self.points, budget)
+        self.signatures: dict[Hashable, str] = {}
+        """Those of the slices, most of which are the same for every loop."""
+        self._changers: dict[str, int] = {}
+        self._shapes: dict[Point, str] = {}
         self.during_steps, self.anywhere = self.changes(self.handlers), self.changes(self.points)
         self.during_steps.names.update(pinned)
         self.anywhere.names.update(pinned)
-        if any(x.number <= point.number and x.kind != "head" for point in self.graph.points for x in point.successors):
-            raise TooComplex
         self.cycles = {each: Loop(self, each) for each in self.graph.points if each.kind == "head"}
         """Also those that the compiler has written, for comprehensions, `collect` and compensations."""
         self.loops = sorted((x for x in self.cycles.values() if x.is_users), key=lambda x: source_order(x.head))
 
     def changes(self, points: Iterable[Point]) -> Changes:
-        found = Changes(set(), set())
-        for point in points:
-            self.budget.spend(1)
-            found.names.update(point.writes)
-            found.objects.update(self.objects.mutated[point])
+        points = list(points)
+        self.budget.spend(2 + len(points) // 3)
+        names, objects = [each.writes for each in points], filter(None, map(self.objects.mutated.get, points))
+        return Changes(set().union(*names), set().union(*objects))
+
+    def changers(self, name: str) -> int:
+        """Returns a bit set with the numbers of the points at which the name may change. A head stands for its loop."""
+        if name not in self._changers:
+            objects, found = self.objects.ever_of(name), self._changing[name]
+            self.budget.spend(len(objects))
+            for each in objects:
+                found |= self._changing[each]
+            self._changers[name] = found
+        return self._changers[name]
+
+    @cached_property
+    def _changing(self) -> dict[str | int, int]:
+        """The bit set of the points that assign each name, or mutate each object."""
+        found, waiting = defaultdict[str | int, int](int), 0
+        for point in self.graph.points:
+            own = point.writes, self.objects.mutated.get(point, ())
+            names, objects = self.cycles[point].changes if point.kind == "head" else own
+            self.budget.spend(1 + len(names) + len(objects))
+            for each in (*names, *objects):
+                found[each] |= 1 << point.number
+            waiting |= (point.kind in ("head", "step")) << point.number
+        for each in (*self.during_steps.names, *self.during_steps.objects):
+            found[each] |= waiting
         return found
 
     def affects(self, changes: Changes, name: str, at: Point) -> bool:
@@ -77,13 +114,15 @@ class Version:
 
     def shape(self, point: Point, name_for: Callable[[str], object] = plain_name) -> str:
         """Returns a digest of what the point does, including its branches and the functions that it calls."""
+        if name_for is plain_name and point in self._shapes:
+            return self._shapes[point]
         parts = []
         for each in with_branches([point]):
             if each.kind != "join":
-                self.budget.spend(20 + 2 * each.size)
+                self.budget.spend(20 + each.size)
                 step = [label(each.node.node), each.node.node.sleep.raw_seconds.literal_value.int]
                 parts.append([step, shape(each.code, name_for), sorted(self.objects.functions[each])])
-        return digest(parts)
+        return self._shapes.setdefault(point, digest(parts)) if name_for is plain_name else digest(parts)
 
     def classes_of(self, objects: frozenset[int]) -> list[object]:
         """Returns the JSON of the classes of the objects and their parts, with the methods that operators call."""
@@ -156,6 +195,21 @@ class Loop:
         return graph.reach([self.head], lambda point: (x for x in graph.predecessors[point] if x.number < point.number))
 
     @cached_property
+    def approach_bits(self) -> int:
+        return sum(1 << point.number for point in self.approach)
+
+    @cached_property
+    def dominators(self) -> list[int]:
+        """The ascending numbers of the points that lie on every way of the approach: no edge leads past them."""
+        found, earliest, predecessors = [], self.head.number, self.version.graph.predecessors
+        for point in reversed(self.approach):
+            if point.number == earliest:
+                found.append(earliest)
+            for each in predecessors[point]:
+                earliest = min(earliest, each.number)
+        return found[::-1]
+
+    @cached_property
     def enclosing(self) -> list["Loop"]:
         """The outermost is first."""
         self.version.budget.spend(len(self.version.cycles))
@@ -193,9 +247,8 @@ class Loop:
     @cached_property
     def variables(self) -> list[str]:
         """The variables that can have a value at the head: the workflow's, and those of the helpers around the loop."""
-        version, order = self.version, dict[str, None]()
-        for point in self.past:
-            order |= dict.fromkeys(sorted(point.writes))
+        version = self.version
+        order = dict.fromkeys(name for point in self.past if point.writes for name in sorted(point.writes))
         order = dict.fromkeys(sorted(version.inputs)) | order | dict.fromkeys(sorted(version.pinned | self.live))
         calls = {name.partition(".")[0] for name in self.live | self.bound if "." in name}
         in_round = {name for name in self.changes.names if name.partition(".")[0] in calls}
@@ -238,6 +291,9 @@ class Loop:
         found: dict[Point, list[tuple[Point, Point]]] = {point: [] for point in self.approach}
         for point in reversed(list(self.approach)[:-1]):
             ways = [each for each in point.successors if each in found and each.number > point.number]
+            if len(ways) == 1:
+                joins[point] = ways[0]
+                continue
             fronts = dict(zip(ways, ways, strict=True))
             while len(set(fronts.values())) > 1:
                 self.version.budget.spend(2 * len(ways))

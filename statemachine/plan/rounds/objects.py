@@ -8,6 +8,7 @@ whereas a variable holds all that is ever assigned to it.
 import json
 from collections import defaultdict
 from collections.abc import Hashable, Iterable
+from copy import copy
 from typing import Any, Final, TypeAlias
 
 from konik.statemachine.plan.rounds.budget import VisitBudget
@@ -77,6 +78,10 @@ class Objects:
         self._immutable, self._reached = set[int](), dict[Held, Held]()
         self._calls: dict[str, int] = {}
         self._depth = 0
+        self._evaluated = set[Point]()
+        """The points whose code has read nothing that has grown since."""
+        self._readers = defaultdict[Hashable, set[Point]](set)
+        """The points that have read a key of `_names`, the parts of an object, or a temporary that arrives there."""
         for name, described in module.get("variables", {}).items():
             self._names[name] = self._typed(name, described)
         self._has_grown = True
@@ -85,7 +90,19 @@ class Objects:
             for point in with_branches(points):
                 self._visit(point)
         for point in points:
-            self.mutated[point] = {x for each in with_branches([point]) for x in self.mutated[each]} - self._immutable
+            if point.branches or point in self.mutated:
+                mutated = {x for each in with_branches([point]) for x in self.mutated[each]}
+                self.mutated[point] = mutated - self._immutable
+
+    def charging(self, budget: VisitBudget) -> "Objects":
+        """Returns a view whose costs do not depend on what other views have been asked."""
+        view = copy(self)
+        view._budget, view._reached = budget, {}
+        return view
+
+    def ever_of(self, name: str) -> Held:
+        """Returns the objects that can be reached from a name at any point."""
+        return self.inside(self._names.get(name, _NONE))
 
     def of(self, name: str, point: Point) -> Held:
         """Returns the objects that can be reached from a name on arrival at the point."""
@@ -104,9 +121,16 @@ class Objects:
         return {name for each in objects for tag, name in self.tags.get(each, ()) if tag == kind}
 
     def _visit(self, point: Point) -> None:
-        self._point, self._position = point, 0
-        self._frame: Hashable = point
-        self._value(point.code)
+        self._budget.spend(1)
+        if point.code and point not in self._evaluated:
+            self._evaluated.add(point)
+            self._point, self._position = point, 0
+            self._frame: Hashable = point
+            self._value(point.code)
+        if point.writes or self._arriving.get(point):
+            self._pass_temporaries(point)
+
+    def _pass_temporaries(self, point: Point) -> None:
         arriving = self._arriving[point]
         leaving = {name: held for name, held in arriving.items() if name not in point.certain}
         for each in with_branches([point]):
@@ -118,12 +142,18 @@ class Objects:
         for names, successors in ((leaving, point.following + others), (arriving, others)):
             for successor in successors:
                 for key, held in names.items():
-                    self._add(self._arriving[successor], key, held)
+                    self._add(self._arriving[successor], key, held, (successor, key))
 
-    def _add(self, table: dict[Hashable, Held], key: Hashable, objects: Held) -> None:
+    def _add(self, table: dict[Hashable, Held], key: Hashable, objects: Held, entry: Hashable = None) -> None:
+        """`entry` is the key in `_readers`, if that differs."""
         self._budget.spend(1 + len(objects) // 30)
         if not objects <= (held := table.get(key, _NONE)):
             table[key], self._has_grown = held | objects, True
+            self._evaluated.difference_update(self._readers.pop(key if entry is None else entry, ()))
+
+    def _read(self, key: Hashable) -> Held:
+        self._readers[key].add(self._point)
+        return self._names.get(key, _NONE)
 
     def _object(self, site: Hashable, contents: Held = _NONE) -> Held:
         made = frozenset([self._numbers.setdefault(site, len(self._numbers))])
@@ -167,7 +197,7 @@ class Objects:
 
     def _put(self, owners: Held, key: Code, objects: Held) -> None:
         for owner in owners - self._immutable if objects else ():
-            self._add(self._contents[owner], key if type(key) is str else _ANY_KEY, objects)
+            self._add(self._contents[owner], key if type(key) is str else _ANY_KEY, objects, owner)
 
     def _lookup(self, owners: Held, key: Code = None) -> Held:
         found = set[int]()
@@ -179,10 +209,14 @@ class Objects:
         return frozenset(found)
 
     def _parts(self, owners: Held, key: Code = None) -> Held:
+        if not owners:
+            return _NONE
         self.mutated[self._point] |= self._consumed_with(owners)
         return self._lookup(owners, key)
 
     def _consumed_with(self, owners: Held) -> Held:
+        for owner in owners:
+            self._readers[owner].add(self._point)
         return _NONE.union(*(self._consumed.get(each, _NONE) for each in owners))
 
     def _mutate(self, owners: Held, key: Code, objects: Held) -> None:
@@ -191,9 +225,11 @@ class Objects:
 
     def _store(self, target: Code, objects: Held) -> None:
         match target:
-            case ("var", name) if not _is_reused(name):
+            case ("var", name):
                 self._add(self._names, name, objects)
-            case ("var" | "local", _):
+                if _is_reused(name):
+                    self._add(self._names, (self._frame, *target), objects)
+            case ("local", _):
                 self._add(self._names, (self._frame, *target), objects)
             case ("unpack", *targets):
                 for each in targets:
@@ -212,23 +248,26 @@ class Objects:
 
     def _value(self, code: Code) -> Held:
         if type(code) is not tuple:
-            parts = parts_of(code)
+            if not (parts := parts_of(code)):
+                return _NONE
             self._budget.spend(len(parts))
             return _NONE.union(*map(self._value, parts))
         self._depth += 1
         self._budget.spend(4, self._depth)
         found = self._form(code, self._site())
         self._depth -= 1
-        self.touched[self._point] |= found
+        if found:
+            self.touched[self._point] |= found
         return found
 
     def _form(self, code: Code, site: Hashable) -> Held:
         match code:
             case ("var", name) if not _is_reused(name):
-                return self._names.get(name, _NONE)
+                return self._read(name)
             case ("var" | "local", name):
+                self._readers[self._point, name].add(self._point)
                 before = self._arriving[self._point].get(name, _NONE) if name in self._point.reads else _NONE
-                return before | self._names.get((self._frame, *code), _NONE)
+                return before | self._read((self._frame, *code))
             case ("assign" | "let", target, value):
                 self._store(target, found := self._value(value))
                 return found
@@ -300,7 +339,7 @@ class Objects:
                 return self._symbol(kind if kind == "table function" else "class", name)
             case ("shared", key, value):
                 self._add(self._names, ("shared", key), self._value(value))
-                self.constants[self._point] |= (found := self._names.get(("shared", key), _NONE))
+                self.constants[self._point] |= (found := self._read(("shared", key)))
                 for each in found:
                     self.tags[each].add(("shared", key))
                 return found
@@ -309,7 +348,7 @@ class Objects:
         return _NONE if code[0] in _SCALARS else found
 
     def _caught(self, site: Hashable) -> Held:
-        return self._typed(site, "any") | self._names.get((None, "raise"), _NONE)
+        return self._typed(site, "any") | self._read((None, "raise"))
 
     def _record(self, name: str, site: Hashable, fields: dict[str, Code]) -> Held:
         made = self._typed(site, ["record", name])
@@ -357,8 +396,10 @@ class Objects:
             self._add(self._consumed, min(made), made | self._consumed_with(first | others))
         if name.endswith(("copy", "replace", "evolve")):
             classes = {("class", each) for each in self.tagged("class", first)}
-            self._has_grown |= not classes <= self.tags[min(made)]
-            self.tags[min(made)] |= classes
+            if not classes <= self.tags[min(made)]:
+                self.tags[min(made)] |= classes
+                self._has_grown = True
+                self._evaluated.clear()
         return made
 
     def _members(self, kind: str, name: Code, owners: Iterable[int]) -> list[str]:
@@ -381,7 +422,7 @@ class Objects:
             self._value([*(("assign", ("local", each), value) for each, value in defaults.items()), *body])
             del self._calls[name]
         self._frame, self._position = outer
-        return self._names.get((frame, "return"), _NONE)
+        return self._read((frame, "return"))
 
 
 def _is_reused(name: str) -> bool:

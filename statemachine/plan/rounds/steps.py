@@ -30,22 +30,25 @@ class _Call(NamedTuple):
 def crossings(old: Loop, new: Loop) -> Iterator[Remark]:
     """Yields a consent for each step that has moved to the other side of a wait."""
     olds, news = _calls(old), _calls(new)
-    old.version.budget.spend(
-        len(olds) * len(news) * (3 + max((len(x.earlier) + len(x.later) for x in olds), default=0))
-    )
+    old.version.budget.spend(len(olds) * len(news) // 3)
+
+    def crossing(before: _Call, after: _Call) -> list[Remark]:
+        old.version.budget.spend(8 + sum(len(each.earlier) + len(each.later) for each in (before, after)))
+        return _crossing(before, after)
+
     for field, may_cross in product(("shape", "name"), (False, True)):
         for before in list(olds):
             same = (each for each in news if getattr(each, field) == getattr(before, field))
-            if after := next((each for each in same if may_cross or not _crossing(before, each)), None):
+            if after := next((each for each in same if may_cross or not crossing(before, each)), None):
                 olds.remove(before)
                 news.remove(after)
-                yield from _crossing(before, after)
+                yield from crossing(before, after)
     # A removed step may have a new name. If some new steps have its arguments, it is one of those.
     arguments = [_arguments(each.step) for each in news]
     for before in olds:
         own = before.step.code and _arguments(before.step)
         for after in [each for each, its in zip(news, arguments, strict=True) if its == own] or news:
-            yield from _crossing(before, after)
+            yield from crossing(before, after)
 
 
 def _arguments(step: Point) -> str:
@@ -97,6 +100,8 @@ def _calls(loop: Loop) -> list[_Call]:
 def moves(old: Loop, new: Loop) -> Iterator[Remark]:
     """Yields a consent for each step that has moved into, out of or past the loop, and a note for one added before."""
     olds, news = _zones(old), _zones(new)
+    for ours, theirs in ((olds, news), (news, olds)):
+        old.version.budget.spend(sum(x.size for key in ours if key not in theirs for zone in ours[key] for x in zone))
     removed = {_arguments(x): key for key in olds if key not in news for zone in olds[key] for x in zone if x.code}
     for key, after in news.items():
         renamed = (removed.get(_arguments(each)) for zone in after for each in zone)
@@ -124,7 +129,7 @@ def _zones(loop: Loop) -> dict[Label, list[list[Point]]]:
     first = source_order(loop.steps[0])
     past = {each.node.name for each in steps_in(loop.past)}
     for step in steps_in(each for each in loop.version.graph.points if each in loop.past or each in loop.future):
-        loop.version.budget.spend(20 + step.size)
+        loop.version.budget.spend(10)
         is_before = step.node.name in past and source_order(step) < first
         found[label(step.node.node)][1 if step.node.name in inside else 0 if is_before else 2].append(step)
     return found

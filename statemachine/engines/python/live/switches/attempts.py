@@ -17,7 +17,7 @@ from konik.statemachine.engines.python.live.inputs import GivenInputs
 from konik.statemachine.engines.python.live.switches import drafts
 from konik.statemachine.engines.python.live.switches.drafts import CannotSwitch, DraftHeap
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.rounds.carry import Carry, LoopVerdict, Remark
+from konik.statemachine.plan.rounds.carry import Carry, LoopComparison, LoopVerdict, Remark
 from konik.statemachine.plan.rounds.comparison import compare
 from konik.statemachine.programs.session import ProgramFailed, Session
 from konik.statemachine.programs.storage.cells import name_key
@@ -71,7 +71,7 @@ def prepare(run: Run, plan: Plan, head: str, accept: Sequence[str], ms: int) -> 
     origin = SwitchOrigin(head=head, pinned=sorted(pinned & run.plan.entrypoint.variables.keys()), time_ms=ms)
     loop = loop_of(origin, run.plan, plan)
     if origin.pinned:  # All other runs share one comparison, which is cached like a compiled WfSpec.
-        run.context.fuel += compare(run.plan, plan, frozenset(origin.pinned)).cost
+        run.context.fuel += _comparison(origin, run.plan, plan).cost
     verdict = switch_reports.of_loop(loop, accept)
     if verdict.moves and (misread := migration.misread_by_parent(run, plan)):
         verdict.findings.extend(misread)
@@ -85,8 +85,12 @@ def prepare(run: Run, plan: Plan, head: str, accept: Sequence[str], ms: int) -> 
         return refusal(reason), None
 
 
+def _comparison(origin: SwitchOrigin, old: Plan, new: Plan) -> LoopComparison:
+    return compare(old, new, frozenset(origin.pinned), origin.head) if origin.pinned else compare(old, new)
+
+
 def loop_of(origin: SwitchOrigin, old: Plan, new: Plan) -> LoopVerdict:
-    compared = compare(old, new, frozenset(origin.pinned))
+    compared = _comparison(origin, old, new)
     return compared.loops.get(origin.head) or LoopVerdict(
         "", "", None, compared.obstacles or (Remark("its loop is gone"),)
     )

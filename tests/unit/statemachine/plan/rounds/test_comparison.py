@@ -126,5 +126,24 @@ def test_the_work_is_bounded(monkeypatch):
     assert "too complex" in obstacle.text
 
 
+def test_results_and_costs_do_not_depend_on_what_was_compared_before():
+    name = "a new key"
+    old, new = (plan_of(EDITS[name].source(is_new)) for is_new in (False, True))
+    compare(new, old, frozenset(["who"]))
+    assert compare(old, new) == compared(name)
+
+
+@pytest.mark.thorough
+def test_a_large_workflow_fits_the_budget_and_one_of_its_loops_costs_less():
+    lines = [f"v{n} = [{n}]\n" for n in range(100)]
+    lines += ("while look():\n" * (n % 20 == 0) + f"    v{n % 30}.append(charge(len(v{n // 2})))\n" for n in range(200))
+    plan = plan_of(Edit("".join(lines)).source(True))
+    whole = compare(plan, plan)
+    assert [bool(each.carry) for each in whole.loops.values()] == [True] * 10
+    one = compare(plan, plan, head=(head := list(whole.loops)[4]))
+    assert one.loops == {head: whole.loops[head]}
+    assert one.cost < whole.cost * 2 // 3
+
+
 def test_the_analysis_knows_every_method_that_mutates():
     assert objects.MUTATORS == effects.MUTATORS
