@@ -1,10 +1,22 @@
 """Which runs a workflow's rule covers, and when the rule ends."""
 
+from contextlib import closing
+
 import pytest
 
 from konik.api.pb.bulk_migration_pb2 import MigrateWfRunsRequest, SwitchRule
+from konik.api.pb.internal_pb2 import RaiseVersion
+from konik.cluster.data_directory import STATE_DIRECTORY
+from konik.cluster.recovery.restore import restore_data_directory
+from konik.cluster.store.startup import open_store
 from konik.sdk import sleep, workflow
-from konik.testing.engine import Refused
+from konik.statemachine import version
+from konik.statemachine.machine import Machine
+from konik.statemachine.rejection import Code
+from konik.statemachine.storage.tables import switch_rule_key
+from konik.testing.client import EngineClient, finish
+from konik.testing.engine import Engine, Refused
+from tests.unit.cluster.recovery.backup_making import backup_of, configuration, state
 from tests.workflows.retracing.library import DAY, HOUR, charge, deploy, keys, note
 from tests.workflows.switches.subscriptions import charged, costing, from_now_on, obstacles
 
@@ -82,6 +94,31 @@ def test_a_run_of_a_deleted_version_switches(started):
     cluster.undeploy("flow", "0.0", force=True)
     assert from_now_on(cluster, costing(12)).moved == 1
     assert charged(cluster) == [12]
+
+
+def test_no_rule_is_stored_until_every_node_knows_rules():
+    engine = Engine(active_version=version.SWITCHES.version - 1)
+    finish(workflow(name="flow")(costing(10)).register(EngineClient(engine)))
+    rule, key = SwitchRule(wf_spec_id={"name": "flow"}), switch_rule_key(engine.tenant, "flow")
+    assert (engine.answer("PutSwitchRule", rule).code, engine.view.get(key)) == (Code.UNIMPLEMENTED, None)
+    engine.call("konik.RaiseVersion", RaiseVersion(version=version.SWITCHES.version))
+    assert engine.call("PutSwitchRule", rule, SwitchRule) == rule
+    assert engine.view.get(key) is not None
+
+
+def test_a_run_switches_by_a_rule_that_is_restored_from_a_backup(started, tmp_path):
+    cluster, run = started(costing(10))
+    from_now_on(cluster, costing(12))
+    engine, config = cluster.engine, configuration(tmp_path / "data")
+    with closing(state(tmp_path)) as store:
+        store.write(engine.view.pairs)
+        backup = backup_of(store, tmp_path / "backup")
+    restore_data_directory(config, backup)
+    with closing(open_store(config.data_dir / STATE_DIRECTORY, config.cluster_bytes, config.node)) as store:
+        engine.view.write({key: store.get(key) for key in engine.view.pairs})
+    engine.machine = Machine(engine.view, lambda index, command, error: engine.unexpected.append(error))
+    assert (run.read().wf_spec_id.revision, run.read().pending_switch.wf_spec_id.revision) == (0, 1)
+    assert (charged(cluster), run.variables["total"]) == ([12], 22)
 
 
 def test_a_late_request_cannot_undo_a_rollback(started):
