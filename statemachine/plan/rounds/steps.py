@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 from konik.statemachine.plan.dataflow import OUTCOME
 from konik.statemachine.plan.labels import Label, label
 from konik.statemachine.plan.rounds.carry import Remark
-from konik.statemachine.plan.rounds.code import shape
+from konik.statemachine.plan.rounds.code import Code, forms_in, plain_name, shape
 from konik.statemachine.plan.rounds.graph import Point, with_branches
 from konik.statemachine.plan.rounds.loops import Loop, source_order, steps_in
 
@@ -74,13 +74,9 @@ def _calls(loop: Loop) -> list[_Call]:
     keys = {each: ("all", label(each.node.node), version.shape(each)) for each in waits}
     owners = {each: point for point in loop.body for each in with_branches([point])}
     branches = {each: branch for x in loop.body for branch in x.branches for each in with_branches(branch.points)}
-
-    def in_round(points: list[Point]) -> list[Point]:
-        return [each for each in points if each in loop.body and each is not loop.head]
-
     connected = {
-        wait: version.graph.reach([owners[wait]], lambda point: in_round(point.successors))
-        | version.graph.reach([owners[wait]], lambda point: in_round(version.graph.predecessors[point]))
+        wait: version.graph.reach([owners[wait]], lambda point: _in_round(loop, point.successors))
+        | version.graph.reach([owners[wait]], lambda point: _in_round(loop, version.graph.predecessors[point]))
         for wait in waits
     }
     calls = [
@@ -95,6 +91,72 @@ def _calls(loop: Loop) -> list[_Call]:
             is_earlier = not is_concurrent and source_order(wait) < source_order(call.step)
             (call.earlier if is_earlier else call.later).update(keys[wait])
     return calls
+
+
+def crossed_assignments(old: Loop, source: str, new: Loop, name: str) -> Iterator[Remark]:
+    """Yields a consent if an assignment has crossed a use, as from `n += 1; bill(n)` to `bill(n); n += 1`."""
+    if not (old.changes_in_round(source) or new.changes_in_round(name)):
+        return
+    olds = _uses(old, source)
+    for (part, code), after in _uses(new, name).items():
+        match list(olds.get((part, code), ())), list(after):
+            case [(True, False)], [(False, True)]:
+                kind, side, effect = "again", "after", "give it one value twice"
+            case [(False, True)], [(True, False)]:
+                kind, side, effect = "skip", "before", "leave out one value"
+            case _:
+                continue
+        subject = plain_name(name) + part
+        text = f"`{subject}` is now assigned {side} this line reads it, so the switch would {effect}"
+        yield Remark(text, next(iter(after.values())), f"{kind}:{subject}")
+
+
+def _uses(loop: Loop, name: str) -> dict[tuple[str, str], dict[tuple[bool, bool], str]]:
+    """Returns the places that read the variable or a part of it.
+
+    They are grouped by that part and their code, and then by whether the round assigns the part earlier and later.
+    """
+    version, graph = loop.version, loop.version.graph
+    writers = defaultdict[str, list[Point]](list)
+    for point in loop.body:
+        if not point.is_idle and version.affects(version.changes([point]), name, loop.head):
+            if name in point.writes:
+                writers[""].append(point)
+            elif point.form == "assign" and (part := _part(point.code[1])):
+                writers[part].append(point)
+    found = defaultdict[tuple[str, str], dict[tuple[bool, bool], str]](dict)
+    for part, points in writers.items():
+        later = graph.reach(points, lambda point: _in_round(loop, point.successors))
+        earlier = graph.reach(points, lambda point: _in_round(loop, graph.predecessors[point]))
+        places = {each.place for each in points}  # `n += step()` begins with a copy of `n`, which is no use.
+        for point in (each for each in earlier | later if name in each.reads and each.place not in places):
+            key = part, version.shape(point, name.__eq__)
+            forms = list(forms_in([each.code for each in with_branches([point])]))
+            if ("var", name) in forms and part in map(_part, forms):
+                found[key][point in later, point in earlier] = point.place
+    return found
+
+
+def _part(form: Code) -> str:
+    """Returns `.total` for `state.total` and `state["total"]`, and otherwise ""."""
+    match form:
+        case ("attribute" | "item", _, str(part)):
+            return f".{part}"
+    return ""
+
+
+def _in_round(loop: Loop, points: list[Point]) -> list[Point]:
+    return [each for each in points if each in loop.body and each is not loop.head]
+
+
+def abandoned_events(old: Loop, new: Loop) -> Iterator[Remark]:
+    """Yields a note if the old round may never end, because clients no longer send its event."""
+    known = {label(each.node.node) for each in steps_in(new.version.points)}
+    for step in old.body:
+        waits = steps_in([step])
+        if waits and all(x.node.kind == "external_event" and label(x.node.node) not in known for x in waits):
+            text = f"the new code does not wait for {label(waits[0].node.node).name}"
+            yield Remark(f"{text}, but a run at that wait switches only after it. Keep sending the event", step.place)
 
 
 def moves(old: Loop, new: Loop) -> Iterator[Remark]:

@@ -2,11 +2,12 @@
 
 from typing import Literal
 
-from konik.statemachine.plan.rounds import counterparts, kept_values
+from konik.statemachine.plan.rounds import counterparts, kept_values, steps
 from konik.statemachine.plan.rounds.carry import Carried, Remark
 from konik.statemachine.plan.rounds.code import names_in, plain_name, shape
 from konik.statemachine.plan.rounds.first_values import CodeSlice, FirstValues, copied_name
 from konik.statemachine.plan.rounds.graph import expressions_in
+from konik.statemachine.plan.rounds.leftovers import Leftovers
 from konik.statemachine.plan.rounds.loops import Loop
 
 
@@ -34,6 +35,7 @@ class Variables:
         self._keep_deadlines()
         constants = [name for name in new.variables if name in self._sources and not self._keep_variable(name)]
         self._recompute(constants)
+        self._find_leftovers(constants)
         for name in new.variables:
             if name not in self._sources:
                 self._add(name)
@@ -90,8 +92,6 @@ class Variables:
             self._list("kept", name)
         if plain != plain_name(source):
             self._note(name, f"`{plain_name(source)}` is now called `{plain}`, and keeps its value")
-        if name in self.new.live and self._differs(name, source):
-            self._note(name, f"the first value of `{plain}` has changed, but a live run keeps its present value")
         return True
 
     def _recompute(self, constants: list[str]) -> None:
@@ -114,6 +114,18 @@ class Variables:
                 self.kept[name] = source
             else:
                 self._compute(name)
+
+    def _find_leftovers(self, constants: list[str]) -> None:
+        leftovers = Leftovers(self.before, self.after, self.changed)
+        for name in filter(self._sources.__contains__, self.new.variables):
+            source = self._sources[name]
+            if name in constants:
+                self.remarks += leftovers.in_sequences(source, name)
+                continue
+            if name in self.new.live:
+                self.remarks += [*leftovers.in_variable(source, name), *leftovers.in_items(source, name)]
+            self.remarks += steps.crossed_assignments(self.old, source, self.new, name)
+        self.remarks += [*leftovers.in_calls(), *leftovers.in_positions(), *steps.abandoned_events(self.old, self.new)]
 
     def _is_unchanged(self, name: str) -> bool:
         source = self._sources[name]

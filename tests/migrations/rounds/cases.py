@@ -103,6 +103,7 @@ class SwitchingCluster(Cluster):
             promises = {}
             for numbers, old in olds.items():
                 self._check_ordinary(name, loops[numbers], old, release)
+                self._check_counter(loops[numbers], old, release)
                 for loop in loops[numbers]:
                     self._check_match(loop, release)
                     promises.setdefault((numbers, self._id(loop.place)), []).append(_promise(loop, accepts))
@@ -175,6 +176,13 @@ class SwitchingCluster(Cluster):
                 begins_with_wait = all(each.version.begins_with_wait(id) for each in (old, new))
                 if begins_with_wait and found[id].carry and not found[id].carry.waits:
                     raise Violation("a round that begins with a wait need not be finished", found[id].place)
+
+    def _check_counter(self, loops, old, new):
+        """The oracle would agree with a run that charges for one round's number twice."""
+        if not self._edits(old) and [each.name for each in self._edits(new)] == ["move_counter"]:
+            for loop in loops:
+                if self._id(loop.place) == old.version.periodic_loop and _promise(loop, accepts=False).switches:
+                    raise Violation("each round's number is charged once", loop.place)
 
     def _check_dry_run(self, id, accept, loops):
         request = PreviewMigrationRequest(migrate={"wf_spec_id": id, "accept": accept, "from_now_on": True})

@@ -66,7 +66,9 @@ class LoopAuthor(Author):
         name = f"round_{id}"
         block = self.inner(scope, numbers=(*scope.numbers, name), is_in_loop=True)
         statements, wait = block.statements, self.pick(self.sleep, self.sleep, self.wait, self.race)(scope)
-        statements.insert(self.pick(0, len(statements)), self._parsed(f'charge(f"{{total}} {{alias}} {shown}")'))
+        statements.insert(
+            self.pick(0, len(statements)), self._parsed(f'charge(f"{{{name}}} {{total}} {{alias}} {shown}")')
+        )
         statements.insert(self.pick(0, 0, 1, len(statements)), self._parsed(wait))
         counted = f"{name} += 1"
         sequence = self.pick("range(4)", "range(FEE)", "[3, 1, 2]", "tiers[:3]" if scope.is_body else "range(1, 4)")
@@ -207,6 +209,12 @@ class LoopEditor(edits.Editor):
             if any(each.parts[0].startswith("charge(") for each in block.statements):
                 block.statements.append(block.statements.pop(0))
 
+    def move_counter(self):
+        """Moves the periodic loop's counter to the other end of the round, past the `charge` that reads it."""
+        for block, _ in self._blocks():
+            if (*block.first, *block.last) == (f"round_{self.author.loop_id} += 1",):
+                block.first, block.last = block.last, block.first
+
     def extract_function(self):
         """The inherited edit does not declare these names `nonlocal`."""
         if not re.search(r"\b(price|quota|view|added_\d+) \+?= ", "\n".join(self.statement.lines())):
@@ -223,7 +231,7 @@ EDITS = (
     *("change_setting", "change_number", "change_timeout", "change_event", "change_exception", "change_default"),
     *("add_variable_from_step", "add_alias", "add_unused_variable", "add_dead_code", "add_or_remove_handler"),
     *("insert", "insert_without_step", "delete", "rewrite", "swap", "rotate_round", "move_boundary", "rename"),
-    *("wrap_in_try", "wrap_in_block", "wrap_without_effect", "unwrap", "extract_function"),
+    *("wrap_in_try", "wrap_in_block", "wrap_without_effect", "unwrap", "extract_function", "move_counter"),
 )
 
 

@@ -1,0 +1,161 @@
+"""Finds what the old code has left in a run, where an edit suggests that the new code expects something else."""
+
+from collections.abc import Iterable, Iterator, Set
+from typing import Any
+
+from konik.statemachine.plan.labels import label
+from konik.statemachine.plan.rounds import kept_values
+from konik.statemachine.plan.rounds.carry import Remark
+from konik.statemachine.plan.rounds.code import Code, forms_in, names_in, plain_name
+from konik.statemachine.plan.rounds.first_values import CodeSlice, FirstValues
+from konik.statemachine.plan.rounds.graph import Point, with_branches
+from konik.statemachine.plan.rounds.loops import Loop, steps_in
+
+
+class Leftovers:
+    """`changed` has the old names of the constants that get another value."""
+
+    def __init__(self, before: FirstValues, after: FirstValues, changed: Set[str]) -> None:
+        self._before, self._after, self._changed = before, after, changed
+        self._old, self._new = before.loop, after.loop
+
+    def in_variable(self, source: str, name: str) -> Iterator[Remark]:
+        """Yields a note if the code that can have given a kept variable its value has changed."""
+        before, after, plain = self._before[source], self._after[name], plain_name(name)
+        olds, news = _class_constants(self._old, before), _class_constants(self._new, after)
+        if before.signature != after.signature or any(news.get(key, value) != value for key, value in olds.items()):
+            text = f"the first value of `{plain}` has changed, but a live run keeps its present value"
+            yield Remark(text, after.place or self._new.place)
+        elif point := self._edited(_assignments(self._before, source), _assignments(self._after, name)):
+            text = f"this assignment to `{plain}` has changed, but a live run keeps the value that the old one gave it"
+            yield Remark(text, point.place)
+
+    def in_items(self, source: str, name: str) -> Iterator[Remark]:
+        """Yields a consent if a list gets another kind of items. The type of `history = []` does not show that."""
+        olds, news = _item_types(self._before, source), _item_types(self._after, name)
+        if olds and news and not any(kept_values.fits(old, new) for old in olds for new in news):
+            plain = plain_name(name)
+            text = f"`{plain}` keeps its items, but the new code adds items of another type. Check that it reads both"
+            yield Remark(text, self._after[name].place or self._new.place, f"value:{plain}")
+
+    def in_calls(self) -> Iterator[Remark]:
+        """Yields a note for each changed call before the loop, such as that for a deposit which is refunded later."""
+        olds, news = _earlier_calls(self._old), _earlier_calls(self._new)
+        for name, points in news.items():
+            if point := self._edited(olds.get(name, []), points):
+                text = f"{name} has other arguments before the loop, but a live run has called it with the old ones"
+                yield Remark(f"{text}. Check that no later code relies on the new ones", point.place)
+
+    def in_positions(self) -> Iterator[Remark]:
+        """Yields a note if the loop counts its way through a list that gets other items."""
+        forms = []
+        for point in with_branches(self._old.body) if self._changed else ():
+            self._old.version.budget.spend(point.size // 4)
+            forms += list(forms_in(point.code))
+        counters = {name for form in forms if form[0] == "inplace" for name in names_in(form[2])}
+        for form in forms:
+            match form:
+                case ("item", ("var", items), ("var", index)) if items in self._changed and index in counters:
+                    text = f"`{plain_name(items)}` has changed, but a live run keeps its position `{plain_name(index)}`"
+                    yield Remark(f"{text}, so it repeats or misses an item if earlier ones have moved", self._new.place)
+
+    def in_sequences(self, source: str, name: str) -> Iterator[Remark]:
+        """Yields a consent if a constant follows a change that a `for` loop does not, as an instalment's size does."""
+        for loop in (*self._old.enclosing, self._old):
+            if loop.iterator and source in self._changed and name in self._new.live:
+                sequence = CodeSlice(loop, [loop.iterator]).points
+                if any(sequence.get(point, set()) & self._changed for point in self._before[source].points):
+                    plain = plain_name(name)
+                    text = f"`{plain}` would be computed for the new sequence of `{loop.source}`"
+                    text += ", while a live run finishes the old one"
+                    yield Remark(text, self._after[name].place, f"reset:{plain}")
+
+    def _edited(self, olds: list[Point], news: list[Point]) -> Point | None:
+        """Returns a new point that replaces an old one and computes something else. Names do not count."""
+        before = [(self._old.version.shape(each, _anonymous), each) for each in olds]
+        after = {self._new.version.shape(each, _anonymous): each for each in news}
+        known = dict(before)
+        added = next((point for shape, point in after.items() if shape not in known), None)
+        for shape, point in before:
+            is_edited = shape not in after or not self._changed.isdisjoint(names_in(point.code))
+            if is_edited and (found := after.get(shape, added)):
+                return found
+        return None
+
+
+def _anonymous(name: str) -> None:
+    return None
+
+
+def _class_constants(loop: Loop, value: CodeSlice) -> dict[tuple[str, str], object]:
+    """Returns the defaults of fields and the values of enum members, which code can use without containing them."""
+    version, found = loop.version, dict[tuple[str, str], object]()
+    touched = frozenset(each for point in value.points for each in version.objects.touched[point])
+    for class_id in sorted(version.objects.tagged("class", version.objects.inside(touched))):
+        entry = version.module["classes"][class_id]
+        defaults = {each["name"]: each["default"] for each in entry.get("fields", ()) if "default" in each}
+        found |= {(class_id, name): each for name, each in (defaults | entry.get("members", {})).items()}
+    version.budget.spend(len(found))
+    return found
+
+
+def _assignments(first: FirstValues, name: str) -> list[Point]:
+    """Omits those of the first value, and those by which rounds and handlers add to a total, whose past was right."""
+    loop, version, found = first.loop, first.loop.version, []
+    recurring = set(with_branches([*(*loop.enclosing, loop)[0].body, *version.handlers]))
+    for point in with_branches(loop.past):
+        version.budget.spend(1)
+        if point.form == "assign" and version.affects(version.changes([point]), name, loop.head):
+            is_update = any(form[0] == "inplace" or form == ("var", name) for form in forms_in(point.code[2]))
+            if point not in first[name].points and not (is_update and point in recurring):
+                found.append(point)
+    return found
+
+
+def _item_types(first: FirstValues, name: str) -> list[Any]:
+    """Returns the type JSON of each value that the code adds to a list or set."""
+    version, found = first.loop.version, []
+    for point in with_branches(version.points):
+        version.budget.spend(1)
+        match point.code:
+            case ("do", ("method", ("var", target), "append" | "add", [item], _)):
+                if version.objects.of(target, point) == version.objects.of(name, point) != frozenset():
+                    found.append(_type_of(first, item))
+    return found
+
+
+def _type_of(first: FirstValues, value: Code) -> Any:
+    match value:
+        case bool() | int() | float() | str():
+            return type(value).__name__
+        case ("fstring", *_):
+            return "str"
+        case ("var", name):
+            return kept_values.type_of(first, name)
+        case ("output", described):
+            return described
+        case ("new", class_id, _):
+            return ["record", class_id]
+        case ("tuple", *items):
+            return ["tuple", *(_type_of(first, each) for each in items)]
+        case ("list" | "set" | "dict" as kind, *_):
+            return [kind, "any", "any"] if kind == "dict" else [kind, "any"]
+    return "any"
+
+
+def _earlier_calls(loop: Loop) -> dict[str, list[Point]]:
+    """Returns the calls before the outermost loop by name, with the statements that prepare their arguments."""
+    found, outermost = dict[str, list[Point]](), (*loop.enclosing, loop)[0]
+    for step in steps_in(outermost.approach):
+        if step.node.kind in ("task", "run_child_wf"):
+            loop.version.budget.spend(len(outermost.approach))
+            found.setdefault(label(step.node.node).name, []).extend([step, *_operands(step, outermost.approach)])
+    return found
+
+
+def _operands(step: Point, points: Iterable[Point]) -> Iterator[Point]:
+    wanted = {name for name in names_in(step.code) if not plain_name(name)}
+    for point in reversed(list(points)):
+        if point.number < step.number and point.form == "assign" and point.writes & wanted:
+            wanted -= point.writes
+            yield point
