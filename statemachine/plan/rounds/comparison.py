@@ -61,7 +61,8 @@ def _compare(old_plan: Plan, new_plan: Plan, pinned: frozenset[str], head: str) 
     if any(each.carry for each in loops.values()):
         return LoopComparison(loops, (), reasons, budget.spent)
     no_loop = Remark(f"the old code has no loop with a step, so its runs have no next round. {_INSTEAD}")
-    return LoopComparison(loops, reasons or (no_loop,), (), budget.spent)
+    reasons = reasons or (no_loop, *steps.crossings_between_runs(old, new))
+    return LoopComparison(loops, reasons, (), budget.spent)
 
 
 def _refusal(loop: Loop, *obstacles: Remark) -> LoopVerdict:
@@ -99,6 +100,7 @@ def _verdict(old: Loop, pairs: dict[Loop, Loop]) -> LoopVerdict:
     if obstacles:
         return _refusal(old, *obstacles)
     remarks = [*names.remarks, *owed.notes, *_alternatives(new, pairs), *_misread_events(old, new)]
+    remarks += steps.abandoned_events(old, new)
     for loop in (old, *(each for each in old.enclosing if each in pairs)):
         remarks += [*steps.crossings(loop, pairs[loop]), *steps.moves(loop, pairs[loop])]
     transfer = HeapTransfer(names, owed.statements)

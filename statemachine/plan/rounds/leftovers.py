@@ -1,6 +1,6 @@
 """Finds what the old code has left in a run, where an edit suggests that the new code expects something else."""
 
-from collections.abc import Iterable, Iterator, Set
+from collections.abc import Iterator, Set
 from typing import Any
 
 from konik.statemachine.plan.labels import label
@@ -9,7 +9,7 @@ from konik.statemachine.plan.rounds.carry import Remark
 from konik.statemachine.plan.rounds.code import Code, forms_in, names_in, plain_name
 from konik.statemachine.plan.rounds.first_values import CodeSlice, FirstValues
 from konik.statemachine.plan.rounds.graph import Point, with_branches
-from konik.statemachine.plan.rounds.loops import Loop, steps_in
+from konik.statemachine.plan.rounds.loops import Loop
 
 
 class Leftovers:
@@ -18,6 +18,7 @@ class Leftovers:
     def __init__(self, before: FirstValues, after: FirstValues, changed: Set[str]) -> None:
         self._before, self._after, self._changed = before, after, changed
         self._old, self._new = before.loop, after.loop
+        self._functions_differ = self._old.version.module.get("functions") != self._new.version.module.get("functions")
 
     def in_variable(self, source: str, name: str) -> Iterator[Remark]:
         """Yields a note if the code that can have given a kept variable its value has changed."""
@@ -72,6 +73,8 @@ class Leftovers:
 
     def _edited(self, olds: list[Point], news: list[Point]) -> Point | None:
         """Returns a new point that replaces an old one and computes something else. Names do not count."""
+        if not (self._changed or self._functions_differ) and [x.code for x in olds] == [x.code for x in news]:
+            return None
         before = [(self._old.version.shape(each, _anonymous), each) for each in olds]
         after = {self._new.version.shape(each, _anonymous): each for each in news}
         known = dict(before)
@@ -99,12 +102,22 @@ def _class_constants(loop: Loop, value: CodeSlice) -> dict[tuple[str, str], obje
     return found
 
 
+def _changers(loop: Loop, name: str) -> list[Point]:
+    """Returns the points that can have changed the name before an arrival at the head, and those of the handlers."""
+    version, bits, found = loop.version, loop.version.changers(name), []
+    while bits:
+        found.append(version.graph.points[(bits & -bits).bit_length() - 1])
+        bits &= bits - 1
+    version.budget.spend(len(found) + len(version.handlers))
+    return [*filter(loop.past.__contains__, found), *version.handlers]
+
+
 def _assignments(first: FirstValues, name: str) -> list[Point]:
     """Omits those of the first value, and those by which rounds and handlers add to a total, whose past was right."""
     loop, version, found = first.loop, first.loop.version, []
-    recurring = set(with_branches([*(*loop.enclosing, loop)[0].body, *version.handlers]))
-    for point in with_branches(loop.past):
-        version.budget.spend(1)
+    changers, rounds = _changers(loop, name), (*loop.enclosing, loop)[0].body
+    recurring = set(with_branches([*filter(rounds.__contains__, changers), *version.handlers]))
+    for point in with_branches(changers):
         if point.form == "assign" and version.affects(version.changes([point]), name, loop.head):
             is_update = any(form[0] == "inplace" or form == ("var", name) for form in forms_in(point.code[2]))
             if point not in first[name].points and not (is_update and point in recurring):
@@ -115,8 +128,7 @@ def _assignments(first: FirstValues, name: str) -> list[Point]:
 def _item_types(first: FirstValues, name: str) -> list[Any]:
     """Returns the type JSON of each value that the code adds to a list or set."""
     version, found = first.loop.version, []
-    for point in with_branches(version.points):
-        version.budget.spend(1)
+    for point in with_branches(_changers(first.loop, name)):
         match point.code:
             case ("do", ("method", ("var", target), "append" | "add", [item], _)):
                 if version.objects.of(target, point) == version.objects.of(name, point) != frozenset():
@@ -145,17 +157,13 @@ def _type_of(first: FirstValues, value: Code) -> Any:
 
 def _earlier_calls(loop: Loop) -> dict[str, list[Point]]:
     """Returns the calls before the outermost loop by name, with the statements that prepare their arguments."""
-    found, outermost = dict[str, list[Point]](), (*loop.enclosing, loop)[0]
-    for step in steps_in(outermost.approach):
-        if step.node.kind in ("task", "run_child_wf"):
-            loop.version.budget.spend(len(outermost.approach))
-            found.setdefault(label(step.node.node).name, []).extend([step, *_operands(step, outermost.approach)])
+    found, approach = dict[str, list[Point]](), (*loop.enclosing, loop)[0].approach
+    loop.version.budget.spend(len(approach))
+    temporaries: dict[str, Point] = {}
+    for point in with_branches(approach):
+        if point.form == "assign":
+            temporaries |= {name: point for name in point.writes if not plain_name(name)}
+        elif point.kind == "step" and point.node.kind in ("task", "run_child_wf"):
+            operands = (temporaries[name] for name in names_in(point.code) if name in temporaries)
+            found.setdefault(label(point.node.node).name, []).extend([point, *operands])
     return found
-
-
-def _operands(step: Point, points: Iterable[Point]) -> Iterator[Point]:
-    wanted = {name for name in names_in(step.code) if not plain_name(name)}
-    for point in reversed(list(points)):
-        if point.number < step.number and point.form == "assign" and point.writes & wanted:
-            wanted -= point.writes
-            yield point

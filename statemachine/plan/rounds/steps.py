@@ -10,7 +10,7 @@ from konik.statemachine.plan.labels import Label, label
 from konik.statemachine.plan.rounds.carry import Remark
 from konik.statemachine.plan.rounds.code import Code, forms_in, plain_name, shape
 from konik.statemachine.plan.rounds.graph import Point, with_branches
-from konik.statemachine.plan.rounds.loops import Loop, source_order, steps_in
+from konik.statemachine.plan.rounds.loops import Loop, Version, source_order, steps_in
 
 _PURE_WAITS: Final = ("sleep", "external_event", "wait_for_condition")
 _EFFECTS: Final = ("task", "user_task", "throw_event", "send_event", "run_child_wf")
@@ -27,7 +27,23 @@ class _Call(NamedTuple):
     later: Counter[Hashable]
 
 
-def crossings(old: Loop, new: Loop) -> Iterator[Remark]:
+class _Run(NamedTuple):
+    """A whole run, seen as one round of its parent's loop or of a chain of restarts."""
+
+    version: Version
+    head: Point
+    body: dict[Point, None]
+    steps: list[Point]
+
+
+def crossings_between_runs(old: Version, new: Version) -> Iterator[Remark]:
+    """For code without loops. It yields notes, because the parent's comparison cannot see into its child."""
+    runs = (_Run(x, x.graph.points[0], dict.fromkeys(x.graph.points), steps_in(x.graph.points)) for x in (old, new))
+    for each in crossings(*runs):
+        yield Remark(f"if a parent's loop or `restart` repeats this workflow: {each.text}", each.place)
+
+
+def crossings(old: Loop | _Run, new: Loop | _Run) -> Iterator[Remark]:
     """Yields a consent for each step that has moved to the other side of a wait."""
     olds, news = _calls(old), _calls(new)
     old.version.budget.spend(len(olds) * len(news) // 3)
@@ -67,7 +83,7 @@ def _crossing(old: _Call, new: _Call) -> list[Remark]:
     return [Remark(text, new.step.place, f"{kind}:{new.name}")]
 
 
-def _calls(loop: Loop) -> list[_Call]:
+def _calls(loop: Loop | _Run) -> list[_Call]:
     version = loop.version
     waits = [each for each in loop.steps if each.node.kind in (*_PURE_WAITS, "user_task")]
     waits = waits or [each for each in loop.steps if each.node.kind == "wait_for_child_wf"]
@@ -118,7 +134,9 @@ def _uses(loop: Loop, name: str) -> dict[tuple[str, str], dict[tuple[bool, bool]
     """
     version, graph = loop.version, loop.version.graph
     writers = defaultdict[str, list[Point]](list)
-    for point in loop.body:
+    changers = version.changers(name)
+    version.budget.spend(len(loop.body) // 10)
+    for point in (each for each in loop.body if changers >> each.number & 1):
         if not point.is_idle and version.affects(version.changes([point]), name, loop.head):
             if name in point.writes:
                 writers[""].append(point)
@@ -145,7 +163,7 @@ def _part(form: Code) -> str:
     return ""
 
 
-def _in_round(loop: Loop, points: list[Point]) -> list[Point]:
+def _in_round(loop: Loop | _Run, points: list[Point]) -> list[Point]:
     return [each for each in points if each in loop.body and each is not loop.head]
 
 

@@ -125,7 +125,7 @@ class Variables:
             if name in self.new.live:
                 self.remarks += [*leftovers.in_variable(source, name), *leftovers.in_items(source, name)]
             self.remarks += steps.crossed_assignments(self.old, source, self.new, name)
-        self.remarks += [*leftovers.in_calls(), *leftovers.in_positions(), *steps.abandoned_events(self.old, self.new)]
+        self.remarks += [*leftovers.in_calls(), *leftovers.in_positions()]
 
     def _is_unchanged(self, name: str) -> bool:
         source = self._sources[name]
