@@ -34,15 +34,23 @@ class _Line:
     """Variables, names of events, and the lines whose course this one decides."""
 
 
-def restart_digests(to: Translator, inputs: Iterable[Variable], request: PutWfSpecRequest) -> dict[str, str]:
+def restart_digests(to: Translator, inputs: Iterable[Variable], request: PutWfSpecRequest) -> dict[str, object]:
     """By parameter. A digest starts with `=` if every restart passes the input on as it is.
 
     The defaults of the tasks in a slice are under "PARAMETER TASK INDEX", so that a new one changes no digest.
     The empty key has the waits and loops that decide when the run restarts.
+    If the handlers affect any digest, "%body" has all digests again, for a run in which no handler has started.
     """
     declared = {each.var_def.name: each.var_def for each in request.thread_specs[to.threads[0].name].variable_defs}
     defaults = {each: declared[each.name].default_value.SerializeToString(deterministic=True) for each in inputs}
-    slicer, context, found = _Slicer(to), json.loads(request.module).get("decimal"), dict[str, str]()
+    context, handlers = json.loads(request.module).get("decimal"), [each for each in to.threads if each.is_handler]
+    of_body = _digests(to, _Slicer(to, []), defaults, context)
+    found = _digests(to, _Slicer(to, handlers), defaults, context) if handlers else of_body
+    return found if found == of_body else found | {"%body": of_body}
+
+
+def _digests(to: Translator, slicer: "_Slicer", defaults: Mapping[Variable, bytes], context: Code) -> dict[str, object]:
+    found: dict[str, object] = {}
     for variable, default in defaults.items():
         given = [each.inputs.get(variable.name, ["default"]) for each in to.restarts]
         if all(slicer.is_copy(each, variable) for each in given):
@@ -75,7 +83,7 @@ def _task_defaults(lines: list[_Line]) -> Iterator[tuple[str, Code]]:
 
 
 class _Slicer:
-    def __init__(self, to: Translator) -> None:
+    def __init__(self, to: Translator, handlers: list[ir.Thread]) -> None:
         self._to, self._lines, self._step = to, list[_Line](), _Line(None, {})
         self._limits: dict[_Line, _Line] = {}
         """The `limit` of each group. It decides when the lines of the branches run, and so in which order."""
@@ -86,7 +94,7 @@ class _Slicer:
         late = {each for line in self._restarts for each in line.parents if each.code[0] in ("For", "While", "finally")}
         while self._lines and self._lines[-1] not in self._restarts and late.isdisjoint(self._lines[-1].parents):
             self._lines.pop()
-        for thread in (each for each in to.threads if each.is_handler):
+        for thread in handlers:
             triggers = [each for each in to.interrupts if each.handler_spec_name == thread.name]
             head = [[each.external_event_def_id.name, each.concurrent, each.replies] for each in triggers]
             self._lines.append(handler := _Line(["handler", head], {}, reads={_CLOCK}))

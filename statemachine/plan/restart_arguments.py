@@ -24,19 +24,25 @@ class RestartArguments:
         pairs = zip(self._parameters, new._parameters, strict=False)
         return all(old == name or name not in self._inputs for old, name in pairs) and self._code.is_kept_by(new._code)
 
-    def may_differ_in_time(self, new: "RestartArguments") -> bool:
-        if self._is_kept_by(new):
-            return False
-        if type(self._digests) is not dict or type(new._digests) is not dict:
-            return True
-        return self._digests.get("") != new._digests.get("")
+    def _digests_for(self, *, has_handled: bool) -> object:
+        if has_handled or type(self._digests) is not dict:
+            return self._digests
+        return self._digests.get("%body", self._digests)
 
-    def may_differ(self, new: "RestartArguments", name: str) -> bool:
+    def may_differ_in_time(self, new: "RestartArguments", *, has_handled: bool) -> bool:
+        """The code of the handlers counts only if the run `has_handled` an interrupt before a restart, or may have."""
         if self._is_kept_by(new):
             return False
-        if type(self._digests) is not dict or type(new._digests) is not dict:
+        before, after = (each._digests_for(has_handled=has_handled) for each in (self, new))
+        return type(before) is not dict or type(after) is not dict or before.get("") != after.get("")
+
+    def may_differ(self, new: "RestartArguments", name: str, *, has_handled: bool) -> bool:
+        if self._is_kept_by(new):
+            return False
+        before, after = (each._digests_for(has_handled=has_handled) for each in (self, new))
+        if type(before) is not dict or type(after) is not dict:
             return name in self._passed | new._passed
         if name not in self._inputs:
-            return name in new._passed and not str(new._digests.get(name)).startswith("=")
-        keys = [name, *(key for key in self._digests if key.startswith(f"{name} "))]
-        return any(self._digests.get(key) != new._digests.get(key) for key in keys)
+            return name in new._passed and not str(after.get(name)).startswith("=")
+        keys = [name, *(key for key in before if key.startswith(f"{name} "))]
+        return any(before.get(key) != after.get(key) for key in keys)

@@ -30,7 +30,7 @@ MUTANTS = (
     Mutant(
         "a rewind runs only the compensations that were registered since its step",
         PACKAGE + "rewinds",
-        "live.drop_items(0, edge.only_if, kept_count)",
+        "_drop_compensations(live, run.plan, kept_count)",
         "pass",
         TESTS + "test_rewinds.py::test_a_rewind_runs_the_owed_compensations_only_on_request_and_keeps_the_others",
     ),

@@ -4,7 +4,8 @@ from dataclasses import make_dataclass
 
 import pytest
 
-from konik.sdk import interrupt, parallel, restart, sleep, task
+from konik.sdk import interrupt, parallel, restart, sleep, task, workflow
+from konik.testing import Cluster
 from tests.workflows.retracing.library import DAY, check, deploy, findings, moved, note, paid, started
 
 
@@ -45,8 +46,10 @@ def meter(factor=1, call=check, text="a", floor=0, item=1, bonus=1, digits="1", 
     return flow
 
 
-def restarted(flow, *arguments):
+def restarted(flow, *arguments, is_interrupted=False):
     cluster, run = started(flow, *arguments)
+    if is_interrupted:
+        cluster.interrupt(run, moved, "office")
     cluster.send(paid, "key", 1)
     return cluster, run
 
@@ -64,11 +67,44 @@ def restarted(flow, *arguments):
     ],
 )
 def test_an_edit_needs_a_consent_for_each_argument_that_it_can_affect(edit, found):
-    cluster, run = restarted(meter(), "key", [])
+    cluster, run = restarted(meter(), "key", [], is_interrupted=True)
     deploy(cluster, meter(**edit))
     assert findings(report := run.migrate()) == found and report.moved == (not found)
     assert report.moved or run.migrate(accept=found).moved
-    assert run.variables["total"] == 3
+    assert run.variables["total"] == 4
+
+
+@pytest.mark.parametrize("edit, found", [({}, ["`total` changes"]), ({"factor": 7}, ["value:total"])])
+def test_a_handler_that_has_run_only_since_the_restart_has_not_affected_it(edit, found):
+    cluster, run = restarted(meter(), "key", [])
+    cluster.interrupt(run, moved, "office")
+    deploy(cluster, meter(bonus=7, **edit))
+    assert findings(run.migrate())[:1] == found
+    assert run.variables["total"] == (4 if edit else 10)
+
+
+@pytest.mark.parametrize("is_sent", [False, True])
+def test_a_new_handler_needs_a_consent_only_if_its_event_has_arrived(is_sent):
+    def old(total: int) -> None:
+        paid.wait("key")
+        restart(total)
+
+    def new(total: int) -> None:
+        @interrupt(moved)
+        def on_moved(address: str) -> None:
+            nonlocal total
+            total += 1
+
+        paid.wait("key")
+        restart(total)
+
+    cluster = Cluster(flow := workflow(name="flow")(old), workflow(new))  # The second one declares the event.
+    run = cluster.start(flow, 0)
+    if is_sent:
+        cluster.interrupt(run, moved, "office")
+    cluster.send(paid, "key", 1)
+    deploy(cluster, new)
+    assert findings(run.migrate()) == ["timing:moved"] * is_sent
 
 
 def test_a_renamed_local_a_new_parameter_and_a_deadline_need_no_consent():
@@ -156,7 +192,7 @@ def test_an_argument_depends_on_the_declarations_that_its_code_uses(edit):
 
         return flow
 
-    cluster, run = restarted(declaring(), 0)
+    cluster, run = restarted(declaring(), 0, is_interrupted=True)
     deploy(cluster, declaring(**edit))
     assert findings(report := run.migrate())[0] == "value:total" and not report.moved
 

@@ -1,8 +1,9 @@
 """Retraces a run's own version and another one together, and collects where they differ."""
 
 from collections.abc import Iterable
+from typing import NamedTuple
 
-from konik.api.pb.enums_pb2 import ERROR
+from konik.api.pb.enums_pb2 import COMPLETED, ERROR
 from konik.api.pb.repairs_pb2 import Finding
 from konik.api.pb.retracing_pb2 import KeptRepair, TraceCursor
 from konik.api.pb.wf_run_pb2 import INTERRUPT, ThreadRun
@@ -190,12 +191,14 @@ class VersionComparison(Pass):
 
     def _compare_handlers(self, thread: ThreadRun) -> None:
         event = thread.interrupt_trigger_id.external_event_def_id.name
-        if kind_of_handler(self.own.plan, event) != kind_of_handler(self.new.plan, event):
+        old, new = (kind_of_handler(each.plan, event) for each in self.tracers)
+        if old != new and not (old and new and old.replies == new.replies and _was_instant(self.run, thread)):
             raise Untraceable(f"it has handled {event}, for which the new code has another kind of handler")
 
     def _compare_shields(self, record: PastStep, own: NodePlan, new: NodePlan) -> None:
         """A cancellation is raised at the first step outside clean-up, so that must be the same one."""
         is_cancelled = record.thread.aborted or record.pending is not None or outcomes.is_cancellation(record.failure)
+        is_cancelled = is_cancelled or self.run.wf_run.HasField("rewind")
         if is_cancelled and self._is_shielded(self.own, record, own) != self._is_shielded(self.new, record, new):
             raise Untraceable("the new code would have been cancelled at another step", findings.place_of(new))
 
@@ -209,9 +212,21 @@ def _effects(alarms: list[TraceCursor.Alarm]) -> list[tuple[int, int, bytes]]:
     return [(each.due_ms, each.kind, each.call) for each in sorted(alarms, key=lambda each: each.due_ms)]
 
 
-def kind_of_handler(plan: Plan, event: str) -> tuple[bool, bool] | None:
+class HandlerKind(NamedTuple):
+    replies: bool
+    is_concurrent: bool
+
+
+def kind_of_handler(plan: Plan, event: str) -> HandlerKind | None:
     found = (each for each in plan.entrypoint.spec.interrupt_defs if each.external_event_def_id.name == event)
-    return next(((each.replies, each.concurrent) for each in found), None)
+    return next((HandlerKind(each.replies, each.concurrent) for each in found), None)
+
+
+def _was_instant(run: Run, handler: ThreadRun) -> bool:
+    """A handler that has finished at once, without a step, has had no time in which to pause other threads."""
+    if handler.status != COMPLETED or handler.start_time != handler.end_time:
+        return False
+    return handler.current_node_position == 1 and version.WHOLE_REQUESTS.is_active(run.context.txn)
 
 
 def awaits_repair(last: PastStep) -> bool:

@@ -97,6 +97,8 @@ def _of_values_in_flight(run: Run, plan: Plan) -> Iterator[Finding]:
     if own.programs.document.get("classes") == plan.programs.document.get("classes"):
         return
     starts, awaited = reachability.entrypoints(own, own.entrypoint.interrupts.values()), set()
+    if run.wf_run.HasField("rewind"):
+        starts += reachability.entrypoints(own, [own.entrypoint.name])
     for last in history.last_records(run, is_complete=True):
         position = last.thread.thread_spec_name, last.plan.name
         # A failed or cancelled wait can start again, and has not taken the events that have come since.
@@ -120,9 +122,11 @@ def of_restart(run: Run, plan: Plan) -> Iterator[Finding]:
         yield from [findings.restarted()] if outcomes.parameters(plan) else ()
         return
     old, new = run.plan.programs.restart_arguments, plan.programs.restart_arguments
-    for name in (doubtful := [name for name in outcomes.parameters(plan) if old.may_differ(new, name)]):
+    has_handled = run.wf_run.earlier_threads > 0  # Nothing records whether those threads were only branches.
+    doubtful = [name for name in outcomes.parameters(plan) if old.may_differ(new, name, has_handled=has_handled)]
+    for name in doubtful:
         yield _finding(name, f"it has restarted with a `{name}` that the new code may have computed differently")
-    if not doubtful and old.may_differ_in_time(new):
+    if not doubtful and old.may_differ_in_time(new, has_handled=has_handled):
         text = "it has restarted, and the new code may have waited or looped differently before that"
         yield Finding(kind=Verdict.DIFFERS, text=text, consent="timing:restart")
 

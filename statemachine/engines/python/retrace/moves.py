@@ -30,6 +30,7 @@ from konik.statemachine.engines.python.retrace import (
     passes,
     readers,
     reordering,
+    rewinds,
     skips,
     workspace,
 )
@@ -49,12 +50,16 @@ from konik.statemachine.runs.wf_runs import FAILED as HAS_FAILED
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 
 _BUSY = "it has not finished handling a failure; try again"
+_REWINDING = "it has not finished a rewind; try again"
+_OTHER_COMPENSATIONS = "the pending compensations change"
 
 
 def migrate(run: Run, plan: Plan, request: RepairAction.Migrate, fuel: int = 0) -> RepairResult:
     """Does one slice of the move."""
     if (refusal := _refusal(run, plan, request)) is not None:
         return RepairResult(is_done=True, verdict=refusal)
+    if run.wf_run.HasField("rewind"):
+        return _during_rewind(run, plan, request, is_dry=False)
     # A cancelled move leaves its workspace, and after a deletion other code can get the version's numbers.
     code = plan.spec.fingerprint.encode() if version.JOB_QUEUES.is_active(run.context.txn) else b""
     space = workspace.for_command(run, request, code)
@@ -77,6 +82,8 @@ def preview(run: Run, plan: Plan, request: RepairAction.Migrate, space: Workspac
     """Does one slice of the judgement, and changes nothing but the workspace."""
     if (refusal := _refusal(run, plan, request)) is not None:
         return RepairResult(is_done=True, verdict=refusal)
+    if run.wf_run.HasField("rewind"):
+        return _during_rewind(run, plan, request, is_dry=True)
     if _is_outdated(run, space):
         space.clear()
     return _judge(run, plan, request, space, 0)[0]
@@ -105,9 +112,34 @@ def _refusal(run: Run, plan: Plan, request: RepairAction.Migrate) -> Verdict | N
         return findings.staying("it has failed" if status == ERROR else "it has ended")
     if run.migration is not None:
         return findings.staying("it has a migration plan")
-    if run.wf_run.HasField("rewind"):
-        return findings.staying("it has not finished a rewind; try again")
     return None
+
+
+def _during_rewind(run: Run, plan: Plan, request: RepairAction.Migrate, *, is_dry: bool) -> RepairResult:
+    """Moves the run with its rewind. The rewind occupies the stored workspace, so the history must fit in a slice."""
+    refusal = RepairResult(is_done=True, verdict=findings.staying(_REWINDING))
+    if request.from_now_on or not version.WHOLE_REQUESTS.is_active(run.context.txn):
+        return refusal
+    result, compared = _judge(run, plan, request, Workspace(b""), 0)
+    if compared is None or not result.verdict.moves or _disturbs_rewind(compared, result.verdict):
+        return refusal
+    if (waiting := rewinds.retraced_with(run, plan)) is None:
+        return refusal
+    if not is_dry:
+        _move(compared)
+        workspace.discard(run)
+        waiting.store(run)
+    return result
+
+
+def _disturbs_rewind(compared: VersionComparison, verdict: Verdict) -> bool:
+    """The operator has agreed to abandon exactly these steps, and to run exactly these compensations."""
+    return (
+        any(each.consent or each.text == _OTHER_COMPENSATIONS for each in verdict.findings)
+        or any(each.HasField("cut") or each.replaces for each in compared.new.cursors.values())
+        or compared.progress.has_skipped
+        or compared.progress.HasField("new_seed")
+    )
 
 
 def _is_outdated(run: Run, space: Workspace) -> bool:
@@ -226,6 +258,8 @@ def _conclude(compared: VersionComparison) -> bool:
     Returns False if failed code fails again. A further pass then runs it at its own time, and abandons nothing.
     """
     run, present = compared.run, compared.present()
+    if run.wf_run.HasField("rewind"):
+        rewinds.drop_kept_compensations(run, compared.tracers)
     passes.check(compared.own, present)
     lasts = [history.last_record(run, thread) for thread in present]
     for last in lasts:
@@ -401,7 +435,8 @@ def _compare_values(compared: VersionComparison, present: list[ThreadRun]) -> No
         after = compared.new.plan.threads[compared.new.cursors[number].thread_spec]
         continues = compared.new.cursors[number].HasField("cut")  # Its code assigns what the failed code never reached.
         for name in filter(before.variables.__contains__, after.variables):
-            if (old := own.show(number, name)) is not None:
+            # A rewind can bring back a value that has been deleted.
+            if (old := own.show(number, name)) is not None or compared.run.wf_run.HasField("rewind"):
                 _require_mask(name, before, after.types[name].masked)
             if old != new.show(number, name) and not (old is None and continues):
                 compared.add(findings.change(f"`{name}` changes", compared.new.trace.assigned.get(name, "")))
@@ -411,7 +446,7 @@ def _compare_values(compared: VersionComparison, present: list[ThreadRun]) -> No
             had, has = (Counter(str(entry[0]) for entry in each) for each in stacks)
             if compared.progress.has_skipped and has - had:
                 raise Untraceable(skips.COULD_COMPENSATE)
-            compared.add(findings.change("the pending compensations change"))
+            compared.add(findings.change(_OTHER_COMPENSATIONS))
     compared.run.context.fuel += own.meter.used + new.meter.used
 
 

@@ -3,18 +3,18 @@
 What handlers and operators have changed since is retraced on top of that heap. Anything that the rewind would lose
 needs a consent. If the present step cannot stop at once, or compensations are owed, the finished trace waits in the
 run's workspace. The step is cancelled, and the thread unwinds the compensations that it has registered since. The
-installation after that cannot fail.
+installation after that cannot fail. A move in the meantime replaces the waiting trace with that of the new code.
 """
 
 from collections.abc import Iterable, Iterator, MutableSequence
 from contextlib import contextmanager, nullcontext
 from hashlib import blake2b
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from konik.api.pb.enums_pb2 import COMPLETED, HALTED, TASK_RUNNING
 from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.repairs_pb2 import Finding, RepairAction, RepairResult
-from konik.api.pb.retracing_pb2 import KeptRepair, TraceCursor
+from konik.api.pb.retracing_pb2 import KeptRepair, RetracingProgress, TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
@@ -48,6 +48,7 @@ from konik.statemachine.engines.python.retrace.history import PastStep, Untracea
 from konik.statemachine.engines.python.retrace.passes import Pass
 from konik.statemachine.engines.python.retrace.tracer import BEFORE_STEP, Tracer
 from konik.statemachine.engines.python.retrace.workspace import Workspace
+from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.dataflow import CLOCK, local_name
 from konik.statemachine.plan.labels import label
 from konik.statemachine.programs.probe import ProbingSession
@@ -65,8 +66,9 @@ T = TypeVar("T")
 class _Rewinding(Pass):
     """The second tracer stops before the step at `progress.target`, and after that follows only handlers."""
 
-    def __init__(self, run: Run, space: Workspace) -> None:
-        super().__init__(run, space, run.plan, run.plan)
+    def __init__(self, run: Run, space: Workspace, plan: Plan) -> None:
+        super().__init__(run, space, plan, plan)
+        self._plan = plan
         self.own, self.earlier = self.tracers
 
     def on_record(self, record: PastStep) -> None:
@@ -101,7 +103,7 @@ class _Rewinding(Pass):
 
     def _changed(self) -> list[str]:
         """Returns the variables of the run's own trace whose values have changed since the last call."""
-        digests, last = _digests(self.own, self.run.plan.entrypoint.variables), self.progress.digests
+        digests, last = _digests(self.own, self._plan.entrypoint.variables), self.progress.digests
         names = [name for name in digests if digests[name] != last[name]]
         last.update(digests)
         return names
@@ -126,13 +128,12 @@ class _Rewinding(Pass):
 
     def _shared_digests(self) -> dict[str, bytes]:
         """Of what a handler can change. A helper's parameter can be the same object as a variable."""
-        body = self.run.plan.entrypoint
+        body = self._plan.entrypoint
         of_helpers = filter(local_name, body.spec.temporaries if self.own.is_faithful else ())
         return _digests(self.earlier, (*body.variables, *of_helpers)) if body.interrupts else {}
 
     def conclude(self) -> None:
         """Checks that the step can start again, and notes the variables from which its arguments must be recomputed."""
-        passes.check(self.own, self.present())
         main = self.earlier.cursors.get(0)
         if main is None or not main.HasField("cut") or main.state != BEFORE_STEP:
             raise Untraceable("that step was abandoned by an earlier repair, or is not in its present version")
@@ -155,7 +156,7 @@ class _Rewinding(Pass):
         target = run.node_run(run.threads[0], progress.target)
         _add(main.cut.changed, target.recomputed_from)
         changed = [*main.cut.changed, *kept.assigned_since(run, target.sequence)]
-        again = Recomputation(run, run.plan, main.thread_spec, main.node, changed)
+        again = Recomputation(run, self._plan, main.thread_spec, main.node, changed)
         for name in () if again.is_possible(0, self.earlier.reader()) else again.names:
             name = local_name(name) or name
             progress.findings.append(readers.overwritten(name, f"the step would get the earlier value of `{name}`"))
@@ -165,7 +166,7 @@ class _Rewinding(Pass):
 
     def _restart_sleep(self, main: TraceCursor) -> None:
         """The code before a sleep of a computed length has saved its end."""
-        again = Recomputation(self.run, self.run.plan, main.thread_spec, main.node, [CLOCK])
+        again = Recomputation(self.run, self._plan, main.thread_spec, main.node, [CLOCK])
         if again.is_possible(0, self.earlier.reader()):
             _add(main.cut.changed, [CLOCK])
         else:
@@ -195,10 +196,11 @@ def rewind(run: Run, request: RepairAction.Rewind, fuel: int) -> RepairResult:
     space = workspace.for_command(run, request)
     space.progress.target = space.progress.target or _target(run, request)
     try:
-        rewinding = _Rewinding(run, space)
+        rewinding = _Rewinding(run, space, run.plan)
         if not rewinding.advance(fuel):
             space.store(run)
             return rewinding.unfinished()
+        passes.check(rewinding.own, rewinding.present())
         rewinding.conclude()
         kept_count, owed = _compensations(rewinding)
     except Untraceable as reason:
@@ -323,8 +325,7 @@ def _begin(rewinding: _Rewinding, kept_count: int, *, has_owed: bool) -> None:
         return
     rewinding.workspace.store(run)
     live = ProbingSession(run.plan.programs.module, RunHost(run))
-    for edge in run.plan.programs.clauses[main.thread_spec_name].unwinding:
-        live.drop_items(0, edge.only_if, kept_count)
+    _drop_compensations(live, run.plan, kept_count)
     live.commit()
     run.wf_run.rewind.SetInParent()
     main.pending_failure.CopyFrom(failures.rewound())
@@ -332,6 +333,11 @@ def _begin(rewinding: _Rewinding, kept_count: int, *, has_owed: bool) -> None:
         failure_holds.lift(last)
     elif not last.plan.node.compensates:
         timeouts.cancel(last, main.pending_failure)
+
+
+def _drop_compensations(session: ProbingSession, plan: Plan, count: int) -> None:
+    for edge in plan.programs.clauses[plan.entrypoint.name].unwinding:
+        session.drop_items(0, edge.only_if, count)
 
 
 def _stops_at_once(last: PastStep) -> bool:
@@ -358,11 +364,20 @@ def takes_over(at: At) -> bool:
     if sink is not None:
         transitions.catch(at, sink)
         return True
-    space = workspace.stored(run)
-    assert space is not None, "a rewind has lost its trace"
-    _install(Tracer(run, run.plan, space.progress.traces[1], space.heaps[1]))
+    _install(_waiting(run).earlier)
     workspace.discard(run)
     return True
+
+
+class _Waiting(NamedTuple):
+    earlier: Tracer
+    progress: RetracingProgress
+
+
+def _waiting(run: Run) -> _Waiting:
+    space = workspace.stored(run)
+    assert space is not None, "a rewind has lost its trace"
+    return _Waiting(Tracer(run, run.plan, space.progress.traces[1], space.heaps[1]), space.progress)
 
 
 def _install(earlier: Tracer) -> None:
@@ -404,3 +419,36 @@ def _end_rewind(run: Run, main: ThreadRun) -> None:
     if main.halt_reasons:
         deadline.watch(run)
     wakeups.wake(run, 0)
+
+
+# A move during a rewind
+
+
+def drop_kept_compensations(run: Run, tracers: Iterable[Tracer]) -> None:
+    """Does to traces of the present what the start of the rewind has done to the run's heap."""
+    count = len(_stack(_waiting(run).earlier))
+    for tracer in tracers:
+        _drop_compensations(tracer.session, tracer.plan, count)
+
+
+def retraced_with(run: Run, plan: Plan) -> Workspace | None:
+    """Returns the waiting trace for another version, or None unless one slice shows that it is the same rewind."""
+    old, space = _waiting(run), Workspace(b"")
+    space.progress.target = old.progress.target
+    try:
+        new = _Rewinding(run, space, plan)
+        if not new.advance():
+            return None
+        new.conclude()
+        _compensations(new)
+    except Untraceable:
+        return None
+    before, after = ((label(each.node(each.cursors[0]).node), _stack(each)) for each in (old.earlier, new.earlier))
+    accepted, needed = ({finding.consent for finding in each.progress.findings} for each in (old, new))
+    return space if before == after and needed <= accepted else None
+
+
+def _stack(tracer: Tracer) -> list[list[VariableValue | None]]:
+    found = tracer.compensations(reader := tracer.reader(), 0)
+    tracer.run.context.fuel += reader.meter.used
+    return found
