@@ -136,6 +136,3 @@ def _missing_key(old: FirstValues, source: str, new: FirstValues, name: str) -> 
                 case ("item", _, str(key)):
                     used.add(key)
     return min(added & used, default=None)
-
-
-is_masked = masks.is_masked

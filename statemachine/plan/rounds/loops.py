@@ -95,14 +95,14 @@ class Version:
         return self._changers[name]
 
     @cached_property
-    def _changing(self) -> dict[str | int, int]:
+    def _changing(self) -> dict[Hashable, int]:
         """The bit set of the points that assign each name, or mutate each object."""
-        found, waiting = defaultdict[str | int, int](int), 0
+        found, waiting = defaultdict[Hashable, int](int), 0
         for point in self.graph.points:
             own = point.writes, self.objects.mutated.get(point, set())
             names, objects = self.cycles[point].changes if point.kind == "head" else own
             self.budget.spend(1 + len(names) + len(objects))
-            for each in names | objects:
+            for each in (*names, *objects):
                 found[each] |= 1 << point.number
             waiting |= (point.kind in ("head", "step")) << point.number
         for each in (*self.during_steps.names, *self.during_steps.objects):

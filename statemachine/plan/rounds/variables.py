@@ -2,7 +2,7 @@
 
 from typing import Literal
 
-from konik.statemachine.plan.rounds import counterparts, kept_values, steps
+from konik.statemachine.plan.rounds import counterparts, kept_values, masks, steps
 from konik.statemachine.plan.rounds.carry import Carried, Remark
 from konik.statemachine.plan.rounds.code import names_in, plain_name, shape
 from konik.statemachine.plan.rounds.first_values import CodeSlice, FirstValues, copied_name
@@ -53,7 +53,7 @@ class Variables:
         return *(self._report[name] for name in self.new.variables if name in self._report), *dropped
 
     def _list(self, kind: Literal["kept", "recomputed", "new"], name: str) -> None:
-        place, is_masked = self.after[name].place, kept_values.is_masked(self.new, name)
+        place, is_masked = self.after[name].place, masks.is_masked(self.new, name)
         source = "" if is_masked else self.new.version.lines.get(place, "")
         if not self.after.repeats_argument(name):
             self._report[name] = Carried(kind, plain_name(name), name, place, source, is_masked)
