@@ -457,6 +457,8 @@ class Comparison:
             planned = [each for each in planned if not each[-1].moves][:1] or planned
             if cluster.state() != state:
                 raise Violation("a dry run changes nothing", "the state has changed")
+        if len(planned) > 1 and self._advances_parent(migrations):
+            planned.reverse()
         for id, migrate, expected in planned:
             verdicts.append(verdict := cluster.migrate(id, migrate))
             if expected not in (None, verdict):
@@ -469,6 +471,15 @@ class Comparison:
                 raise Violation("a run that stays is untouched", "the state has changed")
         worst = max(verdicts, key=lambda each: each.kind)
         return Verdict(kind=worst.kind, moves=worst.moves, findings=[it for each in verdicts for it in each.findings])
+
+    def _advances_parent(self, migrations):
+        """Whether a child finishes by its move. Its parent must then move first, as in a deploy, to be judged here."""
+        cluster, snapshot = self.cluster, self.cluster.snapshot()
+        for each in migrations[:-1]:
+            cluster.migrate(*each)
+        has_finished = not all(is_live(cluster.run(id)) for id, _ in migrations[:-1])
+        cluster.restore(snapshot)
+        return has_finished
 
     def _check_consents(self, migrations, before, index):
         """No twin says how such a run ends. It must move, keep the laws, and continue without an internal error."""

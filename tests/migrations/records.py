@@ -61,6 +61,10 @@ SEEN = _listed(
     {"a call keeps its inputs; the worker compares them": "TaskRun.input_variables TaskRun.task_def_revision"}
 )
 """These may differ in a call that a worker had seen by then."""
+RAISED = _listed(
+    {"the old code has raised it; the heap's exception is compared": "Failure.classes Failure.text Failure.content"}
+)
+"""These may differ in the record of a program whose failure had been replaced, or had reached a clause or `finally`."""
 GRANTED = _listed({"they have decided its place in line": "Permit.cost Permit.priority Permit.share Permit.weight"})
 """These may differ in the permits of a claim that had been granted by then."""
 COUNTED = _listed(
@@ -159,6 +163,19 @@ class Records:
             if (is_log and each.id.position) or each.HasField("abandoned") or each.HasField("continuation"):
                 run, thread, first = place(each.id)
                 found |= {(run, thread, it) for it in (first, *range(first, each.abandoned.resumes_at))}
+        return found | self.raised_again.keys()
+
+    @cached_property
+    def raised_again(self):
+        """If a fix removes the failed clause that had caught a step's failure, a further NodeRun raises that again.
+
+        The place of each such NodeRun, with the step's own.
+        """
+        found, records = {}, {place(each.id): each for each in self["PART_NODE_RUN"]}
+        for (run, thread, position), each in records.items():
+            if each.continuation.HasField("failure") and (again := records.get((run, thread, position + 1))):
+                if again.WhichOneof("node_type") not in (None, "entrypoint"):
+                    found[place(again.id)] = records[run, thread, each.continuation.replaces_from - 1]
         return found
 
     @cached_property
@@ -291,6 +308,9 @@ class Records:
             return frozenset() if before.status in OPEN else PAST
         if table == "PART_NODE_RUN" and self.is_of_version_2 and not before.HasField("end_time"):
             return frozenset(["ExternalEventNodeRun.offer_is_held"])  # See `_has_offer`.
+        if table == "PART_NODE_RUN" and before.WhichOneof("node_type") in (None, "entrypoint"):
+            if before.failures[1:] or any(each.was_properly_handled for each in before.failures):
+                return PAST | RAISED
         before = getattr(before, "thread_run", before)
         is_over = table != "PART_WF_RUN" and hasattr(before, "end_time") and before.HasField("end_time")
         return PAST if is_over else frozenset()
@@ -323,6 +343,8 @@ def differences(run, twin, before):
                         continue
                     if name in POSITIONS and _is_same_position(run, twin, found, expected):
                         continue
+                    if name == "Failure.was_properly_handled" and one in run.raised_again.values():
+                        continue
                     if name == "UserTaskRun.results" and _is_fuller_answer(before.rows[table].get(key), one, other):
                         continue
                     if name in _RECEIPTS and found in _late_receipts(run, before):
@@ -351,6 +373,7 @@ def _is_fuller_answer(before, form, twin):
 
 
 def _is_same_position(run, twin, found, expected):
+    found = next((step.id.position for at, step in run.raised_again.items() if at[2] == found), found)
     if any(at[2] == found for at in run.abandoned) and any(at[2] == expected for at in twin.abandoned):
         return True
     return any((one[2], other[2]) == (found, expected) for one, other in zip(run.steps, twin.steps, strict=False))

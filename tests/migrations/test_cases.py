@@ -251,6 +251,21 @@ CASES = {
         "try:\n    for each in parallel(range(1)):\n        slow(1)\nexcept Exception:\n    note(key)",
         [(60, "crash"), (3_660, MOVE)],
     ),
+    "another error for a cleanup that has followed a hold": (
+        "try:\n    raise ValueError(key)\nfinally:\n    paid.wait(key)",
+        "try:\n    raise KeyError(key)\nfinally:\n    paid.wait(key)",
+        [(3_660, MOVE)],
+    ),
+    "another error in a branch whose hold an abort has ended": (
+        "def one() -> None:\n    raise ValueError(key)\ntry:\n    first(one, one)\nfinally:\n    paid.wait(key)",
+        "def one() -> None:\n    raise KeyError(key)\ntry:\n    first(one, one)\nfinally:\n    paid.wait(key)",
+        [(60, "abort"), (120, MOVE)],
+    ),
+    "a business error that a failing clause no longer catches": (
+        "try:\n    ask(Review, group='sales', deadline=timedelta(minutes=1))\nexcept Exception:\n    letter = key[9]",
+        "try:\n    ask(Review, group='sales', deadline=timedelta(minutes=1))\nexcept KeyError:\n    letter = key[9]",
+        [(60, MOVE)],
+    ),
 }
 STAYING = [name for name in CASES if name.startswith("a failed")]
 
@@ -354,3 +369,71 @@ def test_a_new_clause_ends_the_hold_of_a_child_whose_failure_it_catches(call, ca
     versions = (Version(each.replace("@workflow", f"{HOLDING_CHILDREN}@workflow")) for each in sources)
     cluster = moved(versions, (60, "crash"), (time_s, MOVE))
     assert [each.task for each in cluster.calls] == ["slow", *["note"] * (caught == "Exception")]
+
+
+@pytest.mark.parametrize("call", ["child(key)", "middle(key)", "for each in parallel(range(1)): child(key)"])
+@pytest.mark.parametrize("minutes", [(10, 20), (20, 10)])
+def test_the_hold_of_a_child_gets_the_new_deadline_of_its_parent(call, minutes):
+    sources = (version(call, f"deadline=timedelta(minutes={each})").source for each in minutes)
+    versions = (Version(each.replace("@workflow", f"{HOLDING_CHILDREN}@workflow")) for each in sources)
+    cluster = moved(versions, (60, "crash"), (120, MOVE))
+    (hold,) = (each.hold for each in cluster.records().steps.values() if each.HasField("hold"))
+    assert hold.until.ToMilliseconds() == cluster.started_ms + minutes[1] * 60_000
+
+
+@pytest.mark.parametrize("body", ["paid.wait(key)", "pass"])
+@pytest.mark.parametrize("order", [list, reversed])
+def test_holds_are_turned_on_or_off_in_cleanup_after_two_aborts(body, order):
+    options = order(["", "hold_failures=timedelta(hours=1)"])
+    versions = (version(f"try:\n    {body}\nfinally:\n    slow(1)", each) for each in options)
+    cluster = moved(versions, (60, "abort"), (120, "abort"), (180, MOVE), (240, "crash"))
+    assert cluster.run().HasField("end_time")
+
+
+@pytest.mark.parametrize(
+    ("start", "script", "held"),
+    [
+        ("try:\n    paid.wait(key)\nexcept BaseException:\n    pass", [(120, MOVE), (180, "crash")], 1),
+        ("", [(120, "crash"), (120, MOVE)], 0),
+    ],
+)
+def test_holds_are_turned_on_in_a_cleanup_that_no_abort_has_started(start, script, held):
+    body = f"{start}\ntry:\n    note(key)\nfinally:\n    slow(1)"
+    versions = (version(body, each) for each in ("", "hold_failures=timedelta(hours=1)"))
+    assert moved(versions, (60, "abort"), *script).run().threads_held == held
+
+
+CLEANUP = "try:\n    slow(1)\nfinally:\n    paid.wait(key)"
+
+
+@pytest.mark.parametrize(
+    ("body", "classes"),
+    [
+        (CLEANUP, ("KeyError", "Exception")),
+        (CLEANUP, ("Exception", "KeyError")),
+        (f"for each in parallel(range(1)):\n{indent(CLEANUP, '    ')}", ("KeyError", "Exception")),
+        (f"for each in parallel(range(1)):\n{indent(CLEANUP, '    ')}", ("Exception", "KeyError")),
+        (CLEANUP.replace("slow(1)", "letter = key[9]"), ("Exception", "KeyError")),
+    ],
+)
+def test_a_clause_that_decides_on_a_hold_before_the_present_cleanup_needs_a_consent(body, classes):
+    bodies = (f"try:\n{indent(body, '    ')}\nexcept {each}:\n    note(key)" for each in classes)
+    versions = tuple(version(each, "hold_failures=timedelta(minutes=5)") for each in bodies)
+    comparison = replayed(Case(versions, ((60, "crash"), (420, MOVE))), [KEY], scripts.close)
+    assert [violation for _, violation in comparison.failures] == []
+    assert comparison.counts["moved with consent"] == 1
+
+
+@pytest.mark.parametrize(("minutes", "outcome"), [(10, "moved with consent"), (30, "moved")])
+def test_a_fix_after_the_deadline_needs_a_consent_or_a_later_deadline(minutes, outcome):
+    old = version("letter = key[9]\nnote(letter)", "deadline=timedelta(minutes=10)")
+    new = version("letter = key[0]\nnote(letter)", f"deadline=timedelta(minutes={minutes})")
+    comparison = replayed(Case((old, new), ((900, MOVE),)), [KEY], scripts.close)
+    assert [violation for _, violation in comparison.failures] == []
+    assert comparison.counts[outcome] == 1
+
+
+def test_a_parent_moves_with_a_child_that_finishes_by_its_move():
+    children = (f"@workflow\ndef child(key: str) -> None:\n    paid.wait({each})\n" for each in ("'other'", "key"))
+    versions = (Version(version("child(key)", "").source.replace("@workflow", f"{each}@workflow")) for each in children)
+    assert moved(versions, (60, "send", "paid", "first"), (120, MOVE)).run().HasField("end_time")

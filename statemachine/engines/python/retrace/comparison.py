@@ -114,7 +114,11 @@ class VersionComparison(Pass):
                 raise Untraceable(f"it has already {done} after its code failed", findings.place_of(record.plan))
         is_retried = self.own.is_faithful and cleanups.has_failed_at(record)
         may_cut = is_retried or (record.thread.number not in self.progress.still_failing and _can_give_up(record))
+        had_crashed = new.has_crashed or own.has_crashed
         after = matching.follow(self.new, record, before.request, may_cut=may_cut)
+        if new.has_crashed and not had_crashed and after.request is not None and self.new.plan.hold_ms:
+            if version.WHOLE_REQUESTS.is_active(self.run.context.txn):
+                self.add(held_failures.would_be_held(record))
         if is_retried:
             cleanups.repeat(record, self.new, after)
         if after.has_clause != before.has_clause:

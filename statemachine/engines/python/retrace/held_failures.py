@@ -1,6 +1,7 @@
 """Says what another hold time or deadline means for a run's failures. `installation.py` applies it."""
 
 from collections.abc import Iterator, Sequence
+from itertools import islice
 from typing import Final
 
 from konik.api.pb.enums_pb2 import ERROR
@@ -22,6 +23,8 @@ from konik.statemachine.storage.encoding import milliseconds
 
 _ENDS_HOLD: Final = "a deadline has passed, and ends the hold"
 _AFTER_HOLD: Final = "the new deadline does not apply to an earlier hold"
+_SEARCHED_MAX: Final = 3 * limits.THREADS_RETRACED_MAX
+"""The threads of a run and its descendants among which a move looks for holds."""
 
 
 def compare(record: PastStep, own: Tracer, new: Tracer, *, has_crashed: bool) -> Iterator[Finding]:
@@ -33,13 +36,35 @@ def compare(record: PastStep, own: Tracer, new: Tracer, *, has_crashed: bool) ->
     if record.node_run.HasField("hold"):
         yield from _compare_deadlines(record, own, new)
         yield from _compare_clauses(record, own, new)
+    elif _has_lost_clause(record, own, new):
+        yield would_be_held(record)
+
+
+def would_be_held(record: PastStep) -> Finding:
+    finding = findings.timing(record.plan)
+    finding.text = "the new code would have held a failure that the run has already raised"
+    return finding
+
+
+def _has_lost_clause(record: PastStep, own: Tracer, new: Tracer) -> bool:
+    """Returns whether the step's error has gone without a hold for a clause that the new code lacks."""
+    cursor, failure = new.cursors[record.thread.number], record.failure
+    if not new.plan.hold_ms or failure is None or failures.status_of(failure) != ERROR:
+        return False
+    is_raised = not record.is_last or record.thread.status in TERMINAL
+    is_there = (cursor.state, cursor.position) == (AT_STEP, record.position)
+    return is_raised and is_there and _catches(own, record) and not _catches(new, record)
 
 
 def _compare_clauses(record: PastStep, own: Tracer, new: Tracer) -> Iterator[Finding]:
-    """The trace never raises a failure that another one has replaced in its hold, or at which a pause keeps it."""
+    """The trace never raises a failure that another one has replaced in its hold, or at which a pause keeps it.
+
+    Nor does it notice that a hold has delayed the clean-up on the way to the new clause.
+    """
     outcome = record.node_run.hold.outcome
     is_unraised = outcome == FailureHold.CANCELLED or (record.is_last and record.thread.status not in TERMINAL)
-    if outcome and is_unraised and _catches(new, record) and not _catches(own, record):
+    is_delayed = outcome in (FailureHold.EXPIRED, FailureHold.RELEASED) and record.run.wf_run.status not in TERMINAL
+    if outcome and (is_unraised or is_delayed) and _catches(new, record) and not _catches(own, record):
         is_rescued = outcome in (FailureHold.RETRIED, FailureHold.SKIPPED)
         yield findings.rescued(record.plan) if is_rescued else findings.timing(record.plan)
 
@@ -81,16 +106,36 @@ def newly_caught(lasts: Sequence[PastStep], own: Tracer, new: Tracer) -> Iterato
     if not version.WHOLE_REQUESTS.is_active(own.run.context.txn):
         return
     kept = [each for each in lasts if not new.cursors[each.thread.number].HasField("cut")]
-    pending = [(it, it) for it in kept if failure_holds.is_held(it) or _awaits_under_new_clause(it, own, new)]
-    for last, step in pending:
-        if failure_holds.is_held(step):
-            if _catches(new, last, step) and not _catches(own, last, step):
-                yield last, step
-        elif _awaits_child(step) and (child := child_wf.child_of(step)) is not None and child.plan.semantics is PYTHON:
-            pending += ((last, each) for each in history.last_records(child, is_complete=True))
-            if len(pending) > len(kept) + limits.THREADS_RETRACED_MAX:
-                text = "it waits for too many child workflows and branches under a new `except`; try again later"
-                raise Untraceable(text, findings.place_of(last.plan))
+    affected = [each for each in kept if failure_holds.is_held(each) or _awaits_under_new_clause(each, own, new)]
+    for count, (last, step) in enumerate(_with_children(affected)):
+        if count == _SEARCHED_MAX:
+            text = "it waits for too many child workflows and branches under a new `except`; try again later"
+            raise Untraceable(text, findings.place_of(last.plan))
+        if failure_holds.is_held(step) and _catches(new, last, step) and not _catches(own, last, step):
+            yield last, step
+
+
+def of_children_with_new_times(lasts: Sequence[PastStep], own: Tracer, new: Tracer) -> list[PastStep]:
+    """Returns the held steps of awaited child workflows, if a time limit of the run changes.
+
+    A hold beyond the search still ends at the right time. It only shows the old one until then.
+    """
+    is_same = all(own.cursors[each.thread.number].alarms == new.cursors[each.thread.number].alarms for each in lasts)
+    if is_same or not version.WHOLE_REQUESTS.is_active(own.run.context.txn):
+        return []
+    found = islice(_with_children(lasts), _SEARCHED_MAX)
+    return [step for last, step in found if step is not last and failure_holds.is_held(step)]
+
+
+def _with_children(lasts: Sequence[PastStep]) -> Iterator[tuple[PastStep, PastStep]]:
+    """Pairs each step with itself, and with the current steps of the child workflow that it awaits, at any depth."""
+    pending = [(last, iter([last])) for last in lasts]
+    for last, steps in pending:
+        for step in steps:
+            yield last, step
+            child = child_wf.child_of(step) if _awaits_child(step) else None
+            if child is not None and child.plan.semantics is PYTHON:
+                pending.append((last, history.last_records(child, is_complete=True)))
 
 
 def _awaits_child(step: PastStep) -> bool:
@@ -141,9 +186,14 @@ def compare_run_deadlines(own: Tracer, new: Tracer, earlier: Sequence[Finding]) 
         return
     run, times = own.run, {_run_deadline_ms(own), _run_deadline_ms(new)}
     end_ms = milliseconds(run.wf_run.end_time) or run.now_ms
+    continues = any(each.HasField("cut") for each in new.cursors.values())
+    if continues and run.wf_run.status == ERROR and end_ms < _run_deadline_ms(new) <= run.now_ms:
+        text = "its deadline has passed since it failed, so it would time out at once"
+        yield Finding(kind=Verdict.DIFFERS, text=text, consent="timing:deadline")
+        return
     if len(times) == 1 or min(times) > end_ms or any(each.consent.startswith("timing:") for each in earlier):
         return
-    if any(each.HasField("cut") for each in new.cursors.values()) and _run_deadline_ms(new) > run.now_ms:
+    if continues and _run_deadline_ms(new) > run.now_ms:
         return  # The run continues from its failure, and has time left.
     if becomes_overdue(own, new) or not any(each.text in (_ENDS_HOLD, _AFTER_HOLD) for each in earlier):
         text = "its deadline changes, and the old or the new one has passed"

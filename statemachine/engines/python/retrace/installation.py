@@ -22,7 +22,7 @@ from konik.statemachine.engines.python.live import (
     timeouts,
     transitions,
 )
-from konik.statemachine.engines.python.live.control import failure_holds, handler_failures
+from konik.statemachine.engines.python.live.control import abort, failure_holds, handler_failures
 from konik.statemachine.engines.python.live.steps import STEPS
 from konik.statemachine.engines.python.retrace import findings, history, open_steps, outcomes
 from konik.statemachine.engines.python.retrace.history import PastStep
@@ -38,6 +38,9 @@ from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import set_timestamp
 from konik.statemachine.storage.tables import VARIABLES, variable_part
 from konik.statemachine.timing import timers
+
+_CLEANUP_STEPS_MAX = 32
+"""A longer clean-up is taken to be that of the abort which its thread has raised."""
 
 
 def abandon(last: PastStep, cut: TraceCursor.Cut) -> None:
@@ -109,9 +112,24 @@ def carry_over(last: PastStep, old: Tracer, new: Tracer) -> None:
             change_step(last, node)  # A handler has failed after the result was stored.
         if failure_holds.is_held(last):
             _change_hold(current_node(last.run, last.thread), cursor, hold_ms)
-        if bool(hold_ms) != bool(new.plan.hold_ms):
-            failure_holds.review_abort(current_node(last.run, last.thread))
+        if last.thread.aborted and bool(hold_ms) != bool(new.plan.hold_ms):  # Only a version with holds notes that.
+            at = current_node(last.run, last.thread)
+            failure_holds.set_unwinding(at, not hold_ms and _is_raising_abort(at))
     last.run.save_node_run(node_run)
+
+
+def _is_raising_abort(at: At) -> bool:
+    """Returns whether the thread has raised an abort, and has taken only steps of clean-up since."""
+    first = 0 if at.thread.number else history.first_position(at.run)
+    positions = range(at.thread.current_node_position, first, -1)
+    for step in (history.record(at.run, at.thread, each) for each in positions[:_CLEANUP_STEPS_MAX]):
+        if any("Aborted" in each.classes for each in step.node_run.failures):
+            return True
+        node = step.plan.node
+        is_cleanup = abort.is_cleanup(at) if step.is_last else node.shielded or node.HasField("shielded_if")
+        if not is_cleanup and step.plan.kind not in ("nop", "entrypoint"):
+            return False
+    return len(positions) > _CLEANUP_STEPS_MAX and not abort.is_pending(at.thread)
 
 
 def change_step(last: PastStep, request: NodePlan) -> None:
@@ -129,6 +147,10 @@ def _change_hold(at: At, cursor: TraceCursor, old_hold_ms: int) -> None:
     for alarm in cursor.alarms if cursor.state == AT_STEP else ():
         if alarm.kind == Alarm.DEADLINE:
             set_timestamp(at.node_run.deadline, alarm.due_ms)
+    retime_hold(at, old_hold_ms)
+
+
+def retime_hold(at: At, old_hold_ms: int) -> None:
     rescuable = failure_holds.is_of_code(at) or rescue.is_possible(at)
     failure_holds.retime(at, failure_holds.start_of(at, old_hold_ms), rescuable=rescuable)
 

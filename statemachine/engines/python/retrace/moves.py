@@ -468,6 +468,7 @@ def _move(compared: VersionComparison) -> None:
     repairs.record(run, lasts[0].node_run, repair)
     is_overdue = held_failures.becomes_overdue(compared.own, new)
     caught = [held for _, held in held_failures.newly_caught(lasts, compared.own, new)]
+    retimed = held_failures.of_children_with_new_times(lasts, compared.own, new)
     undisturbed = {last.thread.number for last in lasts if _keeps_precedence(last, cursors[last.thread.number])}
     for last in lasts:
         if cursors[last.thread.number].HasField("cut"):
@@ -484,6 +485,8 @@ def _move(compared: VersionComparison) -> None:
     for last in lasts:
         if not cursors[last.thread.number].HasField("cut"):
             installation.carry_over(last, compared.own, new)
+    for held in retimed:
+        installation.retime_hold(held, held.run.plan.hold_ms)
     for held in caught:
         failure_holds.lift(history.last_record(held.run, held.thread))
         if held.run is not run:

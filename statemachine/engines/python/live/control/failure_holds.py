@@ -118,17 +118,10 @@ def follow_unwinding(at: At) -> None:
     if at.thread.is_unwinding:
         return
     if "Aborted" in failure.classes and run.plan.hold_ms:
-        _set_unwinding(at, True)
+        set_unwinding(at, True)
     elif (source := _source(at)) is not None and source.is_unwinding:
         if not will_be_caught(run, at.thread, at.plan, failure):
-            _set_unwinding(at, True)
-
-
-def review_abort(at: At) -> None:
-    """Call it when a move turns holds on or off. Only a version with holds notes that an abort is being raised."""
-    if at.thread.aborted and not abort.is_pending(at.thread):
-        is_raising = any("Aborted" in each.classes for each in at.node_run.failures) or abort.is_cleanup(at)
-        _set_unwinding(at, is_raising and at.run.plan.hold_ms > 0)
+            set_unwinding(at, True)
 
 
 def _source(at: At) -> ThreadRun | None:
@@ -145,10 +138,10 @@ def _source(at: At) -> ThreadRun | None:
 def on_step_while_unwinding(at: At) -> None:
     """A step outside clean-up shows that the thread has discarded its failure, for example by `return` in `finally`."""
     if not abort.is_cleanup(at):
-        _set_unwinding(at, False)
+        set_unwinding(at, False)
 
 
-def _set_unwinding(at: At, is_unwinding: bool) -> None:
+def set_unwinding(at: At, is_unwinding: bool) -> None:
     at.thread.is_unwinding = is_unwinding
     threads.save(at.run, at.thread)
 
@@ -225,7 +218,7 @@ def end(at: At, outcome: FailureHold.Outcome) -> None:
     """Ends the hold. The thread acts on the outcome in its turn."""
     _close(at, outcome)
     if outcome in (FailureHold.RELEASED, FailureHold.EXPIRED):
-        _set_unwinding(at, True)
+        set_unwinding(at, True)
     turns.record(at, at.run.context.next_arrival())
     wakeups.wake(at.run, at.thread.number)
 
@@ -244,7 +237,7 @@ def release_if_aborted(at: At) -> None:
     above = (each for each in _above(at.run, at.thread) if each.run is at.run)
     if abort.is_pending(at.thread) or any(abort.is_pending(each.thread) and abort.is_cleanup(each) for each in above):
         cancel(at)
-        _set_unwinding(at, True)
+        set_unwinding(at, True)
 
 
 def _close(at: At, outcome: FailureHold.Outcome) -> None:
