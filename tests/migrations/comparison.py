@@ -596,11 +596,9 @@ def _fixed_failures(before, after, lifts):
 
 
 def _has_delayed(held, failed):
-    """Whether a branch, handler or child workflow has held the failure until its time was over, and passed it on."""
-    if held.hold.outcome != held.hold.EXPIRED or place(held.id)[:2] == place(failed.id)[:2]:
-        return False
-    is_meanwhile = failed.arrival_time.seconds <= held.hold.until.seconds <= failed.end_time.seconds
-    return is_meanwhile and held.failures[0].failure_name == failed.failures[0].failure_name
+    """Whether a step has held the failure until its time was over, before a parent or `finally` raised it again."""
+    is_earlier = held.hold.outcome == held.hold.EXPIRED and held.hold.until.seconds <= failed.end_time.seconds
+    return is_earlier and held.failures[0].failure_name == failed.failures[0].failure_name
 
 
 def _is_old(failed, cluster):

@@ -64,7 +64,7 @@ SEEN = _listed(
 RAISED = _listed(
     {"the old code has raised it; the heap's exception is compared": "Failure.classes Failure.text Failure.content"}
 )
-"""These may differ in the record of a program whose failure had been replaced, or had reached a clause or `finally`."""
+"""These may differ in the records of an error of the code that the run had left behind by then."""
 GRANTED = _listed({"they have decided its place in line": "Permit.cost Permit.priority Permit.share Permit.weight"})
 """These may differ in the permits of a claim that had been granted by then."""
 COUNTED = _listed(
@@ -292,6 +292,13 @@ class Records:
         held = [each.id for each in self["PART_WF_RUN"] if each.thread_runs[0].halt_reasons or each.concurrent_handlers]
         return {key for key, each in self.rows["TIMER"].items() if each.wf_run_deadline in held}
 
+    @cached_property
+    def _past_errors(self):
+        """The messages of the errors of code that were replaced in a hold, or have reached a clause or `finally`."""
+        raised = (each.failures for each in self["PART_NODE_RUN"] if each.failures)
+        past = (first for first, *later in raised if later or first.was_properly_handled)
+        return {each.message for each in past if each.failure_name == "VAR_ERROR"}
+
     def exempt(self, table, key, now):
         """Returns the further fields that may differ in a record, given that this was the state before the move."""
         if (before := self.rows[table].get(key)) is None:
@@ -308,10 +315,11 @@ class Records:
             return frozenset() if before.status in OPEN else PAST
         if table == "PART_NODE_RUN" and self.is_of_version_2 and not before.HasField("end_time"):
             return frozenset(["ExternalEventNodeRun.offer_is_held"])  # See `_has_offer`.
-        if table == "PART_NODE_RUN" and before.WhichOneof("node_type") in (None, "entrypoint"):
-            if before.failures[1:] or any(each.was_properly_handled for each in before.failures):
-                return PAST | RAISED
         before = getattr(before, "thread_run", before)
+        if table in ("PART_NODE_RUN", "PART_INACTIVE_THREAD_RUN"):
+            raised = before.failures[:1] if table == "PART_NODE_RUN" else [before.failure]
+            if any(each.message in self._past_errors for each in raised):
+                return PAST | RAISED
         is_over = table != "PART_WF_RUN" and hasattr(before, "end_time") and before.HasField("end_time")
         return PAST if is_over else frozenset()
 

@@ -266,6 +266,16 @@ CASES = {
         "try:\n    ask(Review, group='sales', deadline=timedelta(minutes=1))\nexcept KeyError:\n    letter = key[9]",
         [(60, MOVE)],
     ),
+    "a clause for a failure that a cleanup raises again when its hold expires": (
+        "try:\n    slow(1)\nfinally:\n    note(key)",
+        "try:\n    try:\n        slow(1)\n    finally:\n        note(key)\nexcept Exception:\n    paid.wait(key)",
+        [(60, "crash"), (3_660, MOVE)],
+    ),
+    "another error in a branch whose failure was caught": (
+        "try:\n    for each in parallel(range(1)):\n        number = int(key)\nexcept Exception:\n    paid.wait(key)",
+        "try:\n    for each in parallel(range(1)):\n        number = ord(key)\nexcept Exception:\n    paid.wait(key)",
+        [(60, MOVE)],
+    ),
 }
 STAYING = [name for name in CASES if name.startswith("a failed")]
 
@@ -404,6 +414,7 @@ def test_holds_are_turned_on_in_a_cleanup_that_no_abort_has_started(start, scrip
 
 
 CLEANUP = "try:\n    slow(1)\nfinally:\n    paid.wait(key)"
+CLEANUP_OF_CODE = CLEANUP.replace("slow(1)", "letter = key[9]")
 
 
 @pytest.mark.parametrize(
@@ -413,7 +424,9 @@ CLEANUP = "try:\n    slow(1)\nfinally:\n    paid.wait(key)"
         (CLEANUP, ("Exception", "KeyError")),
         (f"for each in parallel(range(1)):\n{indent(CLEANUP, '    ')}", ("KeyError", "Exception")),
         (f"for each in parallel(range(1)):\n{indent(CLEANUP, '    ')}", ("Exception", "KeyError")),
-        (CLEANUP.replace("slow(1)", "letter = key[9]"), ("Exception", "KeyError")),
+        (CLEANUP_OF_CODE, ("Exception", "KeyError")),
+        (f"for each in parallel(range(1)):\n{indent(CLEANUP_OF_CODE, '    ')}", ("KeyError", "Exception")),
+        (f"for each in parallel(range(1)):\n{indent(CLEANUP_OF_CODE, '    ')}", ("Exception", "KeyError")),
     ],
 )
 def test_a_clause_that_decides_on_a_hold_before_the_present_cleanup_needs_a_consent(body, classes):

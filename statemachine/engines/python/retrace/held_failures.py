@@ -7,7 +7,7 @@ from typing import Final
 from konik.api.pb.enums_pb2 import ERROR
 from konik.api.pb.node_run_pb2 import Failure, FailureHold, Repair
 from konik.api.pb.repairs_pb2 import Finding, Verdict
-from konik.api.pb.wf_run_pb2 import CHILD
+from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import requests, task_groups
 from konik.statemachine.engines.python.live.control import failure_holds
@@ -16,6 +16,7 @@ from konik.statemachine.engines.python.retrace import findings, history
 from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
 from konik.statemachine.engines.python.retrace.tracer import AT_STEP, Tracer
 from konik.statemachine.plan.compiled import PYTHON
+from konik.statemachine.plan.labels import label
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.wf_runs import TERMINAL
@@ -38,12 +39,19 @@ def compare(record: PastStep, own: Tracer, new: Tracer, *, has_crashed: bool) ->
         yield from _compare_clauses(record, own, new)
     elif _has_lost_clause(record, own, new):
         yield would_be_held(record)
+    elif has_crashed and new.plan.hold_ms and record.plan.kind != "nop":
+        # The error of a branch's code has led to this clean-up, and no record says which clause it needs.
+        if _has_further_clause(record.run.parent(record.thread), own, new):
+            yield would_be_held(record)
 
 
 def would_be_held(record: PastStep) -> Finding:
-    finding = findings.timing(record.plan)
-    finding.text = "the new code would have held a failure that the run has already raised"
-    return finding
+    return _other_hold(record, "the new code would have held a failure that the run has already raised")
+
+
+def _other_hold(record: PastStep, text: str) -> Finding:
+    consent = f"timing:{label(record.plan.node).name or 'hold'}"
+    return Finding(kind=Verdict.DIFFERS, text=text, place=findings.place_of(record.plan), consent=consent)
 
 
 def _has_lost_clause(record: PastStep, own: Tracer, new: Tracer) -> bool:
@@ -66,7 +74,8 @@ def _compare_clauses(record: PastStep, own: Tracer, new: Tracer) -> Iterator[Fin
     is_delayed = outcome in (FailureHold.EXPIRED, FailureHold.RELEASED) and record.run.wf_run.status not in TERMINAL
     if outcome and (is_unraised or is_delayed) and _catches(new, record) and not _catches(own, record):
         is_rescued = outcome in (FailureHold.RETRIED, FailureHold.SKIPPED)
-        yield findings.rescued(record.plan) if is_rescued else findings.timing(record.plan)
+        text = "the new code would have caught a failure that the run has held"
+        yield findings.rescued(record.plan) if is_rescued else _other_hold(record, text)
 
 
 def _compare_periods(record: PastStep, own: Tracer, new: Tracer, *, has_crashed: bool) -> Iterator[Finding]:
@@ -143,15 +152,20 @@ def _awaits_child(step: PastStep) -> bool:
 
 
 def _awaits_under_new_clause(last: PastStep, own: Tracer, new: Tracer) -> bool:
+    return _awaits_child(last) and _has_further_clause(last.thread, new, own)
+
+
+def _has_further_clause(thread: ThreadRun | None, one: Tracer, other: Tracer) -> bool:
+    """Returns whether only the first version has some `except` clause around the thread's step, or above it."""
+
     def caught(tracer: Tracer, number: int) -> set[tuple[str, ...]]:
         cursor = tracer.cursors[number]
         return {tuple(each.classes) for each in tracer.plan.programs.clauses[cursor.thread_spec].around(cursor.node)}
 
-    thread = last.thread if _awaits_child(last) else None
-    while thread is not None and thread.number in new.cursors:
-        if caught(new, thread.number) - caught(own, thread.number):
+    while thread is not None and thread.number in one.cursors and thread.number in other.cursors:
+        if caught(one, thread.number) - caught(other, thread.number):
             return True
-        thread = last.run.parent(thread)
+        thread = one.run.parent(thread)
     return False
 
 
