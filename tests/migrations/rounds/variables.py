@@ -106,6 +106,17 @@ class FirstValues:
         read |= {_root(node.target)} if isinstance(node, ast.AugAssign) else set()
         return read <= self.known | CONSTANTS
 
+    def _is_computation(self, attempt):
+        """Whether a `try` reads only inputs and constants. Then they also decide whether its `except` block runs."""
+        blocks = attempt.body, *(each.body for each in attempt.handlers), attempt.finalbody
+        simple = ast.Assign | ast.AugAssign | ast.Expr | ast.Pass
+        statements, known = [each for block in blocks for each in block], set(self.known)
+        is_whole = all(isinstance(each, simple) and not _has_step(each) for each in statements) and all(
+            self._slice([it]) or isinstance(it, ast.Pass) for each in statements for it in _split(each)
+        )
+        self.known = known
+        return is_whole
+
     def _slice(self, block):
         """Returns the statements that depend on inputs and constants alone, and updates `known`."""
         found = []
@@ -122,6 +133,9 @@ class FirstValues:
                 case ast.With():
                     self.known -= self._during_steps if "lock" in ast.unparse(each.items[0]) else set()
                     found += self._slice(each.body)
+                case ast.Try() if self._is_computation(each):
+                    self._slice([*each.body, *each.finalbody])
+                    found.append(each)
                 case ast.Try(body, handlers, _, cleanup):
                     # An `except` block that raises again does not lead to the loop.
                     if caught := [it for one in handlers if type(one.body[-1]) is not ast.Raise for it in one.body]:
