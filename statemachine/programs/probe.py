@@ -197,6 +197,10 @@ class ProbingSession(Session):
         """How many blocks of random bytes the run has used."""
         return self._runtime.heap.cells.header.draws
 
+    def is_since_skip(self, draw: int) -> bool:
+        """Returns whether the draw of that number comes after the latest `skip_draws`."""
+        return draw // _DRAWS_SKIPPED == self.draws // _DRAWS_SKIPPED
+
     def skip_draws(self) -> None:
         self._runtime.heap.cells.header.draws += _DRAWS_SKIPPED
 

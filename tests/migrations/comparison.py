@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 from konik.api.pb.enums_pb2 import ERROR, HALTED, TASK_PENDING, TASK_RUNNING, TASK_SCHEDULED
 from konik.api.pb.repairs_pb2 import RepairAction, Verdict
+from konik.api.pb.retracing_pb2 import Seeds
 from konik.statemachine.version import KNOWN, PYTHON_WORKFLOWS, RETRACEABLE_HISTORY
 from tests.migrations import laws, variables
 from tests.migrations.cluster import MOVE, Cluster, arguments_of, compiled, has_failed, has_just_failed, is_live
@@ -291,6 +292,8 @@ class Comparison:
         if not reason and (before.holds != twin.holds or may_have_held) and _has_other_holds(old, new, verdict):
             reason = "a failure would have been held for another time"
             broken += laws.after_another_hold_time(cluster, verdict)
+        if not reason and cluster.has_done("rewind") and _has_replaced_draws(old, new, after.records):
+            reason = "a step before a rewind may have got a random value that the new code draws elsewhere"
         if reason:
             self.counts[f"have no twin: {reason}"] += 1
             if has_waited and verdict.kind == Verdict.SAME and (is_late or before.past != after.past):
@@ -578,6 +581,12 @@ def _until(moment, time_ms):
     steps = [each for each in records["PART_NODE_RUN"] if place(each.id) in records.abandoned]
     attempts = [each for each in moment.calls if each.time_ms <= time_ms]
     return attempts, [(each.end_time, _subject(records, each), _terms(records, each)) for each in steps]
+
+
+def _has_replaced_draws(old, new, records):
+    """The manual's exception to law 11, by which no random value is used twice. A refactoring must not need it."""
+    has_new_seed = any(Seeds.FromString(raw).generation for _, raw in records["PART_SEEDS"])
+    return has_new_seed and _first_changed_stage(old, new) != inf
 
 
 def _has_other_holds(old, new, verdict):

@@ -450,3 +450,12 @@ def test_a_parent_moves_with_a_child_that_finishes_by_its_move():
     children = (f"@workflow\ndef child(key: str) -> None:\n    paid.wait({each})\n" for each in ("'other'", "key"))
     versions = (Version(version("child(key)", "").source.replace("@workflow", f"{each}@workflow")) for each in children)
     assert moved(versions, (60, "send", "paid", "first"), (120, MOVE)).run().HasField("end_time")
+
+
+@pytest.mark.parametrize(("start", "has_twin"), [("note(key)\nid = uuid4()", True), ("id = uuid4()\nnote(key)", False)])
+def test_only_a_draw_from_before_a_rewind_is_replaced_when_another_draw_is_removed(start, has_twin):
+    versions = tuple(version(f"{start}\npaid.wait(key)\n{each}\nnote(str(id))", "") for each in ("id = uuid4()", ""))
+    comparison = replayed(Case(versions, ((60, "rewind", "note"), (120, MOVE))), [KEY], scripts.close)
+    assert [violation for _, violation in comparison.failures] == []
+    assert comparison.counts["moved"] == 1
+    assert any(each.startswith("have no twin") for each in comparison.counts) != has_twin

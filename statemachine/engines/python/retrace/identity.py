@@ -112,6 +112,8 @@ class IdentityComparison(VersionComparison):
         if progress.HasField("new_seed") or not (has_drawn and has_dropped_steps):
             return True
         differing = self._repurposed()
+        if not (has_consent or stored.generation):  # No dropped step has seen a draw from after the latest rewind.
+            differing = [each for each in differing if not self.new.session.is_since_skip(each)]
         first = min([count + 1, *differing])
         seed = Seeds.Range(first=first, seed=seeds.current(run, stored.generation + 1))
         if first <= count:
