@@ -1,10 +1,15 @@
 """A change from now on over several partitions: its counts, its rule and its job."""
 
+from datetime import timedelta
+
 import pytest
 
 from konik.api.pb.bulk_job_pb2 import BULK_JOB_COMPLETED, BULK_JOB_FAILED, BulkJob
 from konik.api.pb.bulk_migration_pb2 import MigrateWfRunsRequest, MigrationPreview, PreviewMigrationRequest, SwitchRule
-from konik.sdk import workflow
+from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
+from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.sdk import first, sleep, to_value, workflow
 from konik.statemachine import limits
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.partitions.merged import Gateway, in_simulated_time
@@ -61,3 +66,33 @@ def test_the_job_outlasts_a_plain_deploy_but_not_a_rollback(cluster, price, stat
     for _ in range(3 * RUNS):
         cluster.wait(PAUSE_SECONDS)
     assert (job_of(cluster, job.id).status, switched()) == (status, RUNS if status == BULK_JOB_COMPLETED else so_far)
+
+
+def test_an_overdue_sleep_waits_for_an_earlier_event_in_another_partition():
+    def waiting(hours, offset):
+        @workflow
+        def buy(number: int) -> str:
+            while True:
+                result = first(lambda: sleep(timedelta(hours=hours)), lambda: paid.wait(number + offset))
+                if result != "again":
+                    return result or "late"
+
+        return buy
+
+    cluster = Partitioned(3)
+    deploy(cluster, waiting(9, RUNS))
+    for number in range(RUNS):
+        start(cluster, number)
+    for numbers in (range(0, RUNS, 2), range(1, RUNS, 2)):
+        cluster.wait(2_400)
+        for number in numbers:
+            event = {"external_event_def_id": {"name": "paid"}, "key": str(number), "content": to_value("card")}
+            call(cluster, "PutCorrelatedEvent", PutCorrelatedEventRequest(**event))
+    deploy(cluster, waiting(1, 0))
+    call(cluster, "PutSwitchRule", RULE)
+    cluster.deliver()
+    call(cluster, "MigrateWfRuns", MigrateWfRunsRequest(migrate=MIGRATE))
+    for _ in range(3 * RUNS):
+        cluster.wait(PAUSE_SECONDS)
+    runs = [call(cluster, "GetWfRun", WfRunId(id=f"run-{number}"), WfRun) for number in range(RUNS)]
+    assert [each.thread_runs[0].output.str for each in runs] == ["card", "late"] * (RUNS // 2)

@@ -326,6 +326,8 @@ class Run:
             if timer.mailbox:
                 raise NotInTime
             return None
+        if not timer.mailbox and timer.due_ms < min(filled)[0][0]:
+            return None  # A switch has started a sleep that was over before the event.
         return min(filled).pop(0)[1]
 
     # What the rewritten code calls. A `number` is that of a statement.

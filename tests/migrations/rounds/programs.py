@@ -194,6 +194,11 @@ class LoopEditor(edits.Editor):
     def add_event(self):
         self._substitute(r"\bfirst\((?!lambda: queued)", lambda _: "first(lambda: queued.wait(key), ")
 
+    def hasten_race(self):
+        """At a switch, the new sleep may be over and the new event may be stored."""
+        start = f"first(lambda: sleep({self.author.duration()}), lambda: queued.wait(key), "
+        self._substitute(r"\bfirst\((?!.*queued)", lambda _: start)
+
     def change_setting(self):
         index = self.author.random.randrange(len(SETTINGS))
         self.program.stages[0].statements[index].parts = self.pick(*SETTINGS[index]).splitlines()
@@ -228,6 +233,7 @@ ORDINARY = (
 """After one of these edits, runs must switch at the periodic loop, and need no consent."""
 EDITS = (
     *ORDINARY,
+    "hasten_race",
     *("change_setting", "change_number", "change_timeout", "change_event", "change_exception", "change_default"),
     *("add_variable_from_step", "add_alias", "add_unused_variable", "add_dead_code", "add_or_remove_handler"),
     *("insert", "insert_without_step", "delete", "rewrite", "swap", "rotate_round", "move_boundary", "rename"),

@@ -6,6 +6,7 @@ from tests.campaigns import FIRST_SEED, sized
 from tests.migrations.rounds import campaigns
 
 SEEDS = {"change_constant": 1, "add_step": 0, "add_variable": 2, "add_event": 6, "rotate_round": 7, "insert": 3}
+SEEDS |= {"hasten_race": 10}
 FEATURES = (
     *("while loop", "for loop", "inside for", "inside try", "inside with", "inside helper", "in a child"),
     *("before the first round", "at the first wait", "second switch", "a move by retracing", "after set"),

@@ -118,3 +118,59 @@ def test_a_run_switches_when_the_handler_that_has_kept_it_ends(started):
     cluster.skip(HOUR)
     cluster.interrupt(run, moved, "Oslo")
     assert made(cluster) == ["note old Rome", "note new Oslo"]
+
+
+def impatient_chat(user: str):
+    while True:
+        said = first(lambda: sleep(DAY), lambda: moved.wait(user), lambda: paid.wait(user))
+        note(f"new {said}")
+
+
+@pytest.mark.parametrize(("hours", "order"), [(12, [5, None]), (36, [None, 5])])
+def test_a_stored_event_and_an_overdue_sleep_race_by_their_times(started, hours, order):
+    cluster, run = started(chat, "ada")
+    deploy(cluster, impatient_chat)
+    cluster.skip(hours * HOUR)
+    cluster.send(paid, "ada", 5)
+    cluster.skip(2 * DAY - hours * HOUR)
+    from_now_on(cluster, impatient_chat)
+    cluster.skip(DAY)
+    assert made(cluster)[:2] == [f"note new {each}" for each in order]
+    deploy(cluster, impatient_chat, retention=DAY)
+    assert run.migrate().moved == 1
+
+
+def test_the_earlier_of_two_overdue_sleeps_wins(started):
+    def two_timers(user: str):
+        while True:
+            said = first(lambda: sleep(2 * HOUR) or "late", lambda: sleep(HOUR) or "early", lambda: moved.wait(user))
+            note(f"new {said}")
+
+    cluster, _ = started(chat, "ada")
+    cluster.skip(DAY)
+    from_now_on(cluster, two_timers)
+    assert made(cluster) == ["note new early"]
+
+
+@pytest.mark.parametrize("is_paused", [False, True])
+def test_a_run_that_is_rewound_to_its_first_wait_switches(started, is_paused):
+    def slow(text):
+        def slow_chat():
+            while True:
+                said = moved.wait("ada")
+                sleep(DAY)
+                note(f"{text} {said}")
+
+        return slow_chat
+
+    cluster, run = started(slow("old"))
+    cluster.send(moved, "ada", "Rome")
+    from_now_on(cluster, slow("new"))
+    if is_paused:
+        cluster.pause(run)
+    run.rewind(to=moved, accept=["discard:moved"])
+    if is_paused:
+        cluster.resume(run)
+    cluster.send(moved, "ada", "Oslo")
+    cluster.skip(DAY)
+    assert made(cluster) == ["note new Oslo"]

@@ -10,7 +10,6 @@ from konik.statemachine.engines.python.live.steps import STEPS, waits
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.events import offers
 from konik.statemachine.runs.node_type import At
-from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 
 
@@ -55,7 +54,7 @@ def may_move(at: At) -> bool:
     handler has made true goes before its own timeout, which is later than the handler's turn.
     """
     is_urgent = abort.due_at(at) is not None or (at.plan.kind == "wait_for_condition" and _beats_timeout(at))
-    if not is_urgent and at.plan.kind == "external_event" and races.is_undecided(at):
+    if not is_urgent and (at.plan.kind == "external_event" or races.is_overdue_sleep(at)) and races.is_undecided(at):
         turns.record(at, at.node_run.turn)
         offers.hold(at.run, at.node_run)
         return False
@@ -88,8 +87,7 @@ def _turn_if_over(at: At) -> bytes:
         times.append(milliseconds(node_run.sleep.maturation_time))
     if is_cancelled and not node_run.HasField("task"):
         times.append(node_runs.due_ms(node_run) or at.run.now_ms)
-    time = keys.long(max(min(times), milliseconds(node_run.arrival_time)))
-    return time + at.run.context.next_arrival()[len(time) :]
+    return turns.at_time(at.run, max(min(times), milliseconds(node_run.arrival_time)))
 
 
 def _has_outcome(at: At) -> bool:

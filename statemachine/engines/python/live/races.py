@@ -4,6 +4,8 @@ A wait that has rivals does not take its event at once. It waits for its turn (`
 other waits have offered theirs. A key in another partition takes longer, so it is asked to confirm the wait. Messages
 keep their order, so its offer comes before the confirmation.
 
+A switch can start a race as of an earlier time. Its sleeps that are already over take turns too, by their due times.
+
 A handler does not hold a child workflow. But if it holds a thread that has already beaten the child, the child's waits
 take no events until that thread has moved.
 """
@@ -34,20 +36,30 @@ def has_rivals(at: At, arrival: bytes) -> bool:
     return has_any and version.ORDERED_TURNS.is_active(at.run.context.txn)
 
 
+def is_overdue_sleep(at: At) -> bool:
+    """Returns whether a switch has started this branch after the end of its sleep."""
+    began_ms, due_ms = milliseconds(at.node_run.arrival_time), milliseconds(at.node_run.sleep.maturation_time)
+    return bool(at.run.wf_run.switch_position) and began_ms < due_ms <= milliseconds(at.thread.start_time)
+
+
 def on_member_started(at: At, member: ThreadRun) -> None:
     """Keeps a branch that takes no events from overtaking an earlier one that already has its event."""
     if not at.plan.node.start_multiple_threads.group.first or _may_take_events(at.run, member.thread_spec_name):
         return
+    is_backdated = milliseconds(at.node_run.arrival_time) == at.run.wf_run.switched_round_ms < at.run.now_ms
+    if is_backdated and "sleep" in at.run.thread_plan(member).kinds:
+        return  # Its sleep may have ended before that event.
     siblings = at.node_run.start_multiple_threads.child_thread_ids
     if any(at.run.node_run(at.run.thread(each)).turn for each in siblings):
         turns.record(current_node(at.run, member), at.run.context.next_arrival())
 
 
 def on_wait_began(at: At) -> None:
-    """Asks a key in another partition to confirm the wait, if another branch may take an event."""
+    """Asks a key in another partition to confirm the wait, if another branch may take an event or be overdue."""
     run = at.run
     races = _races_of(at) if remote_waits.is_open(run.context, at.node_run) else []
-    if any(_takers(run, race) > 1 for race in races) and version.ORDERED_TURNS.is_active(run.context.txn):
+    is_contested = any(at.waited_ms or _takers(run, race) > 1 for race in races)
+    if is_contested and version.ORDERED_TURNS.is_active(run.context.txn):
         wakeups.add(run, _of(wakeups.UNCONFIRMED, races[-1]), at.thread.number)
         run.context.send(remote_waits.CONFIRM, external_events.wait_request(at.node_run))
 
@@ -105,7 +117,9 @@ def _beaten_in_parent(at: At) -> At | None:
 
 
 def _was_there(at: At, arrival: bytes) -> bool:
-    return external_events.time_of(arrival) <= milliseconds(at.node_run.arrival_time)
+    """After a switch, the NodeRun of a branch has an earlier time than that at which it really began."""
+    branch_ms = milliseconds(at.thread.start_time) if at.run.wf_run.switch_position else 0
+    return external_events.time_of(arrival) <= max(milliseconds(at.node_run.arrival_time), branch_ms)
 
 
 def _race_of(at: At) -> NodeRun | None:

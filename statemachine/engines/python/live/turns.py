@@ -19,8 +19,15 @@ from konik.statemachine.engines.python.live import wakeups
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.node_type import At, at_node
 from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage import keys
 
 _TURN: Final = messages.MessageKind("TakeTurn", Turn, order=attrgetter("order"))
+
+
+def at_time(run: Run, ms: int) -> bytes:
+    """Returns a new turn for something that has happened at that time."""
+    time = keys.long(ms)
+    return time + run.context.next_arrival()[len(time) :]
 
 
 def record(at: At, turn: bytes) -> None:

@@ -16,7 +16,7 @@ from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.repairs_pb2 import Finding, RepairAction, RepairResult
 from konik.api.pb.retracing_pb2 import KeptRepair, RetracingProgress, TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
-from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.api.pb.wf_run_pb2 import PendingSwitch, ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.engines.python.kernel import flow, requests
 from konik.statemachine.engines.python.live import kept, threads, timeouts, transitions, wakeups
@@ -53,7 +53,7 @@ from konik.statemachine.plan.dataflow import CLOCK, local_name
 from konik.statemachine.plan.labels import label
 from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.rejection import Rejection, failed_precondition, invalid
-from konik.statemachine.runs import failures, repairs, wf_runs
+from konik.statemachine.runs import failures, repairs, switch_rules, wf_runs
 from konik.statemachine.runs.incidents import membership, steps
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.tasks.task_runs import OPEN
@@ -413,6 +413,9 @@ def _end_rewind(run: Run, main: ThreadRun) -> None:
     run.wf_run.ClearField("rewind")
     for field in ("pending_failure", "aborted", "aborted_by_parent", "aborted_again", "is_unwinding"):
         main.ClearField(field)
+    if (rule := switch_rules.covering(run.context, run.plan)) is not None:
+        # It may be back at the first wait of a round, without having passed the head of the loop.
+        run.wf_run.pending_switch.CopyFrom(PendingSwitch(wf_spec_id=rule.wf_spec_id))
     run.save()
     if reason is not None:
         abort.abort_run(run, reason, by_parent=by_parent)

@@ -60,6 +60,11 @@ def _has_slept(at: At) -> bool:
     sleep = at.node_run.sleep
     if _is_overruled(at) or milliseconds(sleep.maturation_time) > min(at.run.now_ms, _cutoff_ms(at)):
         return False
+    if not sleep.matured and races.is_overdue_sleep(at):
+        sleep.matured = True  # So it asks for its turn only once.
+        turns.record(at, turns.at_time(at.run, milliseconds(sleep.maturation_time)))
+        turns.request(at)
+        return False
     sleep.matured = True
     return True
 
