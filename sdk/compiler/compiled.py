@@ -146,7 +146,7 @@ def compile_source(
     request = assembler.request(name)
     request.input_index.CopyFrom(input_index(request, {each.name: each.type for each in inputs}, searchable))
     found = to.definitions
-    constants = constant_lines([source, *found.sources], request, found.tasks, found.limits.values())
+    constants = constant_lines(source, request, found)
     request.sources.extend(source_texts([source, *found.sources], found.declarations, constants))
     # Last, so that the number and the paths disclose no constant.
     module = zones.with_zones(_with_locals(_with_exceptions(request.module, to), to, inputs), assembler.zones)

@@ -8,7 +8,7 @@ import ast
 import enum
 import inspect
 import json
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
@@ -21,8 +21,9 @@ from zoneinfo import ZoneInfo
 from konik.api.pb.limits_pb2 import PutLimitRequest
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.sdk.client.deployment.specs import nodes_of, task_calls
+from konik.sdk.compiler.constructs.names import hints_of
 from konik.sdk.compiler.source import Source, bindings_of, body_of, parameters_of
-from konik.sdk.language.tasks import Task
+from konik.sdk.compiler.translator import Definitions
 from konik.sdk.values import schema
 from konik.sdk.values.records import is_record, record_of
 
@@ -37,21 +38,16 @@ _NUMBERS: Final = (int, float, bool)
 _PUBLIC: Final = (Decimal, timedelta, date, time, datetime, ZoneInfo, range, type(None))
 
 
-def constant_lines(
-    sources: Iterable[Source],
-    request: PutWfSpecRequest,
-    tasks: Mapping[str, Task[Any]],
-    limits: Iterable[PutLimitRequest],
-) -> list[str]:
-    listing, places = _Listing(request, tasks), dict[str, str]()
-    for source in sources:
+def constant_lines(workflow: Source, request: PutWfSpecRequest, used: Definitions) -> list[str]:
+    listing, places = _Listing(request, used), dict[str, str]()
+    for source in (workflow, *used.sources):
         local = {*bindings_of(body_of(source.tree)), *parameters_of(source.tree)}
         outside = {name: value for name, value in source.outside.items() if name not in local}
         for node, value in sorted(_reads(source.tree, outside), key=lambda read: read[0].lineno):
             for line in listing.lines(ast.unparse(node), value):
                 places.setdefault(line, f"{PurePath(source.file).name}:{node.lineno}")
     lines = [f"{line}  # {place}" for line, place in places.items()]
-    return sorted([*lines, *(line for limit in limits for line in _limit_lines(limit))])
+    return sorted([*lines, *(line for limit in used.limits.values() for line in _limit_lines(limit))])
 
 
 def _limit_lines(limit: PutLimitRequest) -> Iterator[str]:
@@ -122,19 +118,25 @@ def _elements(code: object) -> list[Any]:
     return found
 
 
-def _secrets(request: PutWfSpecRequest, tasks: Mapping[str, Task[Any]]) -> set[str]:
-    """The literals that reach masked parameters, the defaults of masked inputs, and the strings of masked code."""
-    found, arguments = set[str](), list[Any]()
+def _secrets(request: PutWfSpecRequest, used: Definitions) -> set[str]:
+    """The literals that reach masked parameters, those of masked variables, and the strings of masked code."""
+    found, arguments, masked = set[str](), list[Any](), list[str]()
     for each in request.thread_specs[request.entrypoint_thread_name].variable_defs:
         if each.var_def.type_def.masked:
             found.update(str(value) for _, value in each.var_def.default_value.ListFields())
+            masked.append(each.var_def.name)
     for node in nodes_of(request):
         if node.nop.masked:
             found.update(each for each in _elements(json.loads(node.nop.program)) if isinstance(each, str))
         for call in task_calls(node):
-            pairs = zip(call.variables, tasks[call.task_def_id.name].definition().input_vars, strict=False)
+            pairs = zip(call.variables, used.tasks[call.task_def_id.name].definition().input_vars, strict=False)
             arguments += [json.loads(given.program or "[]") for given, wanted in pairs if wanted.type_def.masked]
-    assigned, pending = _assignments(request) if arguments else {}, _elements(arguments)
+        if (child := used.children.get(node.run_child_wf.wf_spec_name)) is not None:
+            hints, inputs = hints_of(child.function), node.run_child_wf.inputs
+            names = (name for name in inputs if schema.is_masked(hints.get(name, object)))
+            arguments += [json.loads(inputs[name].program or "[]") for name in names]
+    assigned, pending = _assignments(request) if arguments or masked else {}, _elements(arguments)
+    pending += (code for name in masked for code in assigned.get(name, ()) if type(code) in _NUMBERS)
     while pending:
         match pending.pop():
             case ["var" | "local", str(name)]:
@@ -160,8 +162,8 @@ def _assignments(request: PutWfSpecRequest) -> dict[str, list[object]]:
 class _Listing:
     """Writes the lines of the constants that the readers of a workflow may see."""
 
-    def __init__(self, request: PutWfSpecRequest, tasks: Mapping[str, Task[Any]]) -> None:
-        self._compiled, self._secrets = request.SerializeToString(), _secrets(request, tasks)
+    def __init__(self, request: PutWfSpecRequest, used: Definitions) -> None:
+        self._compiled, self._secrets = request.SerializeToString(), _secrets(request, used)
 
     def lines(self, name: str, value: object) -> Iterator[str]:
         """A number that is read by itself is always listed, since `timedelta(days=TRIAL_DAYS)` may compile it away."""

@@ -31,6 +31,10 @@ def log_in(token: Secret) -> None: ...
 @task
 def book(tariff: Tariff) -> None: ...
 
+@workflow
+def session(token: Secret) -> None:
+    log_in(token)
+
 {constant}
 
 @workflow
@@ -108,6 +112,7 @@ def test_literals_defaults_and_options_are_shown_with_both_values(versions, part
         ("TOKEN = 'hunter71'", "book(Tariff(1, TOKEN))"),
         ("TOKEN = 'hunter71'", "token: Secret = TOKEN; log_in(token)"),
         ("TOKEN = 'hunter71'", "log_in(token)", ", token: Secret = TOKEN"),
+        ("TOKEN = 'hunter71'", "session(TOKEN)"),
         ("PRO = Tariff(1, 'hunter71')", "book(PRO)"),
         ("PRO = Tariff(1, 'hunter71')", "log_in(PRO.token)"),
     ],
@@ -116,6 +121,11 @@ def test_a_masked_constant_is_not_shown_but_its_change_is(versions, parts):
     old, new = versions(*parts)
     shown = "\n".join(workflow_difference(old, new))
     assert "has changed" in shown and "hunter" not in shown + str(new.sources)
+
+
+def test_a_number_in_a_masked_variable_is_not_shown(versions):
+    _, new = versions("PIN = 71", "pin: Annotated[int, Var(masked=True)] = PIN; charge(1)")
+    assert "PIN = *****" in str(new.sources)
 
 
 def test_the_listing_of_an_earlier_release_is_compared_without_its_secrets(versions):
