@@ -160,7 +160,7 @@ _FIELDS_BY_LIMIT: Final = {
     FILTER_ITEMS_MAX: """
         SearchWfRunRequest.variable_filters SearchWfRunRequest.input_filters SearchWfRunRequest.statuses
         ListThreadRunsRequest.statuses RepairAction.Migrate.accept RepairAction.Assign.variables
-        RepairAction.Rewind.accept SwitchRule.accept
+        RepairAction.Rewind.accept SwitchRule.accept PreviewMigrationRequest.child_candidates
         RepairAction.Assign.typed TaskNode.permits AcquireNode.permits Node.blocks
         PutSubscriptionRequest.kinds
     """,

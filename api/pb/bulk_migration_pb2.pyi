@@ -44,16 +44,18 @@ class MigrationReport(_message.Message):
     def __init__(self, lines: _Optional[_Iterable[_Union[MigrationReport.Line, _Mapping]]] = ...) -> None: ...
 
 class PreviewMigrationRequest(_message.Message):
-    __slots__ = ("bookmark", "migrate", "candidate", "wf_run_id")
+    __slots__ = ("bookmark", "migrate", "candidate", "wf_run_id", "child_candidates")
     BOOKMARK_FIELD_NUMBER: _ClassVar[int]
     MIGRATE_FIELD_NUMBER: _ClassVar[int]
     CANDIDATE_FIELD_NUMBER: _ClassVar[int]
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    CHILD_CANDIDATES_FIELD_NUMBER: _ClassVar[int]
     bookmark: bytes
     migrate: _repairs_pb2.RepairAction.Migrate
     candidate: _metadata_requests_pb2.PutWfSpecRequest
     wf_run_id: _ids_pb2.WfRunId
-    def __init__(self, bookmark: _Optional[bytes] = ..., migrate: _Optional[_Union[_repairs_pb2.RepairAction.Migrate, _Mapping]] = ..., candidate: _Optional[_Union[_metadata_requests_pb2.PutWfSpecRequest, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ...) -> None: ...
+    child_candidates: _containers.RepeatedCompositeFieldContainer[_metadata_requests_pb2.PutWfSpecRequest]
+    def __init__(self, bookmark: _Optional[bytes] = ..., migrate: _Optional[_Union[_repairs_pb2.RepairAction.Migrate, _Mapping]] = ..., candidate: _Optional[_Union[_metadata_requests_pb2.PutWfSpecRequest, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., child_candidates: _Optional[_Iterable[_Union[_metadata_requests_pb2.PutWfSpecRequest, _Mapping]]] = ...) -> None: ...
 
 class MigrationPreview(_message.Message):
     __slots__ = ("report", "bookmark", "switches", "rule")
@@ -76,7 +78,7 @@ class SwitchRule(_message.Message):
     def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., accept: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class VersionSwitch(_message.Message):
-    __slots__ = ("wf_spec_id", "wf_runs", "has_more", "loops", "verdict")
+    __slots__ = ("wf_spec_id", "wf_runs", "has_more", "loops", "verdict", "short_children")
     class Variable(_message.Message):
         __slots__ = ("kind", "name", "place", "source")
         class Kind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
@@ -116,9 +118,11 @@ class VersionSwitch(_message.Message):
     HAS_MORE_FIELD_NUMBER: _ClassVar[int]
     LOOPS_FIELD_NUMBER: _ClassVar[int]
     VERDICT_FIELD_NUMBER: _ClassVar[int]
+    SHORT_CHILDREN_FIELD_NUMBER: _ClassVar[int]
     wf_spec_id: _ids_pb2.WfSpecId
     wf_runs: int
     has_more: bool
     loops: _containers.RepeatedCompositeFieldContainer[VersionSwitch.Loop]
     verdict: _repairs_pb2.Verdict
-    def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., wf_runs: _Optional[int] = ..., has_more: bool = ..., loops: _Optional[_Iterable[_Union[VersionSwitch.Loop, _Mapping]]] = ..., verdict: _Optional[_Union[_repairs_pb2.Verdict, _Mapping]] = ...) -> None: ...
+    short_children: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., wf_runs: _Optional[int] = ..., has_more: bool = ..., loops: _Optional[_Iterable[_Union[VersionSwitch.Loop, _Mapping]]] = ..., verdict: _Optional[_Union[_repairs_pb2.Verdict, _Mapping]] = ..., short_children: _Optional[_Iterable[str]] = ...) -> None: ...

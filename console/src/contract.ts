@@ -1417,6 +1417,7 @@ export interface PreviewMigrationRequest {
   migrate?: RepairAction_Migrate;
   candidate?: PutWfSpecRequest;
   wfRunId?: WfRunId;
+  childCandidates?: PutWfSpecRequest[];
 }
 
 export interface Principal {
@@ -2915,6 +2916,7 @@ export interface VersionSwitch {
   hasMore?: boolean;
   loops?: VersionSwitch_Loop[];
   verdict?: Verdict;
+  shortChildren?: string[];
 }
 
 export interface VersionSwitch_Loop {

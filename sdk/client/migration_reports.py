@@ -71,6 +71,7 @@ class MigrationGroup:
 
     With `from_now_on`, a group has the live runs of one `version`, and no samples. `moves` says that they will switch
     at one of the `loops`, and `findings` includes those of the loops. With `has_more`, `runs` is a lower bound.
+    Runs without loops move if they restart. Otherwise "same" says that they need no switch: they neither move nor stay.
     """
 
     workflow: str
@@ -102,11 +103,15 @@ class MigrationReport:
 
     @property
     def stayed(self) -> int:
-        """The number of runs that keep their version."""
-        return sum(each.runs for each in self.groups if not each.moves)
+        """The number of runs that keep their version, except those that need no switch."""
+        return sum(each.runs for each in self.groups if stays(each))
 
     def __str__(self) -> str:
         return table(self)
+
+
+def stays(group: MigrationGroup) -> bool:
+    return not group.moves and not (group.version and group.verdict == "same")
 
 
 def group_of(workflow: str, verdict: Verdict, runs: int, samples: Iterable[WfRunId]) -> MigrationGroup:
@@ -189,8 +194,17 @@ def _version_rows(group: MigrationGroup, title: str) -> Iterator[tuple[str, str]
     is_one = group.runs == 1
     runs = f"{title}: {'more than ' if group.has_more else ''}{group.runs:,} {'run' if is_one else 'runs'}"
     loops = sorted(group.loops, key=lambda each: each.moves != group.moves)
-    if not group.moves:
+    shown = {finding for loop in loops for finding in loop.findings}
+    others = [each for each in group.findings if each not in shown]
+    if group.verdict == "differs" and any(each.consent for each in others):
+        yield f"{runs} {'needs' if is_one else 'need'} a consent before the change", ""
+        loops, others = [each for each in loops if not each.moves], [each for each in others if each.consent]
+    elif stays(group):
         yield f"{runs} {'keeps' if is_one else 'keep'} the old code", ""
+    elif not group.moves:
+        yield f"{runs} {'needs' if is_one else 'need'} no switch", ""
+    elif not loops:
+        yield f"{runs} {'takes' if is_one else 'take'} the new code at the next `restart`", ""
     for loop in loops:
         if not loop.moves:
             lead = "  no run switches at"
@@ -202,9 +216,7 @@ def _version_rows(group: MigrationGroup, title: str) -> Iterator[tuple[str, str]
             lead = "  or at the next round of"
         yield f"{lead} `{loop.source}`", loop.place
         yield from _loop_rows(loop)
-    shown = {finding for loop in loops for finding in loop.findings}
-    for finding in (each for each in group.findings if each not in shown):
-        yield from _labelled("note" if group.moves else "because", finding.text, finding.place)
+    yield from _finding_rows(others, is_possible=not stays(group), are_accepted=group.verdict != "differs")
 
 
 def _loop_rows(loop: LoopSwitch) -> Iterator[tuple[str, str]]:
@@ -217,16 +229,20 @@ def _loop_rows(loop: LoopSwitch) -> Iterator[tuple[str, str]]:
                 yield from _labelled(kind, each.source if kind == "new" and each.source else each.name, each.place)
     # A loop that only lacks a consent has no obstacles, so its other findings are notes.
     is_possible = loop.moves or any(each.consent for each in loop.findings)
-    for finding in loop.findings:
+    yield from _finding_rows(loop.findings, is_possible=is_possible, are_accepted=loop.moves)
+    if loop.moves and loop.at_first_wait:
+        yield from _labelled("note", "runs that stand at the round's first wait switch there")
+
+
+def _finding_rows(findings: Iterable[Finding], *, is_possible: bool, are_accepted: bool) -> Iterator[tuple[str, str]]:
+    for finding in findings:
         if not finding.consent:
             yield from _labelled("note" if is_possible else "because", finding.text, finding.place)
-        elif loop.moves:
+        elif are_accepted:
             yield from _labelled("accepted", finding.text, finding.place)
         else:
             yield from _labelled("because", finding.text, finding.place)
             yield from _labelled("", f"(--accept {shlex.quote(finding.consent)})")
-    if loop.moves and loop.at_first_wait:
-        yield from _labelled("note", "runs that stand at the round's first wait switch there")
 
 
 def _labelled(label: str, text: str, place: str = "") -> Iterator[tuple[str, str]]:

@@ -54,6 +54,13 @@ class Destination:
 
     id: WfSpecId
     candidate: PutWfSpecRequest | None = None
+    children: tuple[PutWfSpecRequest, ...] = ()
+    """The candidates of its child workflows."""
+
+    def request(self, accept: Sequence[str], *, from_now_on: bool, failed: bool = False) -> pb.PreviewMigrationRequest:
+        action = RepairAction.Migrate(wf_spec_id=self.id, accept=accept, failed=failed, if_current=True)
+        children = self.children if from_now_on else ()
+        return pb.PreviewMigrationRequest(migrate=action, candidate=self.candidate, child_candidates=children)
 
 
 def consents(accept: str | Iterable[str]) -> list[str]:
@@ -82,6 +89,12 @@ async def require_migrations(client: "ApiClient", *, from_now_on: bool = False) 
     await require_version(client, "migrating runs", needed=REPAIRS)
 
 
+async def require_consents(client: "ApiClient", destinations: Iterable[Destination], accept: Sequence[str]) -> None:
+    """Raises DeployError if a change from now on lacks a consent that no run would wait for. It changes nothing."""
+    for destination in destinations:
+        await switches.require_consents(client, destination.request(accept, from_now_on=True))
+
+
 async def current(client: "ApiClient", name: str) -> Destination:
     """Returns the current version of a workflow. Raises WorkflowError if there is none."""
     try:
@@ -105,19 +118,18 @@ async def migrate(
     if failed and from_now_on:
         raise WorkflowError("a failed run has no next round; pass either failed=True or from_now_on=True")
     await require_migrations(client, from_now_on=from_now_on)
-    finished, could_switch = list[MigrationGroup](), list[str]()
+    finished, could_switch, renewed = list[MigrationGroup](), list[str](), set[str]()
 
     def show(groups: list[MigrationGroup]) -> None:
         if on_progress is not None:
             on_progress(MigrationReport((*finished, *groups)))
 
     for destination in destinations:
-        action = RepairAction.Migrate(wf_spec_id=destination.id, accept=accept, failed=failed, if_current=True)
-        request = pb.PreviewMigrationRequest(migrate=action, candidate=destination.candidate)
+        request = destination.request(accept, from_now_on=from_now_on, failed=failed)
         if from_now_on:
-            show(groups := await switches.switch(client, request, dry_run=dry_run))
+            show(groups := await switches.switch(client, request, renewed, dry_run=dry_run))
         else:
-            groups = await (_preview(client, request, show) if dry_run else _follow_job(client, action, show))
+            groups = await (_preview(client, request, show) if dry_run else _follow_job(client, request.migrate, show))
         finished += groups
         if on_migrated is not None and not dry_run:
             on_migrated(destination)

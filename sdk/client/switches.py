@@ -1,6 +1,6 @@
 """Makes live runs switch to another version at the next round of a loop, or says what that would do."""
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from contextlib import suppress
 from copy import deepcopy
 from dataclasses import replace
@@ -10,8 +10,15 @@ from konik.api.pb import bulk_migration_pb2 as pb
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.repairs_pb2 import Verdict
 from konik.sdk.client.machine_version import SWITCHES, active_language
-from konik.sdk.client.migration_reports import CarriedVariable, LoopSwitch, MigrationGroup, findings_of, group_of
-from konik.sdk.errors import NotFound, PermissionDenied
+from konik.sdk.client.migration_reports import (
+    CarriedVariable,
+    Finding,
+    LoopSwitch,
+    MigrationGroup,
+    findings_of,
+    group_of,
+)
+from konik.sdk.errors import DeployError, NotFound, PermissionDenied
 from konik.sdk.ids import wf_run_id
 
 if TYPE_CHECKING:
@@ -25,16 +32,41 @@ _KINDS: Final[dict[int, Literal["kept", "recomputed", "new", "dropped"]]] = {
 }
 
 
-async def switch(client: "ApiClient", migration: pb.PreviewMigrationRequest, *, dry_run: bool) -> list[MigrationGroup]:
-    """Sets the workflow's rule, and starts the job for the runs that can switch at once. It waits for no run."""
+async def switch(
+    client: "ApiClient", migration: pb.PreviewMigrationRequest, renewed: set[str], *, dry_run: bool
+) -> list[MigrationGroup]:
+    """Sets the workflow's rule, and starts the job for the runs that can switch at once. It waits for no run.
+
+    `renewed` has the workflows without a loop whose parents take the new code. This adds the workflow's own children.
+    """
     request = _from_now_on(migration)
     action, preview = request.migrate, await _preview(client, request)
     if not dry_run:
+        _refuse_unaccepted(preview, action.accept)
         rule = pb.SwitchRule(wf_spec_id=action.wf_spec_id, accept=action.accept)
         await client.call("PutSwitchRule", rule, pb.SwitchRule)
         if preview.switches:
             await client.call("MigrateWfRuns", pb.MigrateWfRunsRequest(migrate=action), BulkJob)
-    return list(map(_group, preview.switches))
+    renewed.update(name for each in preview.switches if each.verdict.moves for name in each.short_children)
+    return [_group(each, renewed) for each in preview.switches]
+
+
+async def require_consents(client: "ApiClient", migration: pb.PreviewMigrationRequest) -> None:
+    request = _from_now_on(migration)
+    _refuse_unaccepted(await _preview(client, request), request.migrate.accept)
+
+
+def _refuse_unaccepted(preview: pb.MigrationPreview, accept: Container[str]) -> None:
+    """Runs wait for the consents of a loop, but not for those of a whole version."""
+    refusals = [
+        f"{version.wf_spec_id.name}: {each.text}{f' ({each.place})' if each.place else ''}. "
+        f"Keep the old order of the steps, or pass --accept {each.consent}"
+        for version in preview.switches
+        for each in version.verdict.findings
+        if each.consent and each.consent not in accept
+    ]
+    if refusals:
+        raise DeployError("\n".join(dict.fromkeys(refusals)))
 
 
 async def could_switch(
@@ -49,7 +81,7 @@ async def could_switch(
         request.wf_run_id.CopyFrom(wf_run_id(id))
         with suppress(NotFound, PermissionDenied):
             preview = await client.call("PreviewMigration", request, pb.MigrationPreview)
-            if any(each.verdict.kind != Verdict.STAYS for each in preview.switches):
+            if any(each.loops and each.verdict.kind != Verdict.STAYS for each in preview.switches):
                 return True
     return False
 
@@ -74,9 +106,14 @@ def _from_now_on(migration: pb.PreviewMigrationRequest) -> pb.PreviewMigrationRe
     return request
 
 
-def _group(version: pb.VersionSwitch) -> MigrationGroup:
+def _group(version: pb.VersionSwitch, renewed: Container[str]) -> MigrationGroup:
     id, loops = version.wf_spec_id, tuple(map(_loop, version.loops))
     group = group_of(id.name, version.verdict, version.wf_runs, ())
+    if id.name in renewed and not loops and group.verdict == "stays":
+        note = Finding(
+            "it has no loop, and finishes on the old code. A parent with the new code starts the new version", "", ""
+        )
+        group = replace(group, verdict="same", findings=(note, *(each for each in group.findings if each.consent)))
     findings = tuple(dict.fromkeys([*group.findings, *(each for loop in loops for each in loop.findings)]))
     number = f"{id.major_version}.{id.revision}"
     return replace(group, findings=findings, version=number, has_more=version.has_more, loops=loops)

@@ -37,7 +37,7 @@ def preview_migration(reader: Reader, request: PreviewMigrationRequest) -> Migra
     """Raises NOT_FOUND, FAILED_PRECONDITION, or INVALID_ARGUMENT for a bad candidate or bookmark."""
     if not request.HasField("wf_run_id"):
         if request.migrate.from_now_on:
-            return switch_previews.preview(reader, _destination(reader, request)[0], request.migrate.accept)
+            return switch_previews.preview(reader, _destination(reader, request)[0], request)
         judged, bookmark = judge_each(reader, request)
         return added_up((line for _, line in judged), bookmark)
     id, name = request.wf_run_id, request.migrate.wf_spec_id.name
@@ -46,7 +46,7 @@ def preview_migration(reader: Reader, request: PreviewMigrationRequest) -> Migra
     if wf_run.wf_spec_id.name != name or not wf_run.thread_runs:
         raise not_found(missing)
     if request.migrate.from_now_on:
-        return switch_previews.preview(reader, _destination(reader, request)[0], request.migrate.accept, wf_run)
+        return switch_previews.preview(reader, _destination(reader, request)[0], request, wf_run)
     if (verdict := _judge(reader, wf_run, *_destination(reader, request))) is None:
         return added_up([], _SAME_WF_RUN)
     return added_up([Line(verdict=verdict, samples=[wf_run.id])], None)

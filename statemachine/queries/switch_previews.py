@@ -1,31 +1,62 @@
 """Says how the WfRuns of each version would switch to another, and which WfRun has yet to."""
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain, islice
 
-from konik.api.pb.bulk_migration_pb2 import MigrationPreview, VersionSwitch
+from konik.api.pb.bulk_migration_pb2 import MigrationPreview, PreviewMigrationRequest, VersionSwitch
 from konik.api.pb.ids_pb2 import WfSpecId
+from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
+from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, WRITE_METADATA
 from konik.api.pb.wf_run_pb2 import PendingSwitch, WfRun
-from konik.statemachine import limits
+from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.statemachine import limits, version
 from konik.statemachine.context import Reader
-from konik.statemachine.definitions import version_ids
+from konik.statemachine.definitions import StoredDefinitions, latest_key, version_ids
 from konik.statemachine.indexing import indexes
+from konik.statemachine.plan import candidates
 from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.plan.rounds.periods import Family
 from konik.statemachine.runs import migration_reports, switch_reports, switch_rules
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import wf_spec_key
 
 
-def preview(reader: Reader, plan: Plan, accept: Collection[str], only: WfRun | None = None) -> MigrationPreview:
+def preview(
+    reader: Reader, plan: Plan, request: PreviewMigrationRequest, only: WfRun | None = None
+) -> MigrationPreview:
     """It reads no WfRun, and a limited number of index keys."""
-    name = plan.spec.id.name
+    name, new = plan.spec.id.name, None
+    source = request.candidate if request.HasField("candidate") else plan.spec
     page = MigrationPreview(rule=switch_rules.find(reader, name))
     for id, count in _counts(reader, name) if only is None else [(only.wf_spec_id, 1)]:
         if not switch_rules.has_same_code(old := _plan(reader, id), plan):
-            found = switch_reports.of_version(old, plan, accept)
+            new = new or Family(plan, _children(reader, source, request.child_candidates))
+            found = switch_reports.of_family(Family(old, _children(reader, old.spec)), new, request.migrate.accept)
             found.wf_runs, found.has_more = min(count, limits.WF_RUNS_COUNTED_MAX), count > limits.WF_RUNS_COUNTED_MAX
             page.switches.append(found)
     return added_up([page])
+
+
+def _children(
+    reader: Reader, parent: WfSpec | PutWfSpecRequest, unregistered: Sequence[PutWfSpecRequest] = ()
+) -> dict[str, Plan]:
+    """Returns `Family.children`. The findings name their steps, so the caller must be allowed to read them."""
+    found, pending, requests = dict[str, Plan](), [parent], {each.name: each for each in unregistered}
+    for spec in pending:
+        nodes = (node for _, thread in sorted(spec.thread_specs.items()) for _, node in sorted(thread.nodes.items()))
+        for start in (each.run_child_wf for each in nodes):
+            if not (name := start.wf_spec_name) or name in found:
+                continue
+            reader.require((ACL_WORKFLOW, WRITE_METADATA if name in requests else READ), name)
+            numbers = (start.major_version, start.revision) if start.HasField("revision") else ()
+            if request := requests.get(name):
+                stored, active = StoredDefinitions(reader), version.active(reader.txn)
+                found[name] = candidates.compiled(request, WfSpecId(name=name), stored, active)
+                pending.append(request)
+            elif (key := latest_key(reader, name, *numbers)) and (plan := reader.plan(key)) and plan.spec.module:
+                found[name] = plan
+                pending.append(plan.spec)
+    return found
 
 
 def _counts(reader: Reader, name: str) -> Iterator[tuple[WfSpecId, int]]:
@@ -59,13 +90,18 @@ def show_pending(reader: Reader, wf_run: WfRun) -> None:
         wf_run.ClearField("pending_switch")
         return
     report = switch_reports.of_version(_plan(reader, wf_run.wf_spec_id), switch_rules.target(reader, rule), rule.accept)
+    if not report.loops and not switch_reports.obstacles(report.verdict, rule.accept):  # It needs no switch.
+        wf_run.ClearField("pending_switch")
+        return
     pending = PendingSwitch(wf_spec_id=rule.wf_spec_id)
     if not report.verdict.moves:
         for verdict in (report.verdict, *(each.verdict for each in report.loops)):
             found = switch_reports.obstacles(verdict, rule.accept)
             pending.obstacles.extend([each for each in found if each not in pending.obstacles])
     elif wf_run.pending_switch.wf_spec_id == rule.wf_spec_id:
-        pending.obstacles.extend(each for each in wf_run.pending_switch.obstacles if each.consent not in rule.accept)
+        pending.obstacles.extend(
+            each for each in wf_run.pending_switch.obstacles if not switch_reports.is_accepted(each, rule.accept)
+        )
     wf_run.pending_switch.CopyFrom(pending)
 
 

@@ -6,13 +6,34 @@ from konik.api.pb.bulk_migration_pb2 import VersionSwitch
 from konik.api.pb.repairs_pb2 import Finding, Verdict
 from konik.statemachine.plan import reachability
 from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.plan.rounds import periods
 from konik.statemachine.plan.rounds.carry import LoopVerdict, Remark
 from konik.statemachine.plan.rounds.comparison import compare
+from konik.statemachine.plan.structure import WorkflowStructure
+
+
+def of_family(old: periods.Family, new: periods.Family, accept: Collection[str]) -> VersionSwitch:
+    """Adds to `of_version` what follows from child workflows and restarts."""
+    report = of_version(old.plan, new.plan, accept)
+    crossed = _verdict((), periods.crossings(old, new, compare(old.plan, new.plan)), ())
+    report.verdict.findings.extend(crossed.findings)
+    if obstacles(crossed, accept):
+        report.verdict.kind, report.verdict.moves = Verdict.DIFFERS, False
+    for name, child in old.children.items():
+        if name in new.children and compare(child, new.children[name]).has_no_loop:
+            report.short_children.append(name)
+    return report
 
 
 def of_version(old: Plan, new: Plan, accept: Collection[str]) -> VersionSwitch:
     """It has no count of runs yet."""
     compared = compare(old, new)
+    if compared.has_no_loop and old.restarts:
+        return VersionSwitch(wf_spec_id=old.spec.id, verdict=Verdict(kind=Verdict.SAME, moves=True))
+    if compared.has_no_loop and _has_same_body(old, new):
+        text = "its own code is unchanged. A child that it has yet to start begins on the old code"
+        verdict = Verdict(kind=Verdict.SAME, findings=[Finding(kind=Verdict.RECOMPUTED, text=text)])
+        return VersionSwitch(wf_spec_id=old.spec.id, verdict=verdict)
     verdict = _verdict(compared.obstacles, (), compared.notes)
     report = VersionSwitch(wf_spec_id=old.spec.id, verdict=verdict)
     for each in compared.loops.values():
@@ -29,7 +50,18 @@ def of_version(old: Plan, new: Plan, accept: Collection[str]) -> VersionSwitch:
     keeping = [loops[head] for head in blocked if switching.isdisjoint(reachability.reachable(old, [head]))]
     report.verdict.moves = bool(switching) and not keeping
     report.verdict.kind = max(each.kind for each in (verdict, *keeping))
+    if old.restarts and not report.verdict.moves:
+        text = "a run that does not switch takes the new code only at its next `restart`"
+        report.verdict.findings.add(kind=Verdict.RECOMPUTED, text=text)
     return report
+
+
+def _has_same_body(old: Plan, new: Plan) -> bool:
+    """The source shows the options of calls, and the structure shows the values of constants."""
+    if [each.text for each in old.spec.sources] != [each.text for each in new.spec.sources]:
+        return False
+    before, after = (WorkflowStructure(each.spec, each.programs.document) for each in (old, new))
+    return before.is_kept_by(after)
 
 
 def of_loop(loop: LoopVerdict, accept: Collection[str]) -> Verdict:
@@ -45,8 +77,13 @@ def obstacles(verdict: Verdict, accept: Collection[str]) -> list[Finding]:
     return [
         each
         for each in verdict.findings
-        if each.kind == Verdict.STAYS or (each.kind == Verdict.DIFFERS and each.consent not in accept)
+        if each.kind == Verdict.STAYS or (each.kind == Verdict.DIFFERS and not is_accepted(each, accept))
     ]
+
+
+def is_accepted(finding: Finding, accept: Collection[str]) -> bool:
+    """Clients spell the name in a consent like that of a step, with hyphens, although it may be a variable's."""
+    return finding.consent in accept or finding.consent.replace("_", "-") in accept
 
 
 def _verdict(refusals: Iterable[Remark], consents: Iterable[Remark], notes: Iterable[Remark]) -> Verdict:

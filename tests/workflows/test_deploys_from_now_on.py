@@ -195,3 +195,25 @@ def test_a_migration_says_whether_the_runs_that_stay_could_switch(new, could_swi
 def test_wrong_options_are_refused(use, message):
     with pytest.raises(WorkflowError, match=message):
         use(Cluster(old))
+
+
+def test_a_consent_can_name_a_variable_with_an_underscore():
+    @workflow(name="invoices")
+    def counts_first() -> None:
+        invoice_number = 0
+        while True:
+            invoice_number += 1
+            charge(invoice_number)
+            sleep(MONTH)
+
+    @workflow(name="invoices")
+    def counts_last() -> None:
+        invoice_number = 0
+        while True:
+            charge(invoice_number)
+            invoice_number += 1
+            sleep(MONTH)
+
+    (cluster := Cluster(counts_first)).start(counts_first)
+    assert cluster.deploy(counts_last, from_now_on=True).moved == 0
+    assert cluster.deploy(counts_last, from_now_on=True, accept=["again:invoice_number"]).moved == 1

@@ -92,7 +92,8 @@ def deploy(
     """
     if migrate and from_now_on:
         raise UsageError("give either --migrate, if the old code was wrong, or --from-now-on")
-    move = partial(_move, server, certificates, checked(accept), from_now_on=not migrate)
+    consents = checked(accept)
+    move = partial(_move, server, certificates, consents, from_now_on=not migrate)
     found = workflows_in(where)
     for workflow in found:
         workflow.compile()  # A compile error needs no cluster.
@@ -119,6 +120,7 @@ def deploy(
             actions = [f"register {changed}"] if changed else []
             if reached and not migrate:
                 print_report(shown := move(to, dry_run=True), dry_run=True)
+                ask_cluster(server, certificates, lambda client: migrations.require_consents(client, to, consents))
                 actions += ["switch these runs"] if shown.moved else []
             elif migrate and changed and not yes:
                 print_report(move(to, dry_run=True), dry_run=True)
@@ -199,7 +201,8 @@ def rollback(
     """
     if not from_now_on:
         _refuse_report_options(accept, output, "--from-now-on")
-    switch = partial(_move, server, certificates, checked(accept), from_now_on=True)
+    consents = checked(accept)
+    switch = partial(_move, server, certificates, consents, from_now_on=True)
 
     async def show(client: Client) -> tuple[str, WorkflowChange]:
         if from_now_on:
@@ -218,6 +221,7 @@ def rollback(
             actions = [f"roll {workflow} back to {target}"] if change.is_changed else []
             if from_now_on:
                 print_report(shown := switch(to, dry_run=True), dry_run=True)
+                ask_cluster(server, certificates, lambda client: migrations.require_consents(client, to, consents))
                 actions += ["switch these runs"] if shown.moved else []
             if not _is_confirmed(actions, yes):
                 return

@@ -156,7 +156,10 @@ def destinations(
     found = list[Destination]()
     for number, change in enumerate(plan.changes):
         if change.current is not None and change.name in names:
-            found.append(change.candidate if registered is None else Destination(registered[number].id))
+            started = {each.name for each in with_children(plan.workflows[number])} - {change.name}
+            children = tuple(each.request for each in plan.changes if each.is_changed and each.name in started)
+            planned = replace(change.candidate, children=children)
+            found.append(planned if registered is None else Destination(registered[number].id))
     return found[::-1]
 
 

@@ -7,7 +7,7 @@ from typing import Any
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client import migrations
 from konik.sdk.client.deployment import plans
-from konik.sdk.client.migration_reports import MigrationReport
+from konik.sdk.client.migration_reports import MigrationReport, stays
 from konik.sdk.client.migrations import Destination, OnProgress
 from konik.sdk.errors import PermissionDenied, WorkflowError
 from konik.sdk.language.workflows import WorkflowFunction, with_children
@@ -61,13 +61,15 @@ async def deploy(
     plans.refuse(plan.refusals, options.force)
     if options.dry_run:
         return await _reach(client, plans.destinations(plan, names), consents, options)
+    if not options.migrate:
+        await migrations.require_consents(client, plans.destinations(plan, names), consents)
     registered = await plans.deploy(client, plan, force=options.force)
     on_deployed()
     if names:
         report = await _reach(client, plans.destinations(plan, names, registered), consents, options)
         if options.has_report:
             return report
-        for group in (each for each in report.groups if not each.moves):
+        for group in (each for each in report.groups if stays(each)):
             reasons = "; ".join(each.text for each in group.findings)
             log.warning("live runs of %s %s keep the old code: %s", group.workflow, group.version, reasons)
     by_name = {spec.id.name: spec for spec in registered}
@@ -85,6 +87,8 @@ async def roll_back(
     plans.refuse(change.refusals, options.force)
     if options.dry_run:
         return await _reach(client, [change.candidate], consents, options)
+    if options.from_now_on:
+        await migrations.require_consents(client, [change.candidate], consents)
     spec = await plans.roll_back(client, change, force=options.force)
     return await _reach(client, [Destination(spec.id)], consents, options) if options.from_now_on else spec
 

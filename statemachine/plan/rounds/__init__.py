@@ -5,6 +5,7 @@ them again, so a change of a released rule needs a version.
 
 Each line below is a layer, which imports only the lines under it.
 
+    periods.py                    steps that cross a wait in a child workflow, or between restarts
     comparison.py                 the verdict for each loop of the old version
     transfer.py                   the renaming and the program that a switch applies to the heap
     variables.py                  which names are kept, computed or dropped

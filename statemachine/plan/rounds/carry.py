@@ -87,3 +87,5 @@ class LoopComparison:
     """The loops at which no run switches, although runs switch at others, each with the reason."""
     cost: int
     """The work of the analysis in visits of under a microsecond. It is the same with and without a cache."""
+    has_no_loop: bool = False
+    """The old version has none with a step, not even in a concurrent branch."""

@@ -61,8 +61,7 @@ def _compare(old_plan: Plan, new_plan: Plan, pinned: frozenset[str], head: str) 
     if any(each.carry for each in loops.values()):
         return LoopComparison(loops, (), reasons, budget.spent)
     no_loop = Remark(f"the old code has no loop with a step, so its runs have no next round. {_INSTEAD}")
-    reasons = reasons or (no_loop, *steps.crossings_between_runs(old, new))
-    return LoopComparison(loops, reasons, (), budget.spent)
+    return LoopComparison(loops, reasons or (no_loop,), (), budget.spent, has_no_loop=not reasons)
 
 
 def _refusal(loop: Loop, *obstacles: Remark) -> LoopVerdict:
@@ -102,7 +101,7 @@ def _verdict(old: Loop, pairs: dict[Loop, Loop]) -> LoopVerdict:
     remarks = [*names.remarks, *owed.notes, *_alternatives(new, pairs), *_misread_events(old, new)]
     remarks += steps.abandoned_events(old, new)
     for loop in (old, *(each for each in old.enclosing if each in pairs)):
-        remarks += [*steps.crossings(loop, pairs[loop]), *steps.moves(loop, pairs[loop])]
+        remarks += [*steps.crossings(loop, pairs[loop], {}, {}), *steps.moves(loop, pairs[loop])]
     transfer = HeapTransfer(names, owed.statements)
     new.version.plan.programs.module.statements(transfer.setup.program)  # It may exceed the limits of a program.
     carry = Carry(

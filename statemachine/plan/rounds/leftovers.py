@@ -1,15 +1,15 @@
 """Finds what the old code has left in a run, where an edit suggests that the new code expects something else."""
 
-from collections.abc import Iterator, Set
+from collections.abc import Iterable, Iterator, Set
 from typing import Any
 
 from konik.statemachine.plan.labels import label
-from konik.statemachine.plan.rounds import kept_values
+from konik.statemachine.plan.rounds import kept_values, steps
 from konik.statemachine.plan.rounds.carry import Remark
 from konik.statemachine.plan.rounds.code import Code, forms_in, names_in, plain_name
 from konik.statemachine.plan.rounds.first_values import CodeSlice, FirstValues
 from konik.statemachine.plan.rounds.graph import Point, with_branches
-from konik.statemachine.plan.rounds.loops import Loop
+from konik.statemachine.plan.rounds.loops import Loop, steps_in
 
 
 class Leftovers:
@@ -44,8 +44,17 @@ class Leftovers:
         olds, news = _earlier_calls(self._old), _earlier_calls(self._new)
         for name, points in news.items():
             if point := self._edited(olds.get(name, []), points):
-                text = f"{name} has other arguments before the loop, but a live run has called it with the old ones"
+                text = f"{name} has other arguments before the loop, but a live run has passed it with the old ones"
                 yield Remark(f"{text}. Check that no later code relies on the new ones", point.place)
+
+    def in_guards(self) -> Iterator[Remark]:
+        """Yields a note for a new or changed condition that keeps a run from reaching the loop."""
+        olds, news = _guards(self._old), _guards(self._new)
+        known = {self._old.version.shape(x, _anonymous) for x in olds if self._changed.isdisjoint(x.reads)}
+        for point in news:
+            if self._new.version.shape(point, _anonymous) not in known:
+                text = "this condition before the loop is new or has changed, but a run that switches is past it"
+                yield Remark(f"{text}. To stop live runs too, test it inside the loop", point.place)
 
     def in_positions(self) -> Iterator[Remark]:
         """Yields a note if the loop counts its way through a list that gets other items."""
@@ -71,6 +80,27 @@ class Leftovers:
                     text += ", while a live run finishes the old one"
                     yield Remark(text, self._after[name].place, f"reset:{plain}")
 
+    def in_module_constants(self, old: Loop, new: Loop) -> Iterator[Remark]:
+        """Like `in_sequences`, for a `for` loop whose sequence comes from a constant of the module.
+
+        The compiler has put in the values, so any other line that changes under the same text may depend on it.
+        """
+        if not (old.iterator and new.iterator):
+            return
+        before, after = CodeSlice(old, [old.iterator]), CodeSlice(new, [new.iterator])
+        if before.signature == after.signature or not _recompiled(old, before.points, new, after.points):
+            return
+        olds, news = (
+            [*loop.body, *(x for name in sorted(loop.live) if first.is_constant(name) for x in first[name].points)]
+            for loop, first in ((old, self._before), (new, self._after))
+        )
+        for points in _recompiled(old, olds, new, news):
+            names = [label(each.node.node).name for each in steps_in(points)]
+            names += (plain_name(name) for each in points for name in sorted(each.writes))
+            name = next(filter(None, [*names, *map(plain_name, names_in(new.target))]), "for")
+            text = f"this line changes with the sequence of `{new.source}`, while a live run finishes the old sequence"
+            yield Remark(text, points[0].place, f"reset:{name}")
+
     def _edited(self, olds: list[Point], news: list[Point]) -> Point | None:
         """Returns a new point that replaces an old one and computes something else. Names do not count."""
         if not (self._changed or self._functions_differ) and [x.code for x in olds] == [x.code for x in news]:
@@ -84,6 +114,75 @@ class Leftovers:
             if is_edited and (found := after.get(shape, added)):
                 return found
         return None
+
+
+def unconsumed(old: Loop, name: str, new: Loop) -> Iterator[Remark]:
+    """Yields a consent if a dropped variable has collected values for a step that remains, or may be replaced."""
+    changers = [x for x in _changers(old, name) if x in old.future or x in old.version.handlers]
+    if not any(_collects(old, each, name) for each in with_branches(changers)):
+        return
+    before, after = (
+        {label(x.node.node) for x in steps_in([*each.future, *each.version.handlers]) if x.node.kind in steps.EFFECTS}
+        for each in (old, new)
+    )
+    for step in _consumers(old, name):
+        if (consumer := label(step.node.node)) in after or after - before:
+            text = f"`{plain_name(name)}` is dropped with all that it has collected for {consumer.name}"
+            advice = "Keep it until the new code has passed that on"
+            yield Remark(f"{text}. {advice}", step.place, f"reset:{plain_name(name)}")
+
+
+def _collects(loop: Loop, point: Point, name: str) -> bool:
+    """Returns whether the statement adds to the variable, other than by counting."""
+    if point.kind != "statement" or not loop.version.affects(loop.version.changes([point]), name, loop.head):
+        return False
+    match point.code:
+        case ("assign", _, ("inplace" | "binary", "+" | "-", _, 1)):
+            return False
+        case ("assign", ("var" | "attribute", *_), value):
+            return any(form[0] in ("inplace", "binary") or form == ("var", name) for form in forms_in(value))
+    return True
+
+
+def _consumers(loop: Loop, name: str) -> Iterator[Point]:
+    """Yields the steps whose arguments are computed from the variable."""
+    version, derived, filled = loop.version, {name}, set[int]()
+    for point in with_branches([*loop.future, *version.handlers]):
+        version.budget.spend(point.size)
+        if not any(x in derived or filled & version.objects.of(x, point) for x in names_in(point.code)):
+            derived -= {each for each in point.certain if not plain_name(each)}  # Temporaries are used again.
+        elif point.kind == "step" and point.node.kind in steps.EFFECTS:
+            yield point
+        else:
+            derived.update(point.writes, *(each.reads - version.names for each in point.branches))
+            filled |= version.changes([point]).objects
+
+
+def _guards(loop: Loop) -> list[Point]:
+    """Returns the conditions before the outermost loop that have a side from which no way leads to it."""
+    outermost = (*loop.enclosing, loop)[0]
+    loop.version.budget.spend(len(outermost.approach) // 10)
+    return [
+        point
+        for point in outermost.approach
+        if point.kind == "test"
+        and any(each not in outermost.past for each in point.following)
+        and loop.version.lines.get(point.place, "").startswith(("if ", "elif ", "assert ", "case "))
+    ]
+
+
+def _recompiled(old: Loop, olds: Iterable[Point], new: Loop, news: Iterable[Point]) -> list[list[Point]]:
+    """Returns the new points of each line that has the same text in both versions, but computes something else."""
+    before, after = _by_line(old, olds), _by_line(new, news)
+    return [list(after[x].values()) for x in after if x in before and before[x].keys() != after[x].keys()]
+
+
+def _by_line(loop: Loop, points: Iterable[Point]) -> dict[str, dict[str, Point]]:
+    """Returns the points by the text of their line, and then by their shape."""
+    found = dict[str, dict[str, Point]]()
+    for point in (each for each in points if not each.is_idle):
+        found.setdefault(loop.version.lines.get(point.place, ""), {})[loop.version.shape(point)] = point
+    return found
 
 
 def _anonymous(name: str) -> None:
@@ -156,14 +255,21 @@ def _type_of(first: FirstValues, value: Code) -> Any:
 
 
 def _earlier_calls(loop: Loop) -> dict[str, list[Point]]:
-    """Returns the calls before the outermost loop by name, with the statements that prepare their arguments."""
+    """Returns each call and `undo` before the outermost loop by name, with the statements for its arguments."""
     found, approach = dict[str, list[Point]](), (*loop.enclosing, loop)[0].approach
     loop.version.budget.spend(len(approach))
     temporaries: dict[str, Point] = {}
     for point in with_branches(approach):
         if point.form == "assign":
             temporaries |= {name: point for name in point.writes if not plain_name(name)}
-        elif point.kind == "step" and point.node.kind in ("task", "run_child_wf"):
+        elif callee := _callee(point):
             operands = (temporaries[name] for name in names_in(point.code) if name in temporaries)
-            found.setdefault(label(point.node.node).name, []).extend([point, *operands])
+            found.setdefault(callee, []).extend([point, *operands])
     return found
+
+
+def _callee(point: Point) -> str:
+    match point.code:
+        case ("do", ("method", ("var", stack), "append", [("tuple", str(key), *_)], _)) if "%undo-" in stack:
+            return f"the `undo` with {key}"
+    return label(point.node.node).name if point.kind == "step" and point.node.kind in ("task", "run_child_wf") else ""

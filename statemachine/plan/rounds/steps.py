@@ -1,10 +1,11 @@
 """Finds the steps that a switch would repeat or skip, and the wait at which a round has not really begun."""
 
 from collections import Counter, defaultdict
-from collections.abc import Hashable, Iterator
+from collections.abc import Hashable, Iterator, Mapping
 from itertools import combinations, product
 from typing import Final, NamedTuple
 
+from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.dataflow import OUTCOME
 from konik.statemachine.plan.labels import Label, label
 from konik.statemachine.plan.rounds.carry import Remark
@@ -13,7 +14,7 @@ from konik.statemachine.plan.rounds.graph import Point, with_branches
 from konik.statemachine.plan.rounds.loops import Loop, Version, source_order, steps_in
 
 _PURE_WAITS: Final = ("sleep", "external_event", "wait_for_condition")
-_EFFECTS: Final = ("task", "user_task", "throw_event", "send_event", "run_child_wf")
+EFFECTS: Final = ("task", "user_task", "throw_event", "send_event", "run_child_wf")
 _ZONES: Final = ("before the loop", "in the loop", "after the loop")
 
 
@@ -36,16 +37,19 @@ class _Run(NamedTuple):
     steps: list[Point]
 
 
-def crossings_between_runs(old: Version, new: Version) -> Iterator[Remark]:
-    """For code without loops. It yields notes, because the parent's comparison cannot see into its child."""
-    runs = (_Run(x, x.graph.points[0], dict.fromkeys(x.graph.points), steps_in(x.graph.points)) for x in (old, new))
-    for each in crossings(*runs):
-        yield Remark(f"if a parent's loop or `restart` repeats this workflow: {each.text}", each.place)
+def whole(version: Version) -> _Run:
+    points = version.graph.points
+    return _Run(version, points[0], dict.fromkeys(points), steps_in(points))
 
 
-def crossings(old: Loop | _Run, new: Loop | _Run) -> Iterator[Remark]:
-    """Yields a consent for each step that has moved to the other side of a wait."""
-    olds, news = _calls(old), _calls(new)
+def crossings(
+    old: Loop | _Run, new: Loop | _Run, old_children: Mapping[str, Plan], new_children: Mapping[str, Plan]
+) -> Iterator[Remark]:
+    """Yields a consent for each step that has moved to the other side of a wait.
+
+    The steps of the given children count as their parent's.
+    """
+    (olds, _), (news, _) = _calls(old, old_children), _calls(new, new_children)
     old.version.budget.spend(len(olds) * len(news) // 3)
 
     def crossing(before: _Call, after: _Call) -> list[Remark]:
@@ -64,7 +68,9 @@ def crossings(old: Loop | _Run, new: Loop | _Run) -> Iterator[Remark]:
     for before in olds:
         own = before.step.code and _arguments(before.step)
         for after in [each for each, its in zip(news, arguments, strict=True) if its == own] or news:
-            yield from crossing(before, after)
+            # `periods.py` follows a step into or out of a child, so that needs no guess.
+            if (before.step.node.kind == "run_child_wf") == (after.step.node.kind == "run_child_wf"):
+                yield from crossing(before, after)
 
 
 def _arguments(step: Point) -> str:
@@ -83,11 +89,28 @@ def _crossing(old: _Call, new: _Call) -> list[Remark]:
     return [Remark(text, new.step.place, f"{kind}:{new.name}")]
 
 
-def _calls(loop: Loop | _Run) -> list[_Call]:
-    version = loop.version
-    waits = [each for each in loop.steps if each.node.kind in (*_PURE_WAITS, "user_task")]
-    waits = waits or [each for each in loop.steps if each.node.kind == "wait_for_child_wf"]
-    keys = {each: ("all", label(each.node.node), version.shape(each)) for each in waits}
+def _calls(loop: Loop | _Run, children: Mapping[str, Plan], depth: int = 0) -> tuple[list[_Call], Counter[Hashable]]:
+    """Also returns all waits of the round."""
+    version, calls, waits = loop.version, list[tuple[Point, _Call]](), dict[Point, Counter[Hashable]]()
+
+    def counted(wait: Point) -> Counter[Hashable]:
+        return Counter(("all", label(wait.node.node), version.shape(wait)))
+
+    for step in loop.steps:
+        start = step.node.node.run_child_wf
+        if child := children.get(start.wf_spec_name):
+            version.budget.spend(len(children), depth)
+            others = {name: each for name, each in children.items() if each is not child}  # It may start itself.
+            its_calls, its_waits = _calls(whole(Version(child, frozenset(), version.budget)), others, depth + 4)
+            calls += ((step, each) for each in its_calls)
+            if its_waits and not start.detached:
+                waits[step] = its_waits
+        elif step.node.kind in EFFECTS:
+            calls.append((step, _Call(step, label(step.node.node).name, version.shape(step), Counter(), Counter())))
+        if step.node.kind in (*_PURE_WAITS, "user_task"):
+            waits[step] = counted(step)
+    if not (waits or children):  # The time may pass in a child whose code is not known here.
+        waits = {each: counted(each) for each in loop.steps if each.node.kind == "wait_for_child_wf"}
     owners = {each: point for point in loop.body for each in with_branches([point])}
     branches = {each: branch for x in loop.body for branch in x.branches for each in with_branches(branch.points)}
     connected = {
@@ -95,18 +118,13 @@ def _calls(loop: Loop | _Run) -> list[_Call]:
         | version.graph.reach([owners[wait]], lambda point: _in_round(loop, version.graph.predecessors[point]))
         for wait in waits
     }
-    calls = [
-        _Call(each, label(each.node.node).name, version.shape(each), Counter(), Counter())
-        for each in loop.steps
-        if each.node.kind in _EFFECTS
-    ]
-    for call, wait in product(calls, waits):
-        version.budget.spend(5)
-        if wait is not call.step and owners[call.step] in connected[wait]:
-            is_concurrent = owners[wait] is owners[call.step] and branches[wait] is not branches[call.step]
-            is_earlier = not is_concurrent and source_order(wait) < source_order(call.step)
-            (call.earlier if is_earlier else call.later).update(keys[wait])
-    return calls
+    for (step, call), wait in product(calls, waits):
+        version.budget.spend(2 + len(waits[wait]))
+        if wait is not step and owners[step] in connected[wait]:
+            is_concurrent = owners[wait] is owners[step] and branches[wait] is not branches[step]
+            is_earlier = not is_concurrent and source_order(wait) < source_order(step)
+            (call.earlier if is_earlier else call.later).update(waits[wait])
+    return [call for _, call in calls], Counter(key for each in waits.values() for key in each.elements())
 
 
 def crossed_assignments(old: Loop, source: str, new: Loop, name: str) -> Iterator[Remark]:
@@ -188,7 +206,7 @@ def moves(old: Loop, new: Loop) -> Iterator[Remark]:
         before = olds[key if key in olds else next(filter(None, renamed), key)]
         growth = [len(b) - len(a) for a, b in zip(before, after, strict=True)]
         found = []
-        for first, second in combinations(range(len(_ZONES)), 2) if key.kind in _EFFECTS else ():
+        for first, second in combinations(range(len(_ZONES)), 2) if key.kind in EFFECTS else ():
             if growth[first] * growth[second] < 0:
                 source, target = (first, second) if growth[first] < 0 else (second, first)
                 kind, effect = ("again", "repeat it") if source < target else ("skip", "miss it")

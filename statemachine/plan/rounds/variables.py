@@ -7,7 +7,7 @@ from konik.statemachine.plan.rounds.carry import Carried, Remark
 from konik.statemachine.plan.rounds.code import names_in, plain_name, shape
 from konik.statemachine.plan.rounds.first_values import CodeSlice, FirstValues, copied_name
 from konik.statemachine.plan.rounds.graph import expressions_in
-from konik.statemachine.plan.rounds.leftovers import Leftovers
+from konik.statemachine.plan.rounds.leftovers import Leftovers, unconsumed
 from konik.statemachine.plan.rounds.loops import Loop
 
 
@@ -35,7 +35,7 @@ class Variables:
         self._keep_deadlines()
         constants = [name for name in new.variables if name in self._sources and not self._keep_variable(name)]
         self._recompute(constants)
-        self._find_leftovers(constants)
+        self._find_leftovers(constants, pairs)
         for name in new.variables:
             if name not in self._sources:
                 self._add(name)
@@ -115,7 +115,7 @@ class Variables:
             else:
                 self._compute(name)
 
-    def _find_leftovers(self, constants: list[str]) -> None:
+    def _find_leftovers(self, constants: list[str], pairs: dict[Loop, Loop]) -> None:
         leftovers = Leftovers(self.before, self.after, self.changed)
         for name in filter(self._sources.__contains__, self.new.variables):
             source = self._sources[name]
@@ -125,7 +125,9 @@ class Variables:
             if name in self.new.live:
                 self.remarks += [*leftovers.in_variable(source, name), *leftovers.in_items(source, name)]
             self.remarks += steps.crossed_assignments(self.old, source, self.new, name)
-        self.remarks += [*leftovers.in_calls(), *leftovers.in_positions()]
+        self.remarks += [*leftovers.in_calls(), *leftovers.in_guards(), *leftovers.in_positions()]
+        for loop in filter(pairs.__contains__, (*self.old.enclosing, self.old)):
+            self.remarks += leftovers.in_module_constants(loop, pairs[loop])
 
     def _is_unchanged(self, name: str) -> bool:
         source = self._sources[name]
@@ -228,6 +230,9 @@ class Variables:
                 lost += (f"`{each}`" for each in kept_values.own_parts(self.before, source, self.after, name))
                 starting += ((name, each) for each in kept_values.own_parts(self.after, name, self.before, source))
         self._ask_about(starting, lost)
+        for name in filter(old.is_state, sorted(set(old.variables) - continued)):
+            if not (starting and lost[0] == f"`{plain_name(name)}`"):  # Otherwise a consent already names it.
+                self.remarks += unconsumed(old, name, new)
         removed = [f"the input `{name}`" for name in sorted(old.version.inputs - set(self._sources.values()))]
         self._ask_about([(name, name) for name in sorted(new.version.inputs - self._sources.keys())], removed)
 

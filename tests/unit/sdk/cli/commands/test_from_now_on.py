@@ -9,6 +9,7 @@ from konik.sdk import workflow
 from tests.unit.sdk.cli.commands.test_repairs import konik as konik_with_input
 from tests.unit.sdk.cli.terminal import connect, konik
 from tests.workflows import test_deploys_from_now_on as billing
+from tests.workflows.switches import test_periods as periods
 from tests.workflows.test_deploys_from_now_on import CARD, MONTH, total_next_month
 
 
@@ -124,3 +125,10 @@ def test_a_run_shows_why_it_has_not_switched(cluster):
 )
 def test_wrong_options_are_refused(cluster, command, message):
     assert message in konik(*command.split(), code=2).stderr
+
+
+def test_a_consent_that_no_run_would_wait_for_is_needed_before_the_registration(monkeypatch):
+    connect(monkeypatch, periods.started(periods.chain(periods.in_arrears)))
+    command = "deploy", f"{periods.__name__}:chain_in_advance", "--yes", "--from-now-on"
+    assert "--accept again:charge" in konik(*command, code=1).stderr
+    assert "billing 0.1 is registered" in konik(*command, "--accept", "again:charge").stdout

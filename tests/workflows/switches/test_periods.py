@@ -1,0 +1,147 @@
+"""Changes from now on where a period spans several runs: child workflows, and chains of restarts."""
+
+from datetime import timedelta
+
+import pytest
+
+from konik.sdk import restart, sleep, task, workflow
+from konik.sdk.errors import DeployError
+from konik.testing import Cluster
+
+DAY = timedelta(days=1)
+
+
+@task
+def charge(amount: int) -> None:
+    pass
+
+
+def in_arrears():
+    sleep(DAY)
+    charge(1)
+
+
+def in_advance():
+    charge(1)
+    sleep(DAY)
+
+
+def repriced():
+    sleep(DAY)
+    charge(2)
+
+
+def once(body, name="period"):
+    @workflow(name=name)
+    def period() -> None:
+        body()
+
+    return period
+
+
+def loop(body):
+    @workflow
+    def billing() -> None:
+        while True:
+            body()
+
+    return billing
+
+
+def chain(body):
+    @workflow
+    def billing() -> None:
+        body()
+        restart()
+
+    return billing
+
+
+@workflow(name="period")
+def only_waits() -> None:
+    sleep(DAY)
+
+
+def after_the_child():
+    only_waits()
+    charge(1)
+
+
+def started(flow):
+    cluster = Cluster(flow)
+    cluster.start(flow)
+    return cluster
+
+
+def charges(cluster):
+    cluster.skip(2 * DAY)
+    return [call[1] for call in cluster.calls]
+
+
+CROSSINGS = {
+    "in a child": (loop(once(in_arrears)), loop(once(in_advance)), "again:charge"),
+    "in a grandchild": (loop(once(once(in_advance), "year")), loop(once(once(in_arrears), "year")), "skip:charge"),
+    "into a new child": (loop(in_arrears), loop(once(in_advance)), "again:charge"),
+    "into the child": (loop(after_the_child), loop(once(in_advance)), "again:charge"),
+    "out of the child": (loop(once(in_advance)), loop(after_the_child), "skip:charge"),
+    "in a chain": (chain(in_arrears), chain(in_advance), "again:charge"),
+    "into the child of a chain": (chain(after_the_child), chain(once(in_advance)), "again:charge"),
+}
+chain_in_advance = chain(in_advance)
+
+
+@pytest.mark.parametrize(("old", "new", "consent"), CROSSINGS.values(), ids=CROSSINGS)
+def test_a_step_that_crosses_a_wait_refuses_the_deploy_without_a_consent(old, new, consent):
+    cluster = started(old)
+    report = cluster.deploy(new, from_now_on=True, dry_run=True)
+    assert report.moved == 0 and f"(--accept {consent})" in str(report)
+    with pytest.raises(DeployError, match=consent):
+        cluster.deploy(new, from_now_on=True)
+    assert cluster.sync_client().deploy(old)[0].id.revision == 0
+    assert charges(cluster) == charges(started(old))
+    report = cluster.deploy(new, from_now_on=True, accept=[consent])
+    assert (report.moved, report.stayed) == (1, 0)
+    assert cluster.deploy(new, from_now_on=True).stayed == 0
+
+
+def test_a_later_switch_and_a_rollback_need_the_consent_too():
+    old, new, consent = CROSSINGS["in a child"]
+    (cluster := started(old)).deploy(new)
+    with pytest.raises(DeployError, match=consent):
+        cluster.migrate(new, from_now_on=True)
+    cluster.migrate(new, from_now_on=True, accept=[consent])
+    cluster.skip(DAY)
+    with pytest.raises(DeployError, match="skip:charge"):
+        cluster.rollback(old, from_now_on=True)
+    assert cluster.sync_client().deploy(new)[0].id.revision == 1
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "line"),
+    [
+        (loop(once(in_arrears)), loop(once(repriced)), "period: 1 run needs no switch"),
+        (once(loop(in_arrears)), once(loop(repriced)), "period: 1 run needs no switch"),
+        (loop(in_arrears), loop(once(repriced)), "billing: 1 run takes the new code at the next round"),
+        (chain(in_arrears), chain(repriced), "billing: 1 run takes the new code at the next `restart`"),
+        (chain(once(in_arrears)), chain(once(repriced)), "period: 1 run needs no switch"),
+    ],
+)
+def test_no_run_stays_if_the_next_period_has_the_new_price(old, new, line):
+    cluster = started(old)
+    planned = cluster.deploy(new, from_now_on=True, dry_run=True)
+    assert cluster.deploy(new, from_now_on=True) == planned
+    assert (planned.stayed, charges(cluster)[-1]) == (0, 2)
+    assert line in str(planned) and "because" not in str(planned)
+
+
+def test_a_run_stays_if_its_own_code_has_changed_and_nothing_repeats_it():
+    cluster = started(once(once(in_arrears), "order"))
+    assert cluster.deploy(once(once(repriced), "order"), from_now_on=True).stayed == 1
+
+
+def test_an_unchanged_workflow_is_not_in_the_report():
+    cluster = started(loop(in_arrears))
+    cluster.deploy(only_waits)
+    cluster.start(only_waits)
+    report = cluster.deploy(loop(repriced), only_waits, from_now_on=True)
+    assert [each.workflow for each in report.groups] == ["billing"]
