@@ -1,5 +1,6 @@
 """Plays a script with deploys on the state machine, and compares what has happened with `oracle.py`."""
 
+import ast
 import json
 from decimal import Decimal
 from functools import lru_cache
@@ -170,7 +171,12 @@ class SwitchingCluster(Cluster):
         for path in version.paths(version.functions[name.replace("-", "_")].body):
             if (id := path[-1].id) == version.periodic_loop:
                 around = [found[each.id] for each in path if each.id in found]
-                if not any(_promise(each, accepts=False).switches for each in around):
+                # A run finishes its old sequence, so what changes with that sequence needs a consent.
+                sequences = [ast.unparse(each.iter) for each in path if isinstance(each, ast.For)]
+                has_new_fee = any(each.name == "change_constant" for each in edits)
+                may_ask = has_new_fee and any("FEE" in each or "tiers" in each for each in sequences)
+                asked = [each.carry.consents for each in around if each.carry]
+                if not any(all(may_ask and "finishes the old" in it.text for it in each) for each in asked):
                     remarks = [each.obstacles or each.carry.consents for each in around]
                     raise Violation("an ordinary edit is not refused", str(remarks))
                 begins_with_wait = all(each.version.begins_with_wait(id) for each in (old, new))

@@ -11,6 +11,7 @@ from tests.migrations.rounds.versions import LOOPS, original
 
 CONSTANTS = {"FEE", "Decimal", "Order", "Line", "len", "str", "int", "sum", "round", "range", "list", "each"}
 _WITHOUT_STEP = CONSTANTS | {"now", "total_seconds", "append", "undo", "info", "Declined", "ValueError"}
+_EXCEPTIONS = {"Declined", "Exception", "Failure", "TimeoutError", "ValueError"}
 _MUTABLE = re.compile(r"\b(items|alias|order|line|prices|tiers|view|added)(\b|_)")
 
 
@@ -31,6 +32,16 @@ def _shared(value):
 def _has_step(statement):
     called = [each.func for each in ast.walk(statement) if isinstance(each, ast.Call)]
     return not {each.id if isinstance(each, ast.Name) else each.attr for each in called} <= _WITHOUT_STEP
+
+
+def _unconditional(block):
+    """Returns the simple statements at the start of a `try` that no exception can skip."""
+    match block:
+        case [ast.Assign([ast.Name()], ast.Constant() | ast.Name()) as first, *rest]:
+            return [first, *_unconditional(rest)]
+        case [ast.Assign() | ast.AugAssign() | ast.Expr() as first, *_] if not _has_step(first):
+            return [first]
+    return []
 
 
 def _split(statement):
@@ -59,6 +70,8 @@ class FirstValues:
         """The variables that have a first value from inputs and constants."""
         self.changed = set(self._during_steps)
         """Those that are assigned or mutated later."""
+        self.copies = {}
+        """The variable that each plain assignment before the loop copies, if that has no known first value."""
         body = []
         for statement, following in zip(path, (*path[1:], None), strict=True):
             index = block.index(statement)
@@ -106,16 +119,19 @@ class FirstValues:
         read |= {_root(node.target)} if isinstance(node, ast.AugAssign) else set()
         return read <= self.known | CONSTANTS
 
-    def _is_computation(self, attempt):
-        """Whether a `try` reads only inputs and constants. Then they also decide whether its `except` block runs."""
-        blocks = attempt.body, *(each.body for each in attempt.handlers), attempt.finalbody
-        simple = ast.Assign | ast.AugAssign | ast.Expr | ast.Pass
-        statements, known = [each for block in blocks for each in block], set(self.known)
-        is_whole = all(isinstance(each, simple) and not _has_step(each) for each in statements) and all(
-            self._slice([it]) or isinstance(it, ast.Pass) for each in statements for it in _split(each)
-        )
-        self.known = known
-        return is_whole
+    def _is_computation(self, statement):
+        """Whether a loop or a `try` has no step, and inputs and constants alone decide what it does."""
+        parts = list(ast.walk(statement))
+        read = {each.id for each in parts if isinstance(each, ast.Name) and isinstance(each.ctx, ast.Load)}
+        counters = self._written([each.target for each in parts if isinstance(each, ast.For)])
+        read |= {_root(each.target) for each in parts if isinstance(each, ast.AugAssign)}
+        used = read - counters - _EXCEPTIONS
+        raises = any(isinstance(it, ast.Raise) for each in statement.body for it in ast.walk(each))
+        # `finally` counts like a step: a value that depends on an exception before it is kept.
+        has_cleanup = any(getattr(each, "finalbody", None) for each in parts)
+        jumps = ast.Return if isinstance(statement, LOOPS) else ast.Return | ast.Break | ast.Continue
+        is_left = raises or any(isinstance(each, jumps) for each in parts)
+        return used <= self.known | CONSTANTS and not (is_left or has_cleanup)
 
     def _slice(self, block):
         """Returns the statements that depend on inputs and constants alone, and updates `known`."""
@@ -125,6 +141,9 @@ class FirstValues:
                 case ast.Assign() | ast.AugAssign() | ast.Expr() if self._is_known(each):
                     self.known |= {_root(it) for it in getattr(each, "targets", ())}
                     found.append(each)
+                case ast.Assign([ast.Name(name)], ast.Name(source)):
+                    self._forget([each])
+                    self.copies[name] = source
                 case ast.If(test, body, orelse) if self._is_known(test):
                     before, body = set(self.known), self._slice(body)
                     after, self.known = self.known, before
@@ -133,13 +152,15 @@ class FirstValues:
                 case ast.With():
                     self.known -= self._during_steps if "lock" in ast.unparse(each.items[0]) else set()
                     found += self._slice(each.body)
-                case ast.Try() if self._is_computation(each):
-                    self._slice([*each.body, *each.finalbody])
+                case ast.Try() | ast.For() | ast.While() if self._is_computation(each):
+                    self._slice(each.body if isinstance(each, ast.Try) else [])
                     found.append(each)
                 case ast.Try(body, handlers, _, cleanup):
                     # An `except` block that raises again does not lead to the loop.
                     if caught := [it for one in handlers if type(one.body[-1]) is not ast.Raise for it in one.body]:
-                        self._forget([*body, *caught])
+                        start = _unconditional(body) if cleanup or _has_step(each) else []
+                        found += self._slice(start)
+                        self._forget([*body[len(start) :], *caught])
                     found += self._slice(cleanup if caught else [*body, *cleanup])
                 case ast.Expr() if helper := self._version.helper(each):
                     found += self._slice(helper.body)
