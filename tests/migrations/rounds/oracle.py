@@ -70,6 +70,14 @@ class _Wait(NamedTuple):
     due_ms: float
 
 
+def _is_repeatable(statement):
+    """Whether it only overwrites a helper's variable, which nobody outside sees. The round can then begin again."""
+    match statement:
+        case ast.Assign([ast.Name(name)], value) if name.startswith("helper"):
+            return all(getattr(each, "id", "") != name for each in ast.walk(value))
+    return False
+
+
 class World:
     """The clock, the stimuli, and what the runs have done."""
 
@@ -358,7 +366,7 @@ class Run:
             if not self._is_leaving and isinstance(statement, ast.For | ast.While):
                 self._steps.pop(statement.id, None)
         if not self._is_handling and isinstance(statement, ast.Assign | ast.AugAssign | ast.For | ast.While):
-            self._round = None
+            self._round = self._round if _is_repeatable(statement) else None
 
     def bind(self, function, *arguments):
         if not self._sought and function != self.workflow:
@@ -522,6 +530,7 @@ class Run:
         # A new name for a kept list must not become a second list.
         lists = {id(first[name]): value for name, value in kept.items() if isinstance(first.get(name), list)}
         added = {name: lists.get(id(first[name]), first[name]) for name in first.keys() & version.variables}
+        added |= {name: kept[source] for name, source in new.copies.items() if isinstance(kept.get(source), list)}
         return added | kept | {name: first[name] for name in recomputed & first.keys()}
 
     def _check_ledgers(self):
