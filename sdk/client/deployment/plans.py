@@ -14,7 +14,7 @@ from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.metadata_requests_pb2 import DeleteWfSpecRequest, PutWfSpecRequest
 from konik.api.pb.overview_pb2 import MachineVersion
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk.client.deployment import meanings, schedule_inputs, shared_types
+from konik.sdk.client.deployment import child_rules, meanings, schedule_inputs, shared_types
 from konik.sdk.client.deployment.contracts import Contract
 from konik.sdk.client.deployment.registration import (
     candidate,
@@ -59,7 +59,7 @@ class WorkflowChange:
     stranded: dict[str, str]
     """The schedules that could no longer start the workflow, each with the reason."""
     unrestored: list[str] = field(default_factory=list[str])
-    """In a rollback, a refusal for each event, form or other value that the earlier version would misread."""
+    """In a rollback, a refusal for each value that would be misread, and each child that would still switch."""
 
     @property
     def name(self) -> str:
@@ -181,6 +181,7 @@ async def plan_rollback(client: ApiClient, name: str, to: str | None = None) -> 
     )
     values = shared_types.unrestored_events(restored, current)
     values = values or [each.text for each in await meanings.refusals(client, candidates, [name])]
+    values += await child_rules.refusals(client, restored, current)
     return target, replace(change, unrestored=values)
 
 

@@ -9,7 +9,7 @@ from konik.api.pb.internal_pb2 import RaiseVersion
 from konik.cluster.data_directory import STATE_DIRECTORY
 from konik.cluster.recovery.restore import restore_data_directory
 from konik.cluster.store.startup import open_store
-from konik.sdk import sleep, workflow
+from konik.sdk import DeployError, sleep, workflow
 from konik.statemachine import version
 from konik.statemachine.machine import Machine
 from konik.statemachine.rejection import Code
@@ -207,3 +207,39 @@ def test_a_run_before_the_loop_moves_at_once_only_if_it_is_unchanged(started, is
     from_now_on(cluster, with_trial(1 if is_same else 5, 20))
     assert run.read().wf_spec_id.revision == revision
     assert charged(cluster) == [22]
+
+
+def with_descendant(cents, depth):
+    def parent_of(child):
+        def parent():
+            child()
+
+        return parent
+
+    function = costing(cents)
+    for level in range(depth):
+        function = parent_of(workflow(name=f"child-{level}")(function))
+    return function
+
+
+@pytest.mark.parametrize("depth", [1, 2])
+@pytest.mark.parametrize("brings_back", [False, True])
+def test_a_rollback_is_refused_while_its_children_would_switch_to_the_abandoned_code(started, depth, brings_back):
+    cluster, run = started(with_descendant(10, depth))
+    from_now_on(cluster, with_descendant(12, depth))
+    cluster.terminate(run)
+    with pytest.raises(DeployError, match=r"konik rollback child-0 0\.0"):
+        cluster.rollback("flow")
+    for level in range(depth):
+        cluster.rollback(f"child-{level}", from_now_on=brings_back)
+    cluster.rollback("flow")
+    cluster.run_wf("flow")
+    assert charged(cluster) == [10]
+
+
+def test_a_rollback_ignores_the_rule_of_a_child_that_was_deployed_alone(started):
+    cluster, _ = started(with_descendant(10, 1))
+    deploy(cluster, with_descendant(10, 1), retention=DAY)
+    cluster.deploy(workflow(name="child-0")(costing(12)), from_now_on=True)
+    cluster.rollback("flow")
+    assert charged(cluster) == [12]
