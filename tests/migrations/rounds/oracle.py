@@ -91,6 +91,8 @@ class World:
         self.runs, self.rules, self.mailboxes = [], {}, defaultdict(list)
         self.blocks = []
         """The deadlines, locks and `finally` blocks around the current statement, including those of parent runs."""
+        self.cancellations = []
+        """Each exception that has cancelled a wait, after the index of its block, which is -1 for an abort."""
         self.sleeping_handlers, self.statements = 0, 0
         self.is_stopped, self._error = False, None
 
@@ -159,7 +161,11 @@ class World:
 
     def abort(self):
         self.require_no_cleanup(self.blocks)
-        raise Aborted
+        self.cancel(-1, Aborted())
+
+    def cancel(self, index, error):
+        self.cancellations.append((index, error))
+        raise error
 
     def require_no_cleanup(self, blocks):
         if _CLEANUP in blocks:
@@ -283,8 +289,16 @@ class Run:
         self._let_handlers_start()
 
     def _child(self, name, key, given):
+        """A child is a run of its own, so its clean-up cannot replace the exception that has cancelled its parent."""
         self._step("call")
-        return Run(self.world, self.release, name, {"key": key, "given": given}).result()
+        world = self.world
+        depth, earlier = len(world.blocks), len(world.cancellations)
+        try:
+            return Run(world, self.release, name, {"key": key, "given": given}).result()
+        finally:
+            own = [error for index, error in world.cancellations[earlier:] if index < depth]
+            if own and not world.is_stopped:
+                raise own[-1]
 
     def _due_ms(self, until):
         if isinstance(until, datetime):
@@ -330,7 +344,7 @@ class Run:
                 index = world.blocks.index(due_ms)
                 world.require_no_cleanup(world.blocks[index:])
                 world.blocks[index] = None
-                raise _Cancelled(due_ms)
+                world.cancel(index, _Cancelled(due_ms))
             if timer.mailbox:
                 raise NotInTime
             return None
