@@ -52,7 +52,7 @@ class CodeSlice:
                 if cycle.steps:
                     self._depend_on_handlers(read[point], point)
             elif needed or point in self._forks:
-                changed = self._affected(Changes(point.writes, version.objects.mutated[point]), needed, point)
+                changed = self._affected(Changes(self._writes(point), version.objects.mutated[point]), needed, point)
                 if (changed and point.form != "forget") or point in self._forks:
                     read[point] |= self._include(point, changed)
                 if point.kind == "step":
@@ -77,6 +77,15 @@ class CodeSlice:
             end = points[dominators[index - 1]]
             version.budget.spend((start.number - end.number) // 20)
             yield from filter(loop.approach.__contains__, reversed(points[end.number : start.number]))
+
+    def _writes(self, point: Point) -> set[str]:
+        """Leaves out the `except` blocks that end by raising, unless that exception can lead to the loop."""
+        if point.form != "try" or any(each in self._loop.approach for each in point.failing):
+            return point.writes
+        self._version.budget.spend(point.size)
+        _, body, handlers, *rest = point.code
+        continuing = [each for each in handlers if not each[2] or each[2][-1][0] != "raise"]
+        return Accesses(("try", body, continuing, *rest)).writes
 
     def _affected(self, changes: Changes, names: set[str], at: Point) -> set[str]:
         return {x for x in names if self._version.affects(changes, x, at)} if changes.objects else names & changes.names

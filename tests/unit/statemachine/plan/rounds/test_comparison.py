@@ -118,6 +118,14 @@ def test_results_and_costs_do_not_depend_on_the_hash_seed():
     assert first == second
 
 
+@pytest.mark.parametrize(("end", "kind"), [("raise", "recomputed"), ("pass", "kept")])
+def test_an_except_block_that_raises_does_not_count_for_a_first_value(end, kind):
+    attempt = f"n = look()\ntry:\n    n = 5 // n\nexcept ZeroDivisionError:\n    price += 1\n    {end}\n"
+    edit = Edit(f"price = <<1|2>>\n{attempt}while True:\n    charge(price)\n")
+    (loop,) = compare(plan_of(edit.source(False)), plan_of(edit.source(True))).loops.values()
+    assert f"{kind} price" in summary(loop)
+
+
 def test_the_work_is_bounded(monkeypatch):
     monkeypatch.setattr(budget, "VISITS_MAX", 50_000)
     helpers = "".join(f"def f{n + 1}(x):\n    return f{n}(x) + f{n}(x)\n" for n in range(12))
