@@ -369,15 +369,15 @@ def takes_over(at: At) -> bool:
     return True
 
 
-class _Waiting(NamedTuple):
+class _WaitingRewind(NamedTuple):
     earlier: Tracer
     progress: RetracingProgress
 
 
-def _waiting(run: Run) -> _Waiting:
+def _waiting(run: Run) -> _WaitingRewind:
     space = workspace.stored(run)
     assert space is not None, "a rewind has lost its trace"
-    return _Waiting(Tracer(run, run.plan, space.progress.traces[1], space.heaps[1]), space.progress)
+    return _WaitingRewind(Tracer(run, run.plan, space.progress.traces[1], space.heaps[1]), space.progress)
 
 
 def _install(earlier: Tracer) -> None:
