@@ -12,6 +12,7 @@ NOT_IN_WORKFLOWS = {
     "only tasks use it": "CompleteLater RetryAfter Stream TaskContext",
     "only clients and workers use it": "Interceptor Task.arguments Task.invoke Task.run WorkflowFunction.every "
     "WorkflowFunction.register WorkflowFunction.request WorkflowFunction.start WorkflowFunction.options(if_exists)",
+    "it chooses how a deploy works, and is not compiled": "workflow(from_now_on)",
     "a function with edits makes it": "Permit( Reminder( Task( WorkflowFunction(",
 }
 """The beginnings of the names that need no edit, by the reason."""
