@@ -135,7 +135,6 @@ _ADDED_IN_4: Final = {
     "RepairAction.Migrate": "if_current from_now_on",
     "RepairAction.Rewind": "accept",
     "SwitchRule": "wf_spec_id accept",
-    "PreviewMigrationRequest": "child_candidates",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

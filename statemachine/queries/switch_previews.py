@@ -53,9 +53,10 @@ def _children(
                 stored, active = StoredDefinitions(reader), version.active(reader.txn)
                 found[name] = candidates.compiled(request, WfSpecId(name=name), stored, active)
                 pending.append(request)
-            elif (key := latest_key(reader, name, *numbers)) and (plan := reader.plan(key)) and plan.spec.module:
-                found[name] = plan
-                pending.append(plan.spec)
+            elif (key := latest_key(reader, name, *numbers)) and (plan := reader.plan(key)):
+                if plan.semantics.can_be_retraced:
+                    found[name] = plan
+                    pending.append(plan.spec)
     return found
 
 
