@@ -1,4 +1,4 @@
-"""Finds the steps that a switch would repeat or skip, and the wait at which a round has not really begun."""
+"""Finds the steps that a switch would repeat or skip, and the wait at which a round has had no effect yet."""
 
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterator, Mapping

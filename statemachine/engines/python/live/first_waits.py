@@ -105,7 +105,7 @@ def _require_same_start(at: At, branches: Sequence[At], trial: attempts.Prepared
     if step != at.plan.name or not is_same or not all(map(_has_current_arguments, (at, *branches))):
         raise CannotSwitch(_OUTDATED)
     if _first_step(trial.draft, trial.plan, trial.carry.target)[0] != trial.carry.waits.get(step, ""):
-        raise CannotSwitch("the new code would not have begun its present round with that wait", trial.carry.place)
+        raise CannotSwitch("the new code would not have started its present round with that wait", trial.carry.place)
 
 
 def _first_step(draft: DraftHeap, plan: Plan, head: str) -> tuple[str | None, ProbingSession]:
