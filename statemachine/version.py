@@ -255,6 +255,8 @@ FAITHFUL_REPAIRS: Final = Change(4)
 """No retry, move or rewind ignores a value that was set or loses an event, and a run can continue after `finally`."""
 RETRACED_FAILURES: Final = Change(4)
 """Retracing follows a failure that was caught just before an error of the code, and a handler's failure at an EXIT."""
+NAMED_FORMS: Final = Change(4)
+"""An answer that names its form's time is refused by a later form with that id, and by one that has ended otherwise."""
 SWITCHES: Final = Change(4)
 """A WfSpec can have a rule by which its live runs take a later version at the start of a round of a loop."""
 WHOLE_REQUESTS: Final = Change(4)

@@ -70,18 +70,20 @@ class StreamGrant(_message.Message):
     def __init__(self, tenant: _Optional[str] = ..., principal: _Optional[str] = ..., request: _Optional[_Union[GetStreamAddressRequest, _Mapping]] = ...) -> None: ...
 
 class StreamCursor(_message.Message):
-    __slots__ = ("buffers", "outputs")
+    __slots__ = ("buffers", "outputs", "retries", "has_forgotten")
     class Output(_message.Message):
-        __slots__ = ("id", "attempt_number", "offset", "is_complete")
+        __slots__ = ("id", "attempt_number", "offset", "is_complete", "name")
         ID_FIELD_NUMBER: _ClassVar[int]
         ATTEMPT_NUMBER_FIELD_NUMBER: _ClassVar[int]
         OFFSET_FIELD_NUMBER: _ClassVar[int]
         IS_COMPLETE_FIELD_NUMBER: _ClassVar[int]
+        NAME_FIELD_NUMBER: _ClassVar[int]
         id: int
         attempt_number: int
         offset: int
         is_complete: bool
-        def __init__(self, id: _Optional[int] = ..., attempt_number: _Optional[int] = ..., offset: _Optional[int] = ..., is_complete: bool = ...) -> None: ...
+        name: str
+        def __init__(self, id: _Optional[int] = ..., attempt_number: _Optional[int] = ..., offset: _Optional[int] = ..., is_complete: bool = ..., name: _Optional[str] = ...) -> None: ...
     class BuffersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -91,6 +93,10 @@ class StreamCursor(_message.Message):
         def __init__(self, key: _Optional[int] = ..., value: _Optional[int] = ...) -> None: ...
     BUFFERS_FIELD_NUMBER: _ClassVar[int]
     OUTPUTS_FIELD_NUMBER: _ClassVar[int]
+    RETRIES_FIELD_NUMBER: _ClassVar[int]
+    HAS_FORGOTTEN_FIELD_NUMBER: _ClassVar[int]
     buffers: _containers.ScalarMap[int, int]
     outputs: _containers.RepeatedCompositeFieldContainer[StreamCursor.Output]
-    def __init__(self, buffers: _Optional[_Mapping[int, int]] = ..., outputs: _Optional[_Iterable[_Union[StreamCursor.Output, _Mapping]]] = ...) -> None: ...
+    retries: _containers.RepeatedCompositeFieldContainer[StreamCursor.Output]
+    has_forgotten: bool
+    def __init__(self, buffers: _Optional[_Mapping[int, int]] = ..., outputs: _Optional[_Iterable[_Union[StreamCursor.Output, _Mapping]]] = ..., retries: _Optional[_Iterable[_Union[StreamCursor.Output, _Mapping]]] = ..., has_forgotten: bool = ...) -> None: ...

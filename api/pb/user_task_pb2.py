@@ -28,7 +28,7 @@ from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
 from konik.api.pb import values_pb2 as konik_dot_v1_dot_values__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18konik/v1/user_task.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14konik/v1/enums.proto\x1a\x12konik/v1/ids.proto\x1a\x15konik/v1/values.proto\"\xaf\x01\n\x0bUserTaskDef\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07version\x18\x02 \x01(\x05\x12\x18\n\x0b\x64\x65scription\x18\x03 \x01(\tH\x00\x88\x01\x01\x12\'\n\x06\x66ields\x18\x04 \x03(\x0b\x32\x17.konik.v1.UserTaskField\x12.\n\ncreated_at\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.TimestampB\x0e\n\x0c_description\"\x95\x01\n\rUserTaskField\x12\x0c\n\x04name\x18\x01 \x01(\t\x12$\n\x04type\x18\x02 \x01(\x0e\x32\x16.konik.v1.VariableType\x12\x18\n\x0b\x64\x65scription\x18\x03 \x01(\tH\x00\x88\x01\x01\x12\x14\n\x0c\x64isplay_name\x18\x04 \x01(\t\x12\x10\n\x08required\x18\x05 \x01(\x08\x42\x0e\n\x0c_description\"\x8e\x04\n\x0bUserTaskRun\x12#\n\x02id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x31\n\x10user_task_def_id\x18\x02 \x01(\x0b\x32\x17.konik.v1.UserTaskDefId\x12\x17\n\nuser_group\x18\x03 \x01(\tH\x00\x88\x01\x01\x12\x14\n\x07user_id\x18\x04 \x01(\tH\x01\x88\x01\x01\x12\x33\n\x07results\x18\x06 \x03(\x0b\x32\".konik.v1.UserTaskRun.ResultsEntry\x12+\n\x06status\x18\x07 \x01(\x0e\x32\x1b.konik.v1.UserTaskRunStatus\x12\'\n\x06\x65vents\x18\x08 \x03(\x0b\x32\x17.konik.v1.UserTaskEvent\x12\x12\n\x05notes\x18\t \x01(\tH\x02\x88\x01\x01\x12\x32\n\x0escheduled_time\x18\n \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12(\n\x0bnode_run_id\x18\x0b \x01(\x0b\x32\x13.konik.v1.NodeRunId\x12\r\n\x05\x65poch\x18\x0c \x01(\x05\x1aG\n\x0cResultsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\x42\r\n\x0b_user_groupB\n\n\x08_user_idB\x08\n\x06_notes\"\xaf\x01\n\x18\x41ssignUserTaskRunRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x16\n\x0eoverride_claim\x18\x02 \x01(\x08\x12\x17\n\nuser_group\x18\x03 \x01(\tH\x00\x88\x01\x01\x12\x14\n\x07user_id\x18\x04 \x01(\tH\x01\x88\x01\x01\x42\r\n\x0b_user_groupB\n\n\x08_user_id\"\xed\x01\n\x1a\x43ompleteUserTaskRunRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x42\n\x07results\x18\x02 \x03(\x0b\x32\x31.konik.v1.CompleteUserTaskRunRequest.ResultsEntry\x12\x0f\n\x07user_id\x18\x03 \x01(\t\x1aG\n\x0cResultsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\"\xa2\x03\n\x1eSaveUserTaskRunProgressRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x46\n\x07results\x18\x02 \x03(\x0b\x32\x35.konik.v1.SaveUserTaskRunProgressRequest.ResultsEntry\x12\x0f\n\x07user_id\x18\x03 \x01(\t\x12X\n\x06policy\x18\x04 \x01(\x0e\x32H.konik.v1.SaveUserTaskRunProgressRequest.SaveUserTaskRunAssignmentPolicy\x1aG\n\x0cResultsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\"Q\n\x1fSaveUserTaskRunAssignmentPolicy\x12\x1c\n\x18\x46\x41IL_IF_CLAIMED_BY_OTHER\x10\x00\x12\x10\n\x0cIGNORE_CLAIM\x10\x01\"M\n\x18\x43\x61ncelUserTaskRunRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\"s\n\x1cPutUserTaskRunCommentRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x0f\n\x07user_id\x18\x02 \x01(\t\x12\x0f\n\x07\x63omment\x18\x03 \x01(\t\"\x8d\x01\n\x1d\x45\x64itUserTaskRunCommentRequest\x12\x17\n\x0fuser_comment_id\x18\x01 \x01(\x05\x12\x31\n\x10user_task_run_id\x18\x02 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x0f\n\x07user_id\x18\x03 \x01(\t\x12\x0f\n\x07\x63omment\x18\x04 \x01(\t\"~\n\x1f\x44\x65leteUserTaskRunCommentRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x17\n\x0fuser_comment_id\x18\x02 \x01(\x05\x12\x0f\n\x07user_id\x18\x03 \x01(\t\"\xae\x01\n\x18UserTaskTriggerReference\x12(\n\x0bnode_run_id\x18\x01 \x01(\x0b\x32\x13.konik.v1.NodeRunId\x12\x1e\n\x16user_task_event_number\x18\x02 \x01(\x05\x12\x14\n\x07user_id\x18\x03 \x01(\tH\x00\x88\x01\x01\x12\x17\n\nuser_group\x18\x04 \x01(\tH\x01\x88\x01\x01\x42\n\n\x08_user_idB\r\n\x0b_user_group\"\x8b\t\n\rUserTaskEvent\x12(\n\x04time\x18\x01 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12@\n\rtask_executed\x18\x02 \x01(\x0b\x32\'.konik.v1.UserTaskEvent.UTETaskExecutedH\x00\x12\x37\n\x08\x61ssigned\x18\x03 \x01(\x0b\x32#.konik.v1.UserTaskEvent.UTEAssignedH\x00\x12\x39\n\tcancelled\x18\x04 \x01(\x0b\x32$.konik.v1.UserTaskEvent.UTECancelledH\x00\x12\x31\n\x05saved\x18\x05 \x01(\x0b\x32 .konik.v1.UserTaskEvent.UTESavedH\x00\x12=\n\rcomment_added\x18\x06 \x01(\x0b\x32$.konik.v1.UserTaskEvent.UTECommentedH\x00\x12>\n\x0e\x63omment_edited\x18\x07 \x01(\x0b\x32$.konik.v1.UserTaskEvent.UTECommentedH\x00\x12\x44\n\x0f\x63omment_deleted\x18\x08 \x01(\x0b\x32).konik.v1.UserTaskEvent.UTECommentDeletedH\x00\x12\x39\n\tcompleted\x18\t \x01(\x0b\x32$.konik.v1.UserTaskEvent.UTECompletedH\x00\x1a\x1f\n\x0cUTECancelled\x12\x0f\n\x07message\x18\x01 \x01(\t\x1a\x38\n\x0fUTETaskExecuted\x12%\n\x08task_run\x18\x01 \x01(\x0b\x32\x13.konik.v1.TaskRunId\x1a\xa4\x01\n\x08UTESaved\x12\x0f\n\x07user_id\x18\x01 \x01(\t\x12>\n\x07results\x18\x02 \x03(\x0b\x32-.konik.v1.UserTaskEvent.UTESaved.ResultsEntry\x1aG\n\x0cResultsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\x1a\xc1\x01\n\x0bUTEAssigned\x12\x18\n\x0bold_user_id\x18\x01 \x01(\tH\x00\x88\x01\x01\x12\x1b\n\x0eold_user_group\x18\x02 \x01(\tH\x01\x88\x01\x01\x12\x18\n\x0bnew_user_id\x18\x03 \x01(\tH\x02\x88\x01\x01\x12\x1b\n\x0enew_user_group\x18\x04 \x01(\tH\x03\x88\x01\x01\x42\x0e\n\x0c_old_user_idB\x11\n\x0f_old_user_groupB\x0e\n\x0c_new_user_idB\x11\n\x0f_new_user_group\x1aI\n\x0cUTECommented\x12\x17\n\x0fuser_comment_id\x18\x01 \x01(\x05\x12\x0f\n\x07user_id\x18\x02 \x01(\t\x12\x0f\n\x07\x63omment\x18\x03 \x01(\t\x1a=\n\x11UTECommentDeleted\x12\x17\n\x0fuser_comment_id\x18\x01 \x01(\x05\x12\x0f\n\x07user_id\x18\x02 \x01(\t\x1a\x0e\n\x0cUTECompletedB\x07\n\x05\x65vent*J\n\x11UserTaskRunStatus\x12\x0e\n\nUNASSIGNED\x10\x00\x12\x0c\n\x08\x41SSIGNED\x10\x01\x12\x08\n\x04\x44ONE\x10\x03\x12\r\n\tCANCELLED\x10\x04\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18konik/v1/user_task.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14konik/v1/enums.proto\x1a\x12konik/v1/ids.proto\x1a\x15konik/v1/values.proto\"\xaf\x01\n\x0bUserTaskDef\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07version\x18\x02 \x01(\x05\x12\x18\n\x0b\x64\x65scription\x18\x03 \x01(\tH\x00\x88\x01\x01\x12\'\n\x06\x66ields\x18\x04 \x03(\x0b\x32\x17.konik.v1.UserTaskField\x12.\n\ncreated_at\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.TimestampB\x0e\n\x0c_description\"\x95\x01\n\rUserTaskField\x12\x0c\n\x04name\x18\x01 \x01(\t\x12$\n\x04type\x18\x02 \x01(\x0e\x32\x16.konik.v1.VariableType\x12\x18\n\x0b\x64\x65scription\x18\x03 \x01(\tH\x00\x88\x01\x01\x12\x14\n\x0c\x64isplay_name\x18\x04 \x01(\t\x12\x10\n\x08required\x18\x05 \x01(\x08\x42\x0e\n\x0c_description\"\x8e\x04\n\x0bUserTaskRun\x12#\n\x02id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x31\n\x10user_task_def_id\x18\x02 \x01(\x0b\x32\x17.konik.v1.UserTaskDefId\x12\x17\n\nuser_group\x18\x03 \x01(\tH\x00\x88\x01\x01\x12\x14\n\x07user_id\x18\x04 \x01(\tH\x01\x88\x01\x01\x12\x33\n\x07results\x18\x06 \x03(\x0b\x32\".konik.v1.UserTaskRun.ResultsEntry\x12+\n\x06status\x18\x07 \x01(\x0e\x32\x1b.konik.v1.UserTaskRunStatus\x12\'\n\x06\x65vents\x18\x08 \x03(\x0b\x32\x17.konik.v1.UserTaskEvent\x12\x12\n\x05notes\x18\t \x01(\tH\x02\x88\x01\x01\x12\x32\n\x0escheduled_time\x18\n \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12(\n\x0bnode_run_id\x18\x0b \x01(\x0b\x32\x13.konik.v1.NodeRunId\x12\r\n\x05\x65poch\x18\x0c \x01(\x05\x1aG\n\x0cResultsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\x42\r\n\x0b_user_groupB\n\n\x08_user_idB\x08\n\x06_notes\"\xaf\x01\n\x18\x41ssignUserTaskRunRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x16\n\x0eoverride_claim\x18\x02 \x01(\x08\x12\x17\n\nuser_group\x18\x03 \x01(\tH\x00\x88\x01\x01\x12\x14\n\x07user_id\x18\x04 \x01(\tH\x01\x88\x01\x01\x42\r\n\x0b_user_groupB\n\n\x08_user_id\"\xa2\x02\n\x1a\x43ompleteUserTaskRunRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x42\n\x07results\x18\x02 \x03(\x0b\x32\x31.konik.v1.CompleteUserTaskRunRequest.ResultsEntry\x12\x0f\n\x07user_id\x18\x03 \x01(\t\x12\x33\n\x0escheduled_time\x18\xdc\x0b \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x1aG\n\x0cResultsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\"\xa2\x03\n\x1eSaveUserTaskRunProgressRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x46\n\x07results\x18\x02 \x03(\x0b\x32\x35.konik.v1.SaveUserTaskRunProgressRequest.ResultsEntry\x12\x0f\n\x07user_id\x18\x03 \x01(\t\x12X\n\x06policy\x18\x04 \x01(\x0e\x32H.konik.v1.SaveUserTaskRunProgressRequest.SaveUserTaskRunAssignmentPolicy\x1aG\n\x0cResultsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\"Q\n\x1fSaveUserTaskRunAssignmentPolicy\x12\x1c\n\x18\x46\x41IL_IF_CLAIMED_BY_OTHER\x10\x00\x12\x10\n\x0cIGNORE_CLAIM\x10\x01\"M\n\x18\x43\x61ncelUserTaskRunRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\"s\n\x1cPutUserTaskRunCommentRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x0f\n\x07user_id\x18\x02 \x01(\t\x12\x0f\n\x07\x63omment\x18\x03 \x01(\t\"\x8d\x01\n\x1d\x45\x64itUserTaskRunCommentRequest\x12\x17\n\x0fuser_comment_id\x18\x01 \x01(\x05\x12\x31\n\x10user_task_run_id\x18\x02 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x0f\n\x07user_id\x18\x03 \x01(\t\x12\x0f\n\x07\x63omment\x18\x04 \x01(\t\"~\n\x1f\x44\x65leteUserTaskRunCommentRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x17\n\x0fuser_comment_id\x18\x02 \x01(\x05\x12\x0f\n\x07user_id\x18\x03 \x01(\t\"\xae\x01\n\x18UserTaskTriggerReference\x12(\n\x0bnode_run_id\x18\x01 \x01(\x0b\x32\x13.konik.v1.NodeRunId\x12\x1e\n\x16user_task_event_number\x18\x02 \x01(\x05\x12\x14\n\x07user_id\x18\x03 \x01(\tH\x00\x88\x01\x01\x12\x17\n\nuser_group\x18\x04 \x01(\tH\x01\x88\x01\x01\x42\n\n\x08_user_idB\r\n\x0b_user_group\"\x8b\t\n\rUserTaskEvent\x12(\n\x04time\x18\x01 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12@\n\rtask_executed\x18\x02 \x01(\x0b\x32\'.konik.v1.UserTaskEvent.UTETaskExecutedH\x00\x12\x37\n\x08\x61ssigned\x18\x03 \x01(\x0b\x32#.konik.v1.UserTaskEvent.UTEAssignedH\x00\x12\x39\n\tcancelled\x18\x04 \x01(\x0b\x32$.konik.v1.UserTaskEvent.UTECancelledH\x00\x12\x31\n\x05saved\x18\x05 \x01(\x0b\x32 .konik.v1.UserTaskEvent.UTESavedH\x00\x12=\n\rcomment_added\x18\x06 \x01(\x0b\x32$.konik.v1.UserTaskEvent.UTECommentedH\x00\x12>\n\x0e\x63omment_edited\x18\x07 \x01(\x0b\x32$.konik.v1.UserTaskEvent.UTECommentedH\x00\x12\x44\n\x0f\x63omment_deleted\x18\x08 \x01(\x0b\x32).konik.v1.UserTaskEvent.UTECommentDeletedH\x00\x12\x39\n\tcompleted\x18\t \x01(\x0b\x32$.konik.v1.UserTaskEvent.UTECompletedH\x00\x1a\x1f\n\x0cUTECancelled\x12\x0f\n\x07message\x18\x01 \x01(\t\x1a\x38\n\x0fUTETaskExecuted\x12%\n\x08task_run\x18\x01 \x01(\x0b\x32\x13.konik.v1.TaskRunId\x1a\xa4\x01\n\x08UTESaved\x12\x0f\n\x07user_id\x18\x01 \x01(\t\x12>\n\x07results\x18\x02 \x03(\x0b\x32-.konik.v1.UserTaskEvent.UTESaved.ResultsEntry\x1aG\n\x0cResultsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\x1a\xc1\x01\n\x0bUTEAssigned\x12\x18\n\x0bold_user_id\x18\x01 \x01(\tH\x00\x88\x01\x01\x12\x1b\n\x0eold_user_group\x18\x02 \x01(\tH\x01\x88\x01\x01\x12\x18\n\x0bnew_user_id\x18\x03 \x01(\tH\x02\x88\x01\x01\x12\x1b\n\x0enew_user_group\x18\x04 \x01(\tH\x03\x88\x01\x01\x42\x0e\n\x0c_old_user_idB\x11\n\x0f_old_user_groupB\x0e\n\x0c_new_user_idB\x11\n\x0f_new_user_group\x1aI\n\x0cUTECommented\x12\x17\n\x0fuser_comment_id\x18\x01 \x01(\x05\x12\x0f\n\x07user_id\x18\x02 \x01(\t\x12\x0f\n\x07\x63omment\x18\x03 \x01(\t\x1a=\n\x11UTECommentDeleted\x12\x17\n\x0fuser_comment_id\x18\x01 \x01(\x05\x12\x0f\n\x07user_id\x18\x02 \x01(\t\x1a\x0e\n\x0cUTECompletedB\x07\n\x05\x65vent*J\n\x11UserTaskRunStatus\x12\x0e\n\nUNASSIGNED\x10\x00\x12\x0c\n\x08\x41SSIGNED\x10\x01\x12\x08\n\x04\x44ONE\x10\x03\x12\r\n\tCANCELLED\x10\x04\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -43,8 +43,8 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_SAVEUSERTASKRUNPROGRESSREQUEST_RESULTSENTRY']._serialized_options = b'8\001'
   _globals['_USERTASKEVENT_UTESAVED_RESULTSENTRY']._loaded_options = None
   _globals['_USERTASKEVENT_UTESAVED_RESULTSENTRY']._serialized_options = b'8\001'
-  _globals['_USERTASKRUNSTATUS']._serialized_start=3645
-  _globals['_USERTASKRUNSTATUS']._serialized_end=3719
+  _globals['_USERTASKRUNSTATUS']._serialized_start=3698
+  _globals['_USERTASKRUNSTATUS']._serialized_end=3772
   _globals['_USERTASKDEF']._serialized_start=137
   _globals['_USERTASKDEF']._serialized_end=312
   _globals['_USERTASKFIELD']._serialized_start=315
@@ -56,41 +56,41 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_ASSIGNUSERTASKRUNREQUEST']._serialized_start=996
   _globals['_ASSIGNUSERTASKRUNREQUEST']._serialized_end=1171
   _globals['_COMPLETEUSERTASKRUNREQUEST']._serialized_start=1174
-  _globals['_COMPLETEUSERTASKRUNREQUEST']._serialized_end=1411
+  _globals['_COMPLETEUSERTASKRUNREQUEST']._serialized_end=1464
   _globals['_COMPLETEUSERTASKRUNREQUEST_RESULTSENTRY']._serialized_start=885
   _globals['_COMPLETEUSERTASKRUNREQUEST_RESULTSENTRY']._serialized_end=956
-  _globals['_SAVEUSERTASKRUNPROGRESSREQUEST']._serialized_start=1414
-  _globals['_SAVEUSERTASKRUNPROGRESSREQUEST']._serialized_end=1832
+  _globals['_SAVEUSERTASKRUNPROGRESSREQUEST']._serialized_start=1467
+  _globals['_SAVEUSERTASKRUNPROGRESSREQUEST']._serialized_end=1885
   _globals['_SAVEUSERTASKRUNPROGRESSREQUEST_RESULTSENTRY']._serialized_start=885
   _globals['_SAVEUSERTASKRUNPROGRESSREQUEST_RESULTSENTRY']._serialized_end=956
-  _globals['_SAVEUSERTASKRUNPROGRESSREQUEST_SAVEUSERTASKRUNASSIGNMENTPOLICY']._serialized_start=1751
-  _globals['_SAVEUSERTASKRUNPROGRESSREQUEST_SAVEUSERTASKRUNASSIGNMENTPOLICY']._serialized_end=1832
-  _globals['_CANCELUSERTASKRUNREQUEST']._serialized_start=1834
-  _globals['_CANCELUSERTASKRUNREQUEST']._serialized_end=1911
-  _globals['_PUTUSERTASKRUNCOMMENTREQUEST']._serialized_start=1913
-  _globals['_PUTUSERTASKRUNCOMMENTREQUEST']._serialized_end=2028
-  _globals['_EDITUSERTASKRUNCOMMENTREQUEST']._serialized_start=2031
-  _globals['_EDITUSERTASKRUNCOMMENTREQUEST']._serialized_end=2172
-  _globals['_DELETEUSERTASKRUNCOMMENTREQUEST']._serialized_start=2174
-  _globals['_DELETEUSERTASKRUNCOMMENTREQUEST']._serialized_end=2300
-  _globals['_USERTASKTRIGGERREFERENCE']._serialized_start=2303
-  _globals['_USERTASKTRIGGERREFERENCE']._serialized_end=2477
-  _globals['_USERTASKEVENT']._serialized_start=2480
-  _globals['_USERTASKEVENT']._serialized_end=3643
-  _globals['_USERTASKEVENT_UTECANCELLED']._serialized_start=3028
-  _globals['_USERTASKEVENT_UTECANCELLED']._serialized_end=3059
-  _globals['_USERTASKEVENT_UTETASKEXECUTED']._serialized_start=3061
-  _globals['_USERTASKEVENT_UTETASKEXECUTED']._serialized_end=3117
-  _globals['_USERTASKEVENT_UTESAVED']._serialized_start=3120
-  _globals['_USERTASKEVENT_UTESAVED']._serialized_end=3284
+  _globals['_SAVEUSERTASKRUNPROGRESSREQUEST_SAVEUSERTASKRUNASSIGNMENTPOLICY']._serialized_start=1804
+  _globals['_SAVEUSERTASKRUNPROGRESSREQUEST_SAVEUSERTASKRUNASSIGNMENTPOLICY']._serialized_end=1885
+  _globals['_CANCELUSERTASKRUNREQUEST']._serialized_start=1887
+  _globals['_CANCELUSERTASKRUNREQUEST']._serialized_end=1964
+  _globals['_PUTUSERTASKRUNCOMMENTREQUEST']._serialized_start=1966
+  _globals['_PUTUSERTASKRUNCOMMENTREQUEST']._serialized_end=2081
+  _globals['_EDITUSERTASKRUNCOMMENTREQUEST']._serialized_start=2084
+  _globals['_EDITUSERTASKRUNCOMMENTREQUEST']._serialized_end=2225
+  _globals['_DELETEUSERTASKRUNCOMMENTREQUEST']._serialized_start=2227
+  _globals['_DELETEUSERTASKRUNCOMMENTREQUEST']._serialized_end=2353
+  _globals['_USERTASKTRIGGERREFERENCE']._serialized_start=2356
+  _globals['_USERTASKTRIGGERREFERENCE']._serialized_end=2530
+  _globals['_USERTASKEVENT']._serialized_start=2533
+  _globals['_USERTASKEVENT']._serialized_end=3696
+  _globals['_USERTASKEVENT_UTECANCELLED']._serialized_start=3081
+  _globals['_USERTASKEVENT_UTECANCELLED']._serialized_end=3112
+  _globals['_USERTASKEVENT_UTETASKEXECUTED']._serialized_start=3114
+  _globals['_USERTASKEVENT_UTETASKEXECUTED']._serialized_end=3170
+  _globals['_USERTASKEVENT_UTESAVED']._serialized_start=3173
+  _globals['_USERTASKEVENT_UTESAVED']._serialized_end=3337
   _globals['_USERTASKEVENT_UTESAVED_RESULTSENTRY']._serialized_start=885
   _globals['_USERTASKEVENT_UTESAVED_RESULTSENTRY']._serialized_end=956
-  _globals['_USERTASKEVENT_UTEASSIGNED']._serialized_start=3287
-  _globals['_USERTASKEVENT_UTEASSIGNED']._serialized_end=3480
-  _globals['_USERTASKEVENT_UTECOMMENTED']._serialized_start=3482
-  _globals['_USERTASKEVENT_UTECOMMENTED']._serialized_end=3555
-  _globals['_USERTASKEVENT_UTECOMMENTDELETED']._serialized_start=3557
-  _globals['_USERTASKEVENT_UTECOMMENTDELETED']._serialized_end=3618
-  _globals['_USERTASKEVENT_UTECOMPLETED']._serialized_start=3620
-  _globals['_USERTASKEVENT_UTECOMPLETED']._serialized_end=3634
+  _globals['_USERTASKEVENT_UTEASSIGNED']._serialized_start=3340
+  _globals['_USERTASKEVENT_UTEASSIGNED']._serialized_end=3533
+  _globals['_USERTASKEVENT_UTECOMMENTED']._serialized_start=3535
+  _globals['_USERTASKEVENT_UTECOMMENTED']._serialized_end=3608
+  _globals['_USERTASKEVENT_UTECOMMENTDELETED']._serialized_start=3610
+  _globals['_USERTASKEVENT_UTECOMMENTDELETED']._serialized_end=3671
+  _globals['_USERTASKEVENT_UTECOMPLETED']._serialized_start=3673
+  _globals['_USERTASKEVENT_UTECOMPLETED']._serialized_end=3687
 # @@protoc_insertion_point(module_scope)

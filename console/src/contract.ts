@@ -299,6 +299,7 @@ export interface CompleteUserTaskRunRequest {
   userTaskRunId?: UserTaskRunId;
   results?: Record<string, VariableValue>;
   userId?: string;
+  scheduledTime?: string;
 }
 
 export interface Continuation {

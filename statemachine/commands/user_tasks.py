@@ -19,7 +19,7 @@ from konik.api.pb.user_task_pb2 import (
     UserTaskRun,
 )
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
@@ -70,12 +70,19 @@ def complete_user_task_run(context: Context, request: CompleteUserTaskRunRequest
     """Completes the task with its results. Does nothing if it has already finished.
 
     Raises NOT_FOUND, INVALID_ARGUMENT for invalid results, or FAILED_PRECONDITION if the UserTaskDef was deleted.
+    With `scheduled_time`, also FAILED_PRECONDITION if the task was cancelled or has another answer.
     """
     task = require(context, request.user_task_run_id)
-    if task.status not in OPEN:
+    is_named = request.HasField("scheduled_time") and version.NAMED_FORMS.is_active(context.txn)
+    if is_named and request.scheduled_time != task.scheduled_time:
+        raise not_found("the form no longer exists: a later run has its run's id. List the open forms again")
+    if task.status not in OPEN and not is_named:
         return Empty()
     run = wf_runs.find(context, task.id.wf_run_id)
     _check(context, task.user_task_def_id, request, takes_null=run is not None and run.plan.semantics.keeps_null)
+    if task.status not in OPEN:
+        _require_repetition(context, task, request)
+        return Empty()
     if request.user_id and request.user_id != task.user_id:
         user_tasks.set_assignee(
             context, task, request.user_id, task.user_group if task.HasField("user_group") else None
@@ -87,6 +94,19 @@ def complete_user_task_run(context: Context, request: CompleteUserTaskRunRequest
     save(context, task)
     wf_runs.wake_thread(context, task.node_run_id)
     return Empty()
+
+
+def _require_repetition(context: Context, task: UserTaskRun, request: CompleteUserTaskRunRequest) -> None:
+    """Raises FAILED_PRECONDITION unless the request would have left the finished task as it is."""
+    form = f"the form {task.user_task_def_id.name}"
+    if task.status != DONE:
+        raise failed_precondition(f"{form} was cancelled or has timed out, so this answer has no effect")
+    saved = next((dict(each.saved.results) for each in reversed(task.events) if each.HasField("saved")), {})
+    results = saved | _ingest_results(context, request.results)
+    if request.user_id not in ("", task.user_id) or results != dict(task.results):
+        raise failed_precondition(
+            f"{task.user_id or 'a user'} has already answered {form}, so this answer has no effect"
+        )
 
 
 def _check(context: Context, id: UserTaskDefId, request: CompleteUserTaskRunRequest, *, takes_null: bool) -> None:
