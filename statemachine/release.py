@@ -129,6 +129,7 @@ _ADDED_IN_3: Final = {
 }
 
 _ADDED_IN_4: Final = {
+    "LimitRate": "strict",
     "CompleteUserTaskRunRequest": "scheduled_time",
     "RunChildWfNode": "passed defaulted",
     "Node": "defaults action_defaults",

@@ -259,6 +259,10 @@ NAMED_FORMS: Final = Change(4)
 """An answer that names its form's time is refused by a later form with that id, and by one that has ended otherwise."""
 SWITCHES: Final = Change(4)
 """A WfSpec can have a rule by which its live runs take a later version at the start of a round of a loop."""
+JOINT_PERMITS: Final = Change(4)
+"""A call or a block with several limits gives its permits back while it waits for another."""
+PAUSED_LIMITS: Final = Change(4)
+"""An override that pauses a limit also pauses the keys that have their own."""
 WHOLE_REQUESTS: Final = Change(4)
 """A move compares everything that the code asks of a step, and gives each open step what the new code asks."""
 

@@ -13,14 +13,16 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class LimitRate(_message.Message):
-    __slots__ = ("count", "period_ms", "burst")
+    __slots__ = ("count", "period_ms", "burst", "strict")
     COUNT_FIELD_NUMBER: _ClassVar[int]
     PERIOD_MS_FIELD_NUMBER: _ClassVar[int]
     BURST_FIELD_NUMBER: _ClassVar[int]
+    STRICT_FIELD_NUMBER: _ClassVar[int]
     count: int
     period_ms: int
     burst: int
-    def __init__(self, count: _Optional[int] = ..., period_ms: _Optional[int] = ..., burst: _Optional[int] = ...) -> None: ...
+    strict: bool
+    def __init__(self, count: _Optional[int] = ..., period_ms: _Optional[int] = ..., burst: _Optional[int] = ..., strict: bool = ...) -> None: ...
 
 class LimitSettings(_message.Message):
     __slots__ = ("concurrent", "rate")
@@ -41,13 +43,15 @@ class LimitDef(_message.Message):
     def __init__(self, name: _Optional[str] = ..., declared: _Optional[_Union[LimitSettings, _Mapping]] = ..., override: _Optional[_Union[LimitSettings, _Mapping]] = ...) -> None: ...
 
 class Claim(_message.Message):
-    __slots__ = ("permits",)
+    __slots__ = ("permits", "placeholders")
     PERMITS_FIELD_NUMBER: _ClassVar[int]
+    PLACEHOLDERS_FIELD_NUMBER: _ClassVar[int]
     permits: _containers.RepeatedCompositeFieldContainer[_permits_pb2.Permit]
-    def __init__(self, permits: _Optional[_Iterable[_Union[_permits_pb2.Permit, _Mapping]]] = ...) -> None: ...
+    placeholders: _containers.RepeatedCompositeFieldContainer[_permits_pb2.Permit]
+    def __init__(self, permits: _Optional[_Iterable[_Union[_permits_pb2.Permit, _Mapping]]] = ..., placeholders: _Optional[_Iterable[_Union[_permits_pb2.Permit, _Mapping]]] = ...) -> None: ...
 
 class LimitKey(_message.Message):
-    __slots__ = ("id", "holders", "waiters", "override", "closed_until", "spent", "spent_at_ms", "reserved", "due_ms", "masked")
+    __slots__ = ("id", "holders", "waiters", "override", "closed_until", "spent", "spent_at_ms", "reserved", "due_ms", "masked", "in_lanes", "keeper", "window")
     ID_FIELD_NUMBER: _ClassVar[int]
     HOLDERS_FIELD_NUMBER: _ClassVar[int]
     WAITERS_FIELD_NUMBER: _ClassVar[int]
@@ -58,6 +62,9 @@ class LimitKey(_message.Message):
     RESERVED_FIELD_NUMBER: _ClassVar[int]
     DUE_MS_FIELD_NUMBER: _ClassVar[int]
     MASKED_FIELD_NUMBER: _ClassVar[int]
+    IN_LANES_FIELD_NUMBER: _ClassVar[int]
+    KEEPER_FIELD_NUMBER: _ClassVar[int]
+    WINDOW_FIELD_NUMBER: _ClassVar[int]
     id: _permits_pb2.LimitId
     holders: int
     waiters: int
@@ -68,7 +75,20 @@ class LimitKey(_message.Message):
     reserved: int
     due_ms: int
     masked: bool
-    def __init__(self, id: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., holders: _Optional[int] = ..., waiters: _Optional[int] = ..., override: _Optional[_Union[LimitSettings, _Mapping]] = ..., closed_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., spent: _Optional[float] = ..., spent_at_ms: _Optional[int] = ..., reserved: _Optional[int] = ..., due_ms: _Optional[int] = ..., masked: bool = ...) -> None: ...
+    in_lanes: int
+    keeper: str
+    window: RateWindow
+    def __init__(self, id: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., holders: _Optional[int] = ..., waiters: _Optional[int] = ..., override: _Optional[_Union[LimitSettings, _Mapping]] = ..., closed_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., spent: _Optional[float] = ..., spent_at_ms: _Optional[int] = ..., reserved: _Optional[int] = ..., due_ms: _Optional[int] = ..., masked: bool = ..., in_lanes: _Optional[int] = ..., keeper: _Optional[str] = ..., window: _Optional[_Union[RateWindow, _Mapping]] = ...) -> None: ...
+
+class RateWindow(_message.Message):
+    __slots__ = ("times_ms", "costs", "kept_ms")
+    TIMES_MS_FIELD_NUMBER: _ClassVar[int]
+    COSTS_FIELD_NUMBER: _ClassVar[int]
+    KEPT_MS_FIELD_NUMBER: _ClassVar[int]
+    times_ms: _containers.RepeatedScalarFieldContainer[int]
+    costs: _containers.RepeatedScalarFieldContainer[int]
+    kept_ms: int
+    def __init__(self, times_ms: _Optional[_Iterable[int]] = ..., costs: _Optional[_Iterable[int]] = ..., kept_ms: _Optional[int] = ...) -> None: ...
 
 class PutLimitRequest(_message.Message):
     __slots__ = ("name", "settings", "unless_known")

@@ -26,7 +26,7 @@ from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__
 from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16konik/v1/permits.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\"$\n\x07LimitId\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0b\n\x03key\x18\x02 \x01(\t\"\xc2\x02\n\x06Permit\x12 \n\x05limit\x18\x01 \x01(\x0b\x32\x11.konik.v1.LimitId\x12\x0c\n\x04\x63ost\x18\x02 \x01(\x04\x12\x10\n\x08priority\x18\x03 \x01(\x05\x12\r\n\x05share\x18\x04 \x01(\t\x12\x0e\n\x06weight\x18\x05 \x01(\r\x12\x0e\n\x06masked\x18\x06 \x01(\x08\x12\n\n\x02id\x18\x07 \x01(\t\x12#\n\x04task\x18\x08 \x01(\x0b\x32\x13.konik.v1.TaskRunIdH\x00\x12%\n\x06thread\x18\t \x01(\x0b\x32\x13.konik.v1.NodeRunIdH\x00\x12)\n\x05since\x18\n \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x12\n\nis_granted\x18\x0b \x01(\x08\x12\x12\n\nis_metered\x18\x0c \x01(\x08\x12\x13\n\x0bhas_started\x18\r \x01(\x08\x42\x07\n\x05ownerb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16konik/v1/permits.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\"$\n\x07LimitId\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0b\n\x03key\x18\x02 \x01(\t\"\x8f\x03\n\x06Permit\x12 \n\x05limit\x18\x01 \x01(\x0b\x32\x11.konik.v1.LimitId\x12\x0c\n\x04\x63ost\x18\x02 \x01(\x04\x12\x10\n\x08priority\x18\x03 \x01(\x05\x12\r\n\x05share\x18\x04 \x01(\t\x12\x0e\n\x06weight\x18\x05 \x01(\r\x12\x0e\n\x06masked\x18\x06 \x01(\x08\x12\n\n\x02id\x18\x07 \x01(\t\x12#\n\x04task\x18\x08 \x01(\x0b\x32\x13.konik.v1.TaskRunIdH\x00\x12%\n\x06thread\x18\t \x01(\x0b\x32\x13.konik.v1.NodeRunIdH\x00\x12)\n\x05since\x18\n \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x12\n\nis_granted\x18\x0b \x01(\x08\x12\x12\n\nis_metered\x18\x0c \x01(\x08\x12\x13\n\x0bhas_started\x18\r \x01(\x08\x12%\n\x05joint\x18\x14 \x01(\x0b\x32\x16.konik.v1.JointRequest\x12\x0c\n\x04lane\x18\x15 \x01(\x0c\x12\x16\n\x0eis_placeholder\x18\x16 \x01(\x08\x42\x07\n\x05owner\"\xb8\x01\n\x0cJointRequest\x12\x0e\n\x06ticket\x18\x01 \x01(\x0c\x12\r\n\x05terms\x18\x02 \x03(\x0c\x12\x10\n\x08priority\x18\x03 \x01(\x05\x12\x12\n\nlost_turns\x18\x04 \x01(\r\x12)\n\x04wait\x18\x05 \x01(\x0e\x32\x1b.konik.v1.JointRequest.Wait\"8\n\x04Wait\x12\x0f\n\x0bNOT_WAITING\x10\x00\x12\x08\n\x04NEXT\x10\x01\x12\n\n\x06QUEUED\x10\x02\x12\t\n\x05\x41SIDE\x10\x03\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -36,5 +36,9 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_LIMITID']._serialized_start=89
   _globals['_LIMITID']._serialized_end=125
   _globals['_PERMIT']._serialized_start=128
-  _globals['_PERMIT']._serialized_end=450
+  _globals['_PERMIT']._serialized_end=527
+  _globals['_JOINTREQUEST']._serialized_start=530
+  _globals['_JOINTREQUEST']._serialized_end=714
+  _globals['_JOINTREQUEST_WAIT']._serialized_start=658
+  _globals['_JOINTREQUEST_WAIT']._serialized_end=714
 # @@protoc_insertion_point(module_scope)

@@ -2,9 +2,11 @@ import datetime
 
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
+from google.protobuf.internal import containers as _containers
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from collections.abc import Mapping as _Mapping
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
 from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
@@ -18,7 +20,7 @@ class LimitId(_message.Message):
     def __init__(self, name: _Optional[str] = ..., key: _Optional[str] = ...) -> None: ...
 
 class Permit(_message.Message):
-    __slots__ = ("limit", "cost", "priority", "share", "weight", "masked", "id", "task", "thread", "since", "is_granted", "is_metered", "has_started")
+    __slots__ = ("limit", "cost", "priority", "share", "weight", "masked", "id", "task", "thread", "since", "is_granted", "is_metered", "has_started", "joint", "lane", "is_placeholder")
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     COST_FIELD_NUMBER: _ClassVar[int]
     PRIORITY_FIELD_NUMBER: _ClassVar[int]
@@ -32,6 +34,9 @@ class Permit(_message.Message):
     IS_GRANTED_FIELD_NUMBER: _ClassVar[int]
     IS_METERED_FIELD_NUMBER: _ClassVar[int]
     HAS_STARTED_FIELD_NUMBER: _ClassVar[int]
+    JOINT_FIELD_NUMBER: _ClassVar[int]
+    LANE_FIELD_NUMBER: _ClassVar[int]
+    IS_PLACEHOLDER_FIELD_NUMBER: _ClassVar[int]
     limit: LimitId
     cost: int
     priority: int
@@ -45,4 +50,31 @@ class Permit(_message.Message):
     is_granted: bool
     is_metered: bool
     has_started: bool
-    def __init__(self, limit: _Optional[_Union[LimitId, _Mapping]] = ..., cost: _Optional[int] = ..., priority: _Optional[int] = ..., share: _Optional[str] = ..., weight: _Optional[int] = ..., masked: bool = ..., id: _Optional[str] = ..., task: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., thread: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., is_granted: bool = ..., is_metered: bool = ..., has_started: bool = ...) -> None: ...
+    joint: JointRequest
+    lane: bytes
+    is_placeholder: bool
+    def __init__(self, limit: _Optional[_Union[LimitId, _Mapping]] = ..., cost: _Optional[int] = ..., priority: _Optional[int] = ..., share: _Optional[str] = ..., weight: _Optional[int] = ..., masked: bool = ..., id: _Optional[str] = ..., task: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., thread: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., is_granted: bool = ..., is_metered: bool = ..., has_started: bool = ..., joint: _Optional[_Union[JointRequest, _Mapping]] = ..., lane: _Optional[bytes] = ..., is_placeholder: bool = ...) -> None: ...
+
+class JointRequest(_message.Message):
+    __slots__ = ("ticket", "terms", "priority", "lost_turns", "wait")
+    class Wait(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        NOT_WAITING: _ClassVar[JointRequest.Wait]
+        NEXT: _ClassVar[JointRequest.Wait]
+        QUEUED: _ClassVar[JointRequest.Wait]
+        ASIDE: _ClassVar[JointRequest.Wait]
+    NOT_WAITING: JointRequest.Wait
+    NEXT: JointRequest.Wait
+    QUEUED: JointRequest.Wait
+    ASIDE: JointRequest.Wait
+    TICKET_FIELD_NUMBER: _ClassVar[int]
+    TERMS_FIELD_NUMBER: _ClassVar[int]
+    PRIORITY_FIELD_NUMBER: _ClassVar[int]
+    LOST_TURNS_FIELD_NUMBER: _ClassVar[int]
+    WAIT_FIELD_NUMBER: _ClassVar[int]
+    ticket: bytes
+    terms: _containers.RepeatedScalarFieldContainer[bytes]
+    priority: int
+    lost_turns: int
+    wait: JointRequest.Wait
+    def __init__(self, ticket: _Optional[bytes] = ..., terms: _Optional[_Iterable[bytes]] = ..., priority: _Optional[int] = ..., lost_turns: _Optional[int] = ..., wait: _Optional[_Union[JointRequest.Wait, str]] = ...) -> None: ...

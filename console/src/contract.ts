@@ -14,6 +14,7 @@ export type Firing_Outcome = "STARTED" | "SKIPPED_OVERLAP" | "SKIPPED_MISSED" | 
 export type IfExists = "IF_EXISTS_FAIL" | "IF_EXISTS_USE" | "IF_EXISTS_REPLACE" | "IF_EXISTS_USE_RUNNING";
 export type Incident_State = "FAILED" | "RETRYING" | "STUCK" | "HELD";
 export type IndexedInput_Form = "TEXT" | "NUMBER" | "BOOLEAN" | "UUID";
+export type JointRequest_Wait = "NOT_WAITING" | "NEXT" | "QUEUED" | "ASIDE";
 export type LHErrorType = "CHILD_FAILURE" | "VAR_SUB_ERROR" | "VAR_MUTATION_ERROR" | "USER_TASK_CANCELLED" | "TIMEOUT" | "TASK_FAILURE" | "VAR_ERROR" | "TASK_ERROR" | "INTERNAL_ERROR";
 export type LHStatus = "STARTING" | "RUNNING" | "COMPLETED" | "HALTING" | "HALTED" | "ERROR" | "EXCEPTION";
 export type MetadataStatus = "ACTIVE" | "ARCHIVED" | "TERMINATING";
@@ -255,6 +256,7 @@ export interface CheckpointId {
 
 export interface Claim {
   permits?: Permit[];
+  placeholders?: Permit[];
 }
 
 export interface ClaimList {
@@ -839,6 +841,14 @@ export interface Interrupted {
   interruptThreadId?: number;
 }
 
+export interface JointRequest {
+  ticket?: string;
+  terms?: string[];
+  priority?: number;
+  lostTurns?: number;
+  wait?: JointRequest_Wait;
+}
+
 export interface JsonIndex {
   fieldPath?: string;
   fieldType?: VariableType;
@@ -906,6 +916,9 @@ export interface LimitKey {
   reserved?: string;
   dueMs?: string;
   masked?: boolean;
+  inLanes?: string;
+  keeper?: string;
+  window?: RateWindow;
 }
 
 export interface LimitKeyDetails {
@@ -930,6 +943,7 @@ export interface LimitRate {
   count?: string;
   periodMs?: string;
   burst?: string;
+  strict?: boolean;
 }
 
 export interface LimitSettings {
@@ -1402,6 +1416,9 @@ export interface Permit {
   isGranted?: boolean;
   isMetered?: boolean;
   hasStarted?: boolean;
+  joint?: JointRequest;
+  lane?: string;
+  isPlaceholder?: boolean;
 }
 
 export interface PermitRequest {
@@ -1603,6 +1620,12 @@ export interface QuotaUsageMetrics {
   requestsObserved?: number;
   requestsThrottled?: number;
   totalThrottleTimeMs?: string;
+}
+
+export interface RateWindow {
+  timesMs?: string[];
+  costs?: string[];
+  keptMs?: string;
 }
 
 export interface ReadStreamRequest {
