@@ -129,6 +129,8 @@ _ADDED_IN_3: Final = {
 }
 
 _ADDED_IN_4: Final = {
+    "ExternalEventNode": "drops_earlier",
+    "InterruptDef": "drops_earlier",
     "LimitRate": "strict",
     "CompleteUserTaskRunRequest": "scheduled_time",
     "RunChildWfNode": "passed defaulted",

@@ -265,6 +265,14 @@ PAUSED_LIMITS: Final = Change(4)
 """An override that pauses a limit also pauses the keys that have their own."""
 WHOLE_REQUESTS: Final = Change(4)
 """A move compares everything that the code asks of a step, and gives each open step what the new code asks."""
+RETURNED_BATCHES: Final = Change(4)
+"""A batch of events that is cut short goes back to its queue, unless the code can still process it."""
+EARLIER_EVENTS: Final = Change(4)
+"""A wait or a handler can drop the events from before its run, which records its start among their arrivals."""
+POLLING_RACES: Final = Change(4)
+"""In `first`, an event that is already there beats a sleep that is already over."""
+ATTEMPT_TOKENS: Final = Change(4)
+"""A completion token also names its attempt, so that a repeated or late failure uses up no retry."""
 
 
 class UnknownVersion(Exception):

@@ -185,26 +185,30 @@ class TaskWorkerRef(_message.Message):
     def __init__(self, task_def: _Optional[str] = ..., worker_id: _Optional[str] = ...) -> None: ...
 
 class CorrelationWait(_message.Message):
-    __slots__ = ("external_event_def", "key", "node_run_id")
+    __slots__ = ("external_event_def", "key", "node_run_id", "earliest_arrival")
     EXTERNAL_EVENT_DEF_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     NODE_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    EARLIEST_ARRIVAL_FIELD_NUMBER: _ClassVar[int]
     external_event_def: str
     key: str
     node_run_id: _ids_pb2.NodeRunId
-    def __init__(self, external_event_def: _Optional[str] = ..., key: _Optional[str] = ..., node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ...) -> None: ...
+    earliest_arrival: bytes
+    def __init__(self, external_event_def: _Optional[str] = ..., key: _Optional[str] = ..., node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., earliest_arrival: _Optional[bytes] = ...) -> None: ...
 
 class CorrelationWaiter(_message.Message):
-    __slots__ = ("wf_run_id", "thread_run_number", "position", "missed_broadcast")
+    __slots__ = ("wf_run_id", "thread_run_number", "position", "missed_broadcast", "earliest_arrival")
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     THREAD_RUN_NUMBER_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     MISSED_BROADCAST_FIELD_NUMBER: _ClassVar[int]
+    EARLIEST_ARRIVAL_FIELD_NUMBER: _ClassVar[int]
     wf_run_id: _ids_pb2.WfRunId
     thread_run_number: int
     position: int
     missed_broadcast: str
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., position: _Optional[int] = ..., missed_broadcast: _Optional[str] = ...) -> None: ...
+    earliest_arrival: bytes
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., position: _Optional[int] = ..., missed_broadcast: _Optional[str] = ..., earliest_arrival: _Optional[bytes] = ...) -> None: ...
 
 class EventQueue(_message.Message):
     __slots__ = ("first", "end", "offered_guid", "expiry_ms", "broadcast", "is_held")
@@ -750,3 +754,13 @@ class SwitchOrigin(_message.Message):
     sequence: int
     has_heap: bool
     def __init__(self, head: _Optional[str] = ..., pinned: _Optional[_Iterable[str]] = ..., inputs: _Optional[_Iterable[str]] = ..., time_ms: _Optional[int] = ..., sequence: _Optional[int] = ..., has_heap: bool = ...) -> None: ...
+
+class BatchedEvent(_message.Message):
+    __slots__ = ("event", "for_run", "number")
+    EVENT_FIELD_NUMBER: _ClassVar[int]
+    FOR_RUN_FIELD_NUMBER: _ClassVar[int]
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    event: _external_event_pb2.CorrelatedEvent
+    for_run: _external_event_pb2.ExternalEvent
+    number: int
+    def __init__(self, event: _Optional[_Union[_external_event_pb2.CorrelatedEvent, _Mapping]] = ..., for_run: _Optional[_Union[_external_event_pb2.ExternalEvent, _Mapping]] = ..., number: _Optional[int] = ...) -> None: ...

@@ -182,16 +182,18 @@ class ThreadRetentionPolicy(_message.Message):
     def __init__(self, seconds_after_thread_termination: _Optional[int] = ...) -> None: ...
 
 class InterruptDef(_message.Message):
-    __slots__ = ("external_event_def_id", "handler_spec_name", "replies", "concurrent")
+    __slots__ = ("external_event_def_id", "handler_spec_name", "replies", "concurrent", "drops_earlier")
     EXTERNAL_EVENT_DEF_ID_FIELD_NUMBER: _ClassVar[int]
     HANDLER_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
     REPLIES_FIELD_NUMBER: _ClassVar[int]
     CONCURRENT_FIELD_NUMBER: _ClassVar[int]
+    DROPS_EARLIER_FIELD_NUMBER: _ClassVar[int]
     external_event_def_id: _ids_pb2.ExternalEventDefId
     handler_spec_name: str
     replies: bool
     concurrent: bool
-    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., handler_spec_name: _Optional[str] = ..., replies: bool = ..., concurrent: bool = ...) -> None: ...
+    drops_earlier: bool
+    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., handler_spec_name: _Optional[str] = ..., replies: bool = ..., concurrent: bool = ..., drops_earlier: bool = ...) -> None: ...
 
 class StartThreadNode(_message.Message):
     __slots__ = ("thread_spec_name", "variables")
@@ -321,18 +323,20 @@ class WaitForThreadsNode(_message.Message):
     def __init__(self, threads: _Optional[_Union[WaitForThreadsNode.ThreadsToWaitFor, _Mapping]] = ..., thread_list: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., per_thread_failure_handlers: _Optional[_Iterable[_Union[FailureHandlerDef, _Mapping]]] = ..., strategy: _Optional[_Union[WaitForThreadsStrategy, str]] = ...) -> None: ...
 
 class ExternalEventNode(_message.Message):
-    __slots__ = ("external_event_def_id", "timeout_seconds", "correlation_key", "mask_correlation_key", "gives_way")
+    __slots__ = ("external_event_def_id", "timeout_seconds", "correlation_key", "mask_correlation_key", "gives_way", "drops_earlier")
     EXTERNAL_EVENT_DEF_ID_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_SECONDS_FIELD_NUMBER: _ClassVar[int]
     CORRELATION_KEY_FIELD_NUMBER: _ClassVar[int]
     MASK_CORRELATION_KEY_FIELD_NUMBER: _ClassVar[int]
     GIVES_WAY_FIELD_NUMBER: _ClassVar[int]
+    DROPS_EARLIER_FIELD_NUMBER: _ClassVar[int]
     external_event_def_id: _ids_pb2.ExternalEventDefId
     timeout_seconds: _expressions_pb2.VariableAssignment
     correlation_key: _expressions_pb2.VariableAssignment
     mask_correlation_key: bool
     gives_way: bool
-    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., timeout_seconds: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., correlation_key: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., mask_correlation_key: bool = ..., gives_way: bool = ...) -> None: ...
+    drops_earlier: bool
+    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., timeout_seconds: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., correlation_key: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., mask_correlation_key: bool = ..., gives_way: bool = ..., drops_earlier: bool = ...) -> None: ...
 
 class EntrypointNode(_message.Message):
     __slots__ = ()

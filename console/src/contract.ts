@@ -551,6 +551,7 @@ export interface ExternalEventNode {
   correlationKey?: VariableAssignment;
   maskCorrelationKey?: boolean;
   givesWay?: boolean;
+  dropsEarlier?: boolean;
 }
 
 export interface ExternalEventNodeRun {
@@ -566,6 +567,8 @@ export interface ExternalEventNodeRun {
   offeredArrival?: string;
   offerIsHeld?: boolean;
   sentGuid?: string;
+  earliestArrival?: string;
+  returnedBatch?: boolean;
 }
 
 export interface ExternalEventRetentionPolicy {
@@ -835,6 +838,7 @@ export interface InterruptDef {
   handlerSpecName?: string;
   replies?: boolean;
   concurrent?: boolean;
+  dropsEarlier?: boolean;
 }
 
 export interface Interrupted {
@@ -3065,6 +3069,7 @@ export interface WfRun {
   threadsBeforeSwitch?: number;
   switchedRoundMs?: string;
   pendingSwitch?: PendingSwitch;
+  startArrival?: string;
 }
 
 export interface WfRunId {

@@ -40,7 +40,7 @@ _COMPARED: Final = (
 )
 """As arguments, as times, or by `_require_blocks`."""
 _READ_AGAIN: Final = (
-    "shielded shielded_if gives_way condition return_content restart on_cancellation_exception_name "
+    "shielded shielded_if gives_way drops_earlier condition return_content restart on_cancellation_exception_name "
     "child_wf_run_id child_wf_run_source_node"
 )
 """The step takes them from its run's current version whenever it needs them."""
