@@ -171,12 +171,15 @@ def interrupt(
 
 
 def retry(run: Id, inputs: Inputs = None, server: Server = None, certificates: Certificates = None) -> None:
-    """Start a new run with the inputs of an earlier one, and print its id. Given inputs override the earlier ones."""
+    """Start a new run with the inputs and headers of an earlier one, and print its id. Given inputs replace its own."""
 
     async def repeated(client: Client) -> RunWfRequest:
         earlier = await existing(client, run)
         spec = await client.call("GetWfSpec", earlier.wf_spec_id, WfSpec)
         request = await request_of(client, earlier.wf_spec_id.name, inputs)
+        request.headers.extend(earlier.headers)
+        if spec.HasField("parent_wf_spec"):
+            request.parent_wf_run_id.CopyFrom(earlier.id.parent_wf_run_id)
         entrypoint = spec.thread_specs[spec.entrypoint_thread_name]
         asked = {each.var_def.name for each in entrypoint.variable_defs if each.required or _has_default(each)}
         changed = changed_variables(spec)

@@ -75,7 +75,7 @@ export function RunAgain({ run, spec }: { run: WfRun; spec: WfSpec }) {
     const { majorVersion = 0, revision = 0 } = latest!.id!;
     const variables = { ...valuesOf(asked, texts), ...Object.fromEntries(unchanged) };
     const parentWfRunId = latest!.parentWfSpec && run.id?.parentWfRunId;
-    const request = { wfSpecName, majorVersion, revision, variables, parentWfRunId };
+    const request = { wfSpecName, majorVersion, revision, variables, parentWfRunId, headers: run.headers };
     location.hash = link("runs", idText((await call("littlehorse.LittleHorse/RunWf", request)).id));
   };
   return (
