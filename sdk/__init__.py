@@ -104,6 +104,7 @@ if TYPE_CHECKING:
     from konik.sdk.client.incidents import Incident, Resolution, StepCount
     from konik.sdk.client.jobs import BulkJob
     from konik.sdk.client.limits import LimitKeyStatus, LimitStatus
+    from konik.sdk.client.open_forms import OpenForm
     from konik.sdk.client.sync_client import SyncClient, SyncRun, SyncSchedule
     from konik.sdk.clock import Clock, SystemClock
     from konik.sdk.worker.worker import Worker
@@ -145,6 +146,7 @@ __all__ = [
     "MigrationReport",
     "NotFound",
     "OutcomeUnknown",
+    "OpenForm",
     "PermissionDenied",
     "Permit",
     "Published",
@@ -232,6 +234,7 @@ _LAZY = {
     "Client": "client.async_client",
     "Clock": "clock",
     "collect_objects": "client.collector",
+    "OpenForm": "client.open_forms",
     "Incident": "client.incidents",
     "LimitKeyStatus": "client.limits",
     "LimitStatus": "client.limits",

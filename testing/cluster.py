@@ -29,19 +29,20 @@ from konik.sdk import (
     WorkflowFunction,
 )
 from konik.sdk.arguments import require_event, require_workflow
-from konik.sdk.client import jobs, migrations, owners
+from konik.sdk.client import jobs, migrations, open_forms, owners
 from konik.sdk.client.deployment import rollouts
 from konik.sdk.client.deployment.registration import register_served, register_workflows
 from konik.sdk.client.deployment.specs import nodes_of, task_calls
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
 from konik.sdk.client.long_polls import put_request, reply_of
 from konik.sdk.client.migration_reports import MigrationReport
+from konik.sdk.client.open_forms import FormId, OpenForm
 from konik.sdk.client.repairs import Step
 from konik.sdk.client.runs import TypedWorkflow, namespace_of, require_run_of
 from konik.sdk.client.schedules import Repeated, ScheduleStatus, put_schedule, schedule_request
-from konik.sdk.client.searches import RunFilters
+from konik.sdk.client.searches import RunFilters, every_page
 from konik.sdk.ids import wf_run_id
-from konik.sdk.language.forms import complete_form, form_name
+from konik.sdk.language.forms import form_name
 from konik.sdk.language.interceptors import Interceptor, checked_interceptors
 from konik.sdk.language.workflows import with_children
 from konik.sdk.options import takes_options
@@ -49,7 +50,7 @@ from konik.sdk.values.codec.times import require_aware
 from konik.sdk.worker.executors import run_blocking
 from konik.testing.client import ApplicationClient, ApplicationSyncClient, EngineClient, EngineClock, finish
 from konik.testing.engine import Engine
-from konik.testing.handles import PAGE, Run, Schedule, id_of
+from konik.testing.handles import Run, Schedule, id_of
 from konik.testing.worker import InProcessWorker
 
 P = ParamSpec("P")
@@ -375,14 +376,23 @@ class Cluster:
             raise TimeoutError(error.message) from None
         return reply_of(handler, request, namespace_of(run.workflow))
 
-    def answer(self, form: object, user: str = "somebody") -> None:
-        """Completes the oldest open form of this class as `user`. Raises LookupError if there is none."""
-        request = SearchUserTaskRunRequest(user_task_def_name=form_name(type(form)), limit=PAGE)
-        found = self.engine.get("SearchUserTaskRun", request, UserTaskRunIdList).results
-        open_ones = [id for id in found if self.engine.get("GetUserTaskRun", id, UserTaskRun).status in OPEN]
-        if not open_ones:
-            raise LookupError(f"no run has an open form {type(form).__name__}")
-        self._do(complete_form(self._client, open_ones[0], form, user))
+    def forms(self, run: AnyRun | None = None, *, user: str | None = None, group: str | None = None) -> list[OpenForm]:
+        """Returns the open forms, like `Client.forms`."""
+        return finish(self._client.forms(None if run is None else self._remote(run), user=user, group=group))
+
+    def answer(self, form: object, user: str = "somebody", *, id: str | None = None) -> None:
+        """Completes the form with this `id` as `user`, like `Client.answer`.
+
+        Without `id`, it takes the oldest open form of this class, and raises LookupError if there is none.
+        """
+        if id is None:
+            request = SearchUserTaskRunRequest(user_task_def_name=form_name(type(form)))
+            found = finish(every_page(self._client, "SearchUserTaskRun", request, UserTaskRunIdList))
+            asked = (self.engine.get("GetUserTaskRun", each, UserTaskRun) for each in found)
+            if (oldest := next((each for each in asked if each.status in OPEN), None)) is None:
+                raise LookupError(f"no run has an open form {type(form).__name__}")
+            id = str(FormId.of(oldest))
+        self._do(open_forms.complete(self._client, FormId.parse(id), form, user))
 
     def complete(self, token: str, result: object = None, *, task: Task[Any] | None = None) -> None:
         """Finishes the task that has handed out this token, like `Client.complete`, and advances its run."""

@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import Annotated
 
 from chat import chat, entries, said, tokens
-from fastapi import Body, FastAPI, Header
+from fastapi import Body, FastAPI, Header, HTTPException
 from fastapi.responses import FileResponse, StreamingResponse
 
-from konik.sdk import Client, from_environment
+from konik.sdk import Client, FailedPrecondition, NotFound, OpenForm, from_environment
 from konik.sdk.agents import ToolApproval
 
 USER = "ada"
@@ -43,9 +43,18 @@ async def send(text: Annotated[str, Body(embed=True)]) -> None:
     await client.send(said, USER, text)
 
 
-@app.post("/approvals")
-async def decide(approval: ToolApproval) -> None:
-    await client.answer(conversation, approval, user=USER)
+@app.get("/approvals")
+async def open_approvals() -> list[OpenForm]:
+    return await client.forms(conversation)
+
+
+@app.post("/approvals/{id}")
+async def decide(id: str, approval: ToolApproval) -> None:
+    """The id keeps a repeated request from approving the agent's next call."""
+    try:
+        await client.answer(conversation, approval, user=USER, id=id)
+    except (FailedPrecondition, NotFound) as error:
+        raise HTTPException(409, error.message) from None
 
 
 @app.get("/tokens")

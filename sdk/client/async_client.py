@@ -28,7 +28,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
 from konik.sdk.arguments import require_event, require_incident, require_workflow
-from konik.sdk.client import changes, completion, incidents, jobs, limits, migrations, owners
+from konik.sdk.client import changes, completion, incidents, jobs, limits, migrations, open_forms, owners
 from konik.sdk.client.changes import Change, Kind, SubscriptionStatus
 from konik.sdk.client.definitions import missing_masks, task_def_differences, workflow_event_def_differences
 from konik.sdk.client.deployment import plans, rollouts
@@ -39,6 +39,7 @@ from konik.sdk.client.limits import LimitKeyStatus, LimitStatus
 from konik.sdk.client.machine_version import require_version
 from konik.sdk.client.marked_places import require_searchable
 from konik.sdk.client.migration_reports import MigrationReport
+from konik.sdk.client.open_forms import OpenForm
 from konik.sdk.client.repairs import Step
 from konik.sdk.client.runs import Run
 from konik.sdk.client.schedules import Repeated, Schedule, ScheduleStatus, list_schedules, status_of
@@ -46,9 +47,8 @@ from konik.sdk.client.searches import RunFilters, matching_ids, search_request
 from konik.sdk.client.starts import WithOptions, set_id, start_run
 from konik.sdk.clock import Clock
 from konik.sdk.deprecation import warn_deprecated
-from konik.sdk.errors import AlreadyExists, NotFound, ValueConversionError, WorkflowError
+from konik.sdk.errors import AlreadyExists, ValueConversionError, WorkflowError
 from konik.sdk.ids import id_text, wf_run_id
-from konik.sdk.language.forms import complete_form, form_name, open_forms
 from konik.sdk.language.interceptors import Interceptor, checked_interceptors
 from konik.sdk.language.limits import Limit, Rate
 from konik.sdk.logs import logger
@@ -421,15 +421,23 @@ class Client(Connection):
         value = await owners.for_run(self, id, lambda: to_value(content, event.content))
         await self.put_external_event(id, event.name, value)
 
-    async def answer(self, run: "Run[Any] | str", form: object, user: str) -> None:
-        """Completes a run's open form as `user`. Raises NotFound if the run has no open form of this class."""
-        id = wf_run_id(run if isinstance(run, str) else run.id)
-        asked = [each for each in await open_forms(self, id) if each.user_task_def_id.name == form_name(type(form))]
-        if not asked:
-            raise NotFound(
-                "CompleteUserTaskRun", grpc.StatusCode.NOT_FOUND, f"the run has no open form {type(form).__name__}"
-            )
-        await complete_form(self, asked[0].id, form, user)
+    async def forms(
+        self, run: "Run[Any] | str | None" = None, *, user: str | None = None, group: str | None = None
+    ) -> list[OpenForm]:
+        """Returns the open forms, the oldest first: all, or only those of this run, this user and this group."""
+        id = None if run is None else wf_run_id(run if isinstance(run, str) else run.id)
+        return await open_forms.listed(self, id, user, group)
+
+    async def answer(self, run: "Run[Any] | str", form: object, user: str, *, id: str | None = None) -> None:
+        """Completes a run's form as `user`. Pass the `id` of the `OpenForm` that the user has seen.
+
+        Repeating such a call does nothing. Raises FailedPrecondition if the form was cancelled, or has another answer
+        or one of another user, and NotFound if the run has no such form.
+
+        Without `id`, it takes a form of this class that is open now, preferably the user's own. A repeated call may
+        then answer the run's next form.
+        """
+        await open_forms.answer(self, wf_run_id(run if isinstance(run, str) else run.id), form, user, id)
 
     async def complete(self, token: str, result: object = None, *, task: "Task[Any] | None" = None) -> None:
         """Finishes the task that has handed out this token, as if it had returned `result`, or raised it.

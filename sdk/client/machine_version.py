@@ -36,6 +36,9 @@ CANCELLED_JOBS: Final = 4
 SWITCHES: Final = 4
 """The first version of the state machine whose runs switch to new code at the next round of a loop."""
 
+NAMED_FORMS: Final = 4
+"""The first version of the state machine that refuses another answer to a form that has ended."""
+
 LANGUAGE: Final = 4
 """The newest language version. A language version has the number of the state machine that introduced it."""
 

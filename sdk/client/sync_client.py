@@ -20,6 +20,7 @@ from konik.sdk.client.limits import LimitKeyStatus, LimitStatus
 from konik.sdk.client.long_polls import Published
 from konik.sdk.client.loop_thread import LoopThread
 from konik.sdk.client.migration_reports import MigrationReport
+from konik.sdk.client.open_forms import OpenForm
 from konik.sdk.client.repairs import Step
 from konik.sdk.client.runs import INSTEAD_OF_CANCEL, Run
 from konik.sdk.client.schedules import Repeated, Schedule, ScheduleStatus
@@ -271,9 +272,16 @@ class SyncClient:
         require_event(event)
         self.wait_for(self._client.interrupt(run if isinstance(run, str) else run.id, event, content))
 
-    def answer(self, run: "SyncRun[Any] | str", form: object, user: str) -> None:
-        """Completes a run's open form as `user`. Raises NotFound if the run has no open form of this class."""
-        self.wait_for(self._client.answer(run if isinstance(run, str) else run.id, form, user))
+    def forms(
+        self, run: "SyncRun[Any] | str | None" = None, *, user: str | None = None, group: str | None = None
+    ) -> list[OpenForm]:
+        """Returns the open forms, the oldest first: all, or only those of this run, this user and this group."""
+        id = run if run is None or isinstance(run, str) else run.id
+        return self.wait_for(self._client.forms(id, user=user, group=group))
+
+    def answer(self, run: "SyncRun[Any] | str", form: object, user: str, *, id: str | None = None) -> None:
+        """Completes a run's form as `user`, like `Client.answer`. Pass the `id` of the form that the user has seen."""
+        self.wait_for(self._client.answer(run if isinstance(run, str) else run.id, form, user, id=id))
 
     def complete(self, token: str, result: object = None, *, task: Task[Any] | None = None) -> None:
         """Finishes the task that has handed out this token, like `Client.complete`."""

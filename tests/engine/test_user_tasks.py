@@ -310,3 +310,16 @@ def test_a_changed_form_is_another_version_and_old_workflows_keep_theirs(office:
     assert office.refusal("CompleteUserTaskRun", completion(approved=True)).code is Code.FAILED_PRECONDITION
     changed.fields.add(name="reason")
     assert "two fields called reason" in office.refusal("PutUserTaskDef", changed).message
+
+
+def test_an_answer_with_the_forms_time_reaches_no_other_form_and_can_only_be_repeated(office: Cluster) -> None:
+    office.put_workflow(approving())
+    office.start()
+    yes, no, stale = (completion(approved=each) for each in (True, False, True))
+    for request, earlier_ms in ((yes, 0), (no, 0), (stale, 1)):
+        request.scheduled_time.FromMilliseconds(task(office).scheduled_time.ToMilliseconds() - earlier_ms)
+    assert office.refusal("CompleteUserTaskRun", stale).code is Code.NOT_FOUND
+    for _ in range(2):
+        office.call("CompleteUserTaskRun", yes)
+    assert office.refusal("CompleteUserTaskRun", no).code is Code.FAILED_PRECONDITION
+    assert happened(office).count("completed") == 1

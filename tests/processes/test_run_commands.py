@@ -245,7 +245,7 @@ def schedule(shell: Shell, *words: str, exit_code: int = 0) -> str:
 
 def test_a_form_is_filled_in(shell: Shell) -> None:
     shell.type("run", "decides", "n=1", "--id", "undecided")
-    assert "konik complete undecided" in shell.type("show", "undecided")
+    assert "konik complete 'undecided~" in shell.type("show", "undecided")
     shell.type("assign", "undecided", "--user", "bob")
     assert "already" in shell.ask("assign", "undecided", "--group", "office").output
     shell.type("assign", "undecided", "--group", "office", "--override-claim")

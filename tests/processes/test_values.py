@@ -15,7 +15,8 @@ from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.queries_pb2 import ListTaskRunsRequest, TaskRunList
 from konik.api.pb.user_task_pb2 import UserTaskDef
 from konik.sdk import Client, Event, Run, Task, Var, Worker, ask, struct, task, wf_run_id, workflow
-from konik.sdk.language.forms import form_definition, open_forms
+from konik.sdk.ids import wf_run_id_text
+from konik.sdk.language.forms import form_definition
 from tests.processes.client_clusters import client_cluster
 
 pytestmark = pytest.mark.asyncio
@@ -86,7 +87,7 @@ def reviewed() -> Review:
 
 
 async def answer(client, run, form):
-    while not await open_forms(client, wf_run_id(run)):
+    while not await client.forms(run):
         await asyncio.sleep(0.01)
     await client.answer(run, form, "ada")
 
@@ -108,7 +109,7 @@ async def test_a_wf_spec_without_programs_still_accepts_a_form_with_none(client)
     await client.put_wf_spec(PutWfSpecRequest.FromString(built.SerializeToString()))
     run = await client.run_wf("built")
     await answer(client, run.id.id, Review(None))
-    assert await open_forms(client, run.id) == []
+    assert await client.forms(wf_run_id_text(run.id)) == []
 
 
 @workflow

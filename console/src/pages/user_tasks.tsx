@@ -106,6 +106,8 @@ function List({ title, tasks }: { title: string; tasks: UserTaskRun[] }) {
 export function Task({ run, guid }: { run: string; guid: string }) {
   const userTaskRunId: UserTaskRunId = { wfRunId: idOf(run), userTaskGuid: guid };
   const { answer: task, trouble } = useFollowed("littlehorse.LittleHorse/GetUserTaskRun", userTaskRunId);
+  // The refusal of an answer must outlast the form, which closes when somebody else has answered it.
+  const [refusal, tell] = useState<Error>();
   if (!task) return <main>{trouble ? <Trouble of={trouble} /> : <p class="faint">Loading…</p>}</main>;
   const isOpen = OPEN.includes(task.status ?? "UNASSIGNED");
   return (
@@ -127,10 +129,10 @@ export function Task({ run, guid }: { run: string; guid: string }) {
           <Time of={task.scheduledTime} />
         </Fact>
       </Facts>
-      <Trouble of={trouble} />
+      <Trouble of={trouble ?? refusal} />
       {task.notes && <p class="notice busy notes">{task.notes}</p>}
       <div class="split">
-        {isOpen ? <Form task={task} /> : <Results task={task} />}
+        {isOpen ? <Form key={task.scheduledTime} task={task} tell={tell} /> : <Results task={task} />}
         <Panel title="History">
           <History of={task.events ?? []} />
           <Comment task={task} />
@@ -183,11 +185,10 @@ function Comment({ task }: { task: UserTaskRun }) {
   );
 }
 
-function Form({ task }: { task: UserTaskRun }) {
+function Form({ task, tell }: { task: UserTaskRun; tell: (refusal?: Error) => void }) {
   const form = useCalled("littlehorse.LittleHorse/GetUserTaskDef", task.userTaskDefId!);
   const saved = Object.entries(task.results ?? {}).map(([name, value]) => [name, text(plain(value))]);
   const [texts, change] = useState<Record<string, string>>(() => Object.fromEntries(saved));
-  const [trouble, tell] = useState<Error>();
   const [me, become] = useState(user.id || (task.userId ?? ""));
   const userTaskRunId = task.id!;
   const asked = (form.answer?.fields ?? []).map((field): Asked => ({
@@ -204,12 +205,14 @@ function Form({ task }: { task: UserTaskRun }) {
       class="panel"
       onSubmit={(event) => {
         event.preventDefault();
-        void act(() => call("littlehorse.LittleHorse/CompleteUserTaskRun", given()));
+        void act(() =>
+          call("littlehorse.LittleHorse/CompleteUserTaskRun", { ...given(), scheduledTime: task.scheduledTime }),
+        );
       }}
     >
       <h2>Form</h2>
       {form.answer?.description && <p>{form.answer.description}</p>}
-      <Trouble of={form.trouble ?? trouble} />
+      <Trouble of={form.trouble} />
       <Fields of={asked} texts={texts} changed={change} />
       <label>
         <span>Completed by</span>

@@ -9,42 +9,46 @@ from google.protobuf.empty_pb2 import Empty
 from konik.api.pb.ids_pb2 import UserTaskDefId
 from konik.api.pb.user_task_pb2 import (
     AssignUserTaskRunRequest,
-    CompleteUserTaskRunRequest,
     UserTaskDef,
     UserTaskRun,
 )
-from konik.api.pb.values_pb2 import TypeDefinition
+from konik.api.pb.values_pb2 import TypeDefinition, VariableValue
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk.cli.commands.control import Id
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.envelopes import sending_to
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import inputs_of, typed
 from konik.sdk.cli.markers import places_in, require_markers
+from konik.sdk.client import open_forms
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.deployment.specs import readable
+from konik.sdk.client.open_forms import FormId
 from konik.sdk.errors import PermissionDenied
 from konik.sdk.ids import wf_run_id
-from konik.sdk.language.forms import open_forms
+
+Form = Annotated[
+    str,
+    typer.Argument(metavar="FORM", help="The form's id from `konik show`. A run's id means the form that is open now."),
+]
 
 
 def complete(
-    run: Id,
+    run: Form,
     fields: Annotated[list[str] | None, typer.Argument(metavar="[FIELD=VALUE]…", help="The form's values.")] = None,
     user: Annotated[str, typer.Option(help="The user who completes the form.")] = "operator",
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
-    """Complete a run's open form."""
+    """Complete a form. With a form's id, repeating the command does nothing."""
 
     async def fill_in(client: Client) -> None:
-        await _complete(client, await _asked(client, run), inputs_of(fields), user)
+        await _complete(client, await _asked(client, run, user), inputs_of(fields), user)
 
     ask_cluster(server, certificates, fill_in)
 
 
 def assign(
-    run: Id,
+    run: Form,
     user: Annotated[str | None, typer.Option(help="The user to assign the form to.")] = None,
     group: Annotated[str | None, typer.Option(help="The group whose members can claim the form.")] = None,
     override_claim: Annotated[bool, typer.Option("--override-claim", help="Reassign a claimed form.")] = False,
@@ -65,12 +69,13 @@ def assign(
     ask_cluster(server, certificates, give)
 
 
-async def _asked(client: Client, run: str) -> UserTaskRun:
-    """The first open form of a run. Raises UsageError if there is none."""
-    asked = await open_forms(client, wf_run_id(run))
-    if not asked:
-        raise UsageError(f"the run {run} has no open form; see `konik show {run}`")
-    return asked[0]
+async def _asked(client: Client, id: str, user: str | None = None) -> UserTaskRun:
+    """The form with this id, or an open form of the run with it. Raises UsageError if the run has none."""
+    if open_forms.SEPARATOR in id:
+        return await open_forms.read(client, FormId.parse(id))
+    if not (asked := await open_forms.of_run(client, wf_run_id(id))):
+        raise UsageError(f"the run {id} has no open form; see `konik show {id}`")
+    return open_forms.likeliest(asked, user)
 
 
 async def _spec_of(client: Client, asked: UserTaskRun) -> WfSpec | None:
@@ -82,7 +87,7 @@ async def _spec_of(client: Client, asked: UserTaskRun) -> WfSpec | None:
 async def _complete(client: Client, asked: UserTaskRun, given: dict[str, str], user: str) -> None:
     id = UserTaskDefId(name=asked.user_task_def_id.name, version=asked.user_task_def_id.version)
     form = await client.call("GetUserTaskDef", id, UserTaskDef)
-    request = CompleteUserTaskRunRequest(user_task_run_id=asked.id, user_id=user)
+    results: dict[str, VariableValue] = {}
     types = {field.name: field.type for field in form.fields}
     places = places_in(await _spec_of(client, asked), ("form", form.name))
     for name, text in given.items():
@@ -91,8 +96,8 @@ async def _complete(client: Client, asked: UserTaskRun, given: dict[str, str], u
         marked = [each.field(name) for each in places]
         require_markers(marked, name, text)
         with sending_to(client, asked.id.wf_run_id):
-            request.results[name].CopyFrom(await typed(client, name, text, TypeDefinition(primitive_type=types[name])))
-        require_markers(marked, name, request.results[name])
+            results[name] = await typed(client, name, text, TypeDefinition(primitive_type=types[name]))
+        require_markers(marked, name, results[name])
     if missing := [field.name for field in form.fields if field.required and field.name not in given]:
         raise UsageError(f"{form.name} also requires {', '.join(missing)}: write {missing[0]}=VALUE")
-    await client.call("CompleteUserTaskRun", request, Empty)
+    await open_forms.submit(client, FormId.of(asked), results, user)

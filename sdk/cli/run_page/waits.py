@@ -13,6 +13,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.cli.run_page.page import MASK, Step
 from konik.sdk.cli.values import duration, moment, shortened, upcoming
 from konik.sdk.client.inspection import attempt_count, dropped_attempts
+from konik.sdk.client.open_forms import FormId
 from konik.sdk.ids import wf_run_id_text
 
 AHEAD_MAX = 10_000
@@ -35,7 +36,8 @@ def explanation(step: Step, run: WfRun) -> list[str]:
         case "external_event":
             what = _event(step, id)
         case "user_task":
-            what = f"It waits for {_assignee(step)} to fill in {step.label}: `konik complete {id} FIELD=VALUE …`"
+            form = id if step.form is None else shlex.quote(str(FormId.of(step.form)))
+            what = f"It waits for {_assignee(step)} to fill in {step.label}: `konik complete {form} FIELD=VALUE …`"
         case "wait_for_condition":
             what = "It waits for a condition to become true."
         case "send_event":

@@ -7,7 +7,7 @@ from typing import Annotated
 
 import pytest
 
-from konik.sdk import Event, InvalidArgument, Request, Sealed, ask, interrupt, workflow
+from konik.sdk import Event, FailedPrecondition, InvalidArgument, Request, Sealed, ask, interrupt, workflow
 from konik.testing import Cluster
 from konik.testing.client import EngineClient
 from tests.unit.sdk.cli.terminal import connect, konik
@@ -109,3 +109,11 @@ def test_marked_values_are_sent(cluster):
 def test_a_search_by_a_sealed_input_is_refused(cluster):
     with pytest.raises(InvalidArgument, match="patient.ssn is Sealed"):
         list(cluster.sync_client().runs(intake, where={"patient.ssn": SECRET}))
+
+
+def test_a_sealed_answer_can_be_repeated_but_not_changed(cluster):
+    (form,) = cluster.forms()
+    for _ in range(2):
+        cluster.answer(Release(Patient("Ada", SECRET)), id=form.id)
+    with pytest.raises(FailedPrecondition, match="already answered"):
+        cluster.answer(Release(Patient("Ada", "other")), id=form.id)

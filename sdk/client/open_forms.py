@@ -1,0 +1,217 @@
+"""Lists open forms, and sends an answer to exactly the form that its id names."""
+
+import re
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from functools import partial
+from typing import TYPE_CHECKING, Final, NamedTuple, Self, cast
+
+import grpc
+from google.protobuf.empty_pb2 import Empty
+
+from konik.api.pb.ids_pb2 import UserTaskRunId, WfRunId
+from konik.api.pb.queries_pb2 import (
+    ListUserTaskRunRequest,
+    SearchUserTaskRunRequest,
+    UserTaskRunIdList,
+    UserTaskRunList,
+)
+from konik.api.pb.user_task_pb2 import ASSIGNED, UNASSIGNED, CompleteUserTaskRunRequest, UserTaskDef, UserTaskRun
+from konik.api.pb.values_pb2 import VariableValue
+from konik.sdk.client.machine_version import NAMED_FORMS, require_version
+from konik.sdk.client.owners import tenant_of
+from konik.sdk.client.searches import every_page, pages
+from konik.sdk.errors import FailedPrecondition, InvalidArgument, NotFound, PermissionDenied, abridged
+from konik.sdk.ids import wf_run_id, wf_run_id_text
+from konik.sdk.language.forms import form_name, form_results
+from konik.sdk.logs import logger
+from konik.sdk.values import transfers
+from konik.sdk.values.codec.enclosure import content_of, marking_of_envelope
+from konik.sdk.values.codec.messages import document_of
+from konik.sdk.values.codec.shape import Document
+from konik.sdk.values.envelopes import envelopes_in
+from konik.sdk.values.narrowing import is_plain_dict
+from konik.sdk.values.object_names import Owner
+
+if TYPE_CHECKING:
+    from konik.sdk.transport.interfaces import ApiClient
+
+log = logger(__name__)
+
+SEPARATOR: Final = "~"
+"""No run's id has it, and a URL needs no escape for it."""
+
+_ID: Final = re.compile(r"([ -}]+)~([ -}]+)~([0-9]{1,14})")
+_METHOD: Final = "CompleteUserTaskRun"
+_OPEN: Final = (UNASSIGNED, ASSIGNED)
+"""In this order, a listing finds a form that is claimed between its two searches."""
+
+
+@dataclass(frozen=True, slots=True)
+class OpenForm:
+    """A form that a run waits for. Show its `notes`, and pass its `id` to `Client.answer`."""
+
+    id: str
+    """It never names another form, not even in a later run with the same id."""
+    run: str
+    """The run's id."""
+    name: str
+    """The name of its class, with dashes: `tool-approval`."""
+    notes: str
+    user: str | None
+    group: str | None
+    created: datetime
+
+
+class FormId(NamedTuple):
+    """The parts of `OpenForm.id`. It has the time because the guids of some runs repeat when their id is reused."""
+
+    task: UserTaskRunId
+    scheduled_ms: int
+
+    @classmethod
+    def of(cls, form: UserTaskRun) -> Self:
+        return cls(form.id, form.scheduled_time.ToMilliseconds())
+
+    @classmethod
+    def parse(cls, text: object) -> Self:
+        """Raises NotFound for anything but a form's id."""
+        if not isinstance(text, str) or (parts := _ID.fullmatch(text)) is None:
+            raise _not_found(f"{abridged(repr(text))} is not the id of a form; pass that of an open form unchanged")
+        return cls(UserTaskRunId(wf_run_id=wf_run_id(parts[1]), user_task_guid=parts[2]), int(parts[3]))
+
+    @property
+    def run(self) -> str:
+        return wf_run_id_text(self.task.wf_run_id)
+
+    def __str__(self) -> str:
+        return SEPARATOR.join((self.run, self.task.user_task_guid, str(self.scheduled_ms)))
+
+
+async def of_run(client: "ApiClient", run: WfRunId) -> list[UserTaskRun]:
+    """Returns the forms that a run waits for, the oldest first."""
+    found = await every_page(client, "ListUserTaskRuns", ListUserTaskRunRequest(wf_run_id=run), UserTaskRunList)
+    return _open_among(found)
+
+
+async def _search(client: "ApiClient", user: str | None, group: str | None) -> list[UserTaskRun]:
+    found: dict[bytes, UserTaskRun] = {}
+    for status in _OPEN:
+        request = SearchUserTaskRunRequest(status=status, user_id=user, user_group=group)
+        async for page in pages(client, "SearchUserTaskRun", request, UserTaskRunIdList):
+            for id in page.results:
+                with suppress(NotFound):  # Its run was deleted meanwhile.
+                    found[id.SerializeToString()] = await client.call("GetUserTaskRun", id, UserTaskRun)
+    return _open_among(list(found.values()))
+
+
+def _open_among(forms: list[UserTaskRun]) -> list[UserTaskRun]:
+    return sorted((each for each in forms if each.status in _OPEN), key=lambda each: FormId.of(each).scheduled_ms)
+
+
+async def listed(client: "ApiClient", run: WfRunId | None, user: str | None, group: str | None) -> list[OpenForm]:
+    """Implements `Client.forms`."""
+    forms = map(_described, await (_search(client, user, group) if run is None else of_run(client, run)))
+    return [each for each in forms if user in (None, each.user) and group in (None, each.group)]
+
+
+def _described(form: UserTaskRun) -> OpenForm:
+    id, name, created = FormId.of(form), form.user_task_def_id.name, form.scheduled_time.ToDatetime(UTC)
+    return OpenForm(str(id), id.run, name, form.notes, form.user_id or None, form.user_group or None, created)
+
+
+def likeliest(forms: list[UserTaskRun], user: str | None) -> UserTaskRun:
+    """Chooses for a caller that names no form: the user's own, or else an unclaimed one. It warns if it must guess."""
+    own, unclaimed = ([each for each in forms if each.user_id == wanted] for wanted in (user, ""))
+    first, *others = own or unclaimed or forms
+    if others:
+        id = FormId.of(first)
+        log.warning(
+            "The run %s has %d open forms, so the oldest is taken: %s. Pass a form's id", id.run, len(forms), id
+        )
+    return first
+
+
+async def read(client: "ApiClient", id: FormId) -> UserTaskRun:
+    """Returns the form, which may have ended. Raises NotFound."""
+    with suppress(NotFound):
+        form = await client.call("GetUserTaskRun", id.task, UserTaskRun)
+        if FormId.of(form).scheduled_ms == id.scheduled_ms:
+            if form.status not in _OPEN:  # An older cluster would acknowledge any answer, and drop it.
+                await require_version(client, "checking an answer to a form that has ended", needed=NAMED_FORMS)
+            return form
+    raise _not_found(f"the form {id} no longer exists, because its run or its step was deleted. List the forms again")
+
+
+async def answer(client: "ApiClient", run: WfRunId, form: object, user: str, id: str | None) -> None:
+    """Implements `Client.answer`. The form is chosen once, so no retry of the command reaches a later one."""
+    if id is None:
+        asked = [each for each in await of_run(client, run) if each.user_task_def_id.name == form_name(type(form))]
+        if not asked:
+            raise _not_found(f"the run has no open form {type(form).__name__}")
+        named = FormId.of(likeliest(asked, user))
+    elif (named := FormId.parse(id)).run != wf_run_id_text(run):
+        raise _not_found(f"the form {id} does not belong to the run {wf_run_id_text(run)}")
+    await complete(client, named, form, user)
+
+
+async def complete(client: "ApiClient", id: FormId, form: object, user: str) -> None:
+    """Completes a form with the fields of a record."""
+    run, definition = id.task.wf_run_id, None
+    with suppress(PermissionDenied):  # A caller may be allowed to complete a form but not to read it.
+        asked = await read(client, id)
+        run = asked.id.wf_run_id  # Only the cluster can tell a child's id from a chosen one with an underscore.
+        if (name := asked.user_task_def_id.name) != form_name(type(form)):
+            message = f"the form {id} asks for {name}, but the answer has the class {type(form).__name__}"
+            raise InvalidArgument(_METHOD, grpc.StatusCode.INVALID_ARGUMENT, message)
+        with suppress(NotFound):  # The command reports it.
+            definition = await client.call("GetUserTaskDef", asked.user_task_def_id, UserTaskDef)
+
+    async def owner() -> Owner:
+        return transfers.run_owner(tenant_of(client), run)
+
+    convert = partial(form_results, form, definition)
+    results = await transfers.converted(convert, owner, may_block=client._may_block)  # pyright: ignore[reportPrivateUsage]
+    not_null = {key: value for key, value in results.items() if value.WhichOneof("value") is not None}
+    try:
+        await submit(client, id, results, user)
+    except InvalidArgument:
+        if len(not_null) == len(results):
+            raise
+        # A workflow that an earlier release compiled refuses NULL, and reads a missing field as None.
+        await submit(client, id, not_null, user)
+
+
+async def submit(client: "ApiClient", id: FormId, results: dict[str, VariableValue], user: str) -> None:
+    """Sends an answer. Raises FailedPrecondition if the form has ended, unless it has this answer already."""
+    request = CompleteUserTaskRunRequest(user_task_run_id=id.task, results=results, user_id=user)
+    request.scheduled_time.FromMilliseconds(id.scheduled_ms)
+    try:
+        await client.call(_METHOD, request, Empty)
+    except FailedPrecondition:
+        if not any(any(envelopes_in(each)) for each in results.values()):
+            raise
+        with suppress(PermissionDenied):
+            reuse = partial(_reuse_envelopes, request, await read(client, id))
+            await transfers.converted(reuse, may_block=client._may_block)  # pyright: ignore[reportPrivateUsage]
+        await client.call(_METHOD, request, Empty)
+
+
+def _reuse_envelopes(request: CompleteUserTaskRunRequest, form: UserTaskRun) -> None:
+    """Equal contents get different envelopes, so the cluster recognises a repetition only by the stored ones."""
+    for name, value in request.results.items():
+        if name in form.results and _opened(document_of(value)) == _opened(document_of(form.results[name])):
+            value.CopyFrom(form.results[name])
+
+
+def _opened(document: Document) -> Document:
+    if marking_of_envelope(document):
+        return _opened(content_of(document))
+    if is_plain_dict(document):
+        return {key: _opened(value) for key, value in document.items()}
+    return list(map(_opened, cast("list[object]", document))) if isinstance(document, list) else document
+
+
+def _not_found(message: str) -> NotFound:
+    return NotFound(_METHOD, grpc.StatusCode.NOT_FOUND, message)
