@@ -4,9 +4,13 @@ from contextlib import contextmanager
 from itertools import count
 from unittest.mock import patch
 
+from google.protobuf.empty_pb2 import Empty
+
 from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId, WfRunId
 from konik.api.pb.incidents_pb2 import IncidentList, ListIncidentsRequest
+from konik.api.pb.limits_pb2 import GetLimitKeyRequest, LimitKeyDetails
 from konik.api.pb.permits_pb2 import LimitId
+from konik.api.pb.run_requests_pb2 import ResumeWfRunRequest
 from konik.api.pb.task_requests_pb2 import PollTaskResponse
 from konik.sdk.client.deployment.registration import register_workflows
 from konik.statemachine import budget, limits
@@ -19,6 +23,7 @@ from konik.testing.engine import Endless, Engine, MemoryView
 from tests.engine.partitions import routed
 from tests.engine.partitions.harness import Partitioned
 from tests.explorer import library
+from tests.explorer.constructs import RoutedTask
 from tests.explorer.variants import NamedChild
 
 LIMITS = {"INTERRUPT_HANDLERS_MAX": 2, "REQUESTS_QUEUED_MAX": 2}
@@ -129,6 +134,18 @@ class OnePartition:
     def incidents(self):
         return self.get("ListIncidents", ListIncidentsRequest(), IncidentList).results
 
+    def limit(self, name):
+        return self.engines[0].get(
+            "GetLimitKey", GetLimitKeyRequest(id={"name": name, "key": self.key}), LimitKeyDetails
+        )
+
+    def resume_after_lost_locks(self):
+        """Plays an operator who lets a rescued run continue, although another branch has had its lock."""
+        while lost := [each for each in self.incidents() if "may have held" in each.pattern]:
+            self.call("ResumeWfRun", ResumeWfRunRequest(wf_run_id=lost[0].latest.wf_run_id), Empty)
+            if lost[0] in self.incidents():  # A handler holds the thread.
+                return
+
     def advance(self, until_ms):
         """Moves the clock. Each timer fires at its own time."""
         while self.now_ms < until_ms:
@@ -137,6 +154,16 @@ class OnePartition:
 
     def start_worker(self):
         self.home.offer(*self.program.tasks * TICKETS, revision=limits.TASK_DEF_REVISIONS_MAX)
+        if self.program.find(RoutedTask):
+            for _ in range(TICKETS):
+                self._poll(library.limited.name, library.QUEUE)
+
+    def _poll(self, task, queue):
+        self.home.offer(task, queue=queue, revision=limits.TASK_DEF_REVISIONS_MAX)
+
+    def _queue_of(self, scheduled):
+        site = self.program.sites[int(scheduled.variables[0].value.str.rpartition("/")[2])]
+        return library.QUEUE if site.is_a(RoutedTask) else ""
 
     def stop_worker(self):
         self.home.begin_term(self.home.machine.term + 1)  # A term starts without tickets.
@@ -147,7 +174,8 @@ class OnePartition:
         while engine.deliveries:
             new = [PollTaskResponse.FromString(each.response()).result for each in engine.deliveries]
             engine.deliveries.clear()
-            engine.offer(*(each.task_def_id.name for each in new), revision=limits.TASK_DEF_REVISIONS_MAX)
+            for each in new:
+                self._poll(each.task_def_id.name, self._queue_of(each) if self.program.limits else "")
             found += new
         return found
 

@@ -65,6 +65,16 @@ class LimitedTask(Task):
 
 
 @construct
+class RoutedTask(LimitedTask):
+    """A task with two limits and a queue."""
+
+    simpler = (LimitedTask(),)
+
+    def write(self, site, to):
+        to.mark(site, "returned", f"limited.options(limit=[slot(key), toll(key)], queue=QUEUE)({site.call})")
+
+
+@construct
 class RetriedTask(Construct):
     """A task with one retry. Its attempts make two checkpoints concurrently (`stimuli.py`)."""
 
@@ -203,10 +213,26 @@ class Restart(Compound):
         to.mark(site, "restarted")
 
 
-class Locked(Compound):
+class Block(Compound):
+    """A `with` statement of limits."""
+
+    limits = ()
+
     def write(self, site, to):
-        with to.indented("with lock(key):", site):
+        with to.indented(f"with {', '.join(f'{each}(key)' for each in self.limits)}:", site):
             to.block(site.blocks[0])
+
+
+class Pooled(Block):
+    limits = ("pool",)
+
+
+class Locked(Block):
+    limits = ("lock",)
+
+
+class LockedRoom(Locked):
+    limits = ("lock", "room")
 
 
 class Timeout(Compound):
@@ -351,3 +377,14 @@ class Beside(OnInterrupt):
     @property
     def simpler(self):
         return (OnInterrupt(self.action),)
+
+
+@construct
+class LockedHandler(OnInterrupt):
+    """A handler whose body is inside the lock."""
+
+    pauses: bool = True
+
+    @property
+    def blocks(self):
+        return ((Locked(ACTIONS[self.action]),),)

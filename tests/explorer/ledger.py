@@ -70,6 +70,8 @@ class Attempt(NamedTuple):
     started_ms: int = 0
     is_late: bool = False
     """It has timed out, and its worker has yet to report it."""
+    backs_off: bool = False
+    """It has raised RetryAfter, and closed the key of `slot`."""
 
 
 class Mark(NamedTuple):
@@ -174,6 +176,8 @@ class Ledger(NamedTuple):
     is_connected: bool = True
     is_closed: bool = False
     """Whether the limits are set to 0."""
+    lock_holders: tuple[str, ...] = ()
+    """The ids of the lock's granted permits."""
     aborts: int = 0
     aborted: frozenset = frozenset()
     """The threads that have yet to raise the last abort."""
@@ -272,12 +276,17 @@ class Ledger(NamedTuple):
         steps = [each for each in self.open_steps if each.site is not None]
         found = [step.started_ms + 1000 * each for step in steps for each in step.site.construct.timers_s(step.site)]
         limits = {site for step in steps for site in step.site.cancellers if site.is_a(Timeout)}
-        found += [self.limit_ms(site) for site in limits]
+        found += [self.limit_ms(site) for site in limits] + self.closures_ms()
         for step in steps:
             if step.site.is_a(RetriedTask):
                 last = self.attempts_of(step.call)[-1:]
                 found += [each.ended_ms + BACKOFF_S * 1000 for each in last if each.has_succeeded is False]
         return found
+
+    def closures_ms(self):
+        """The future times at which the delay of a RetryAfter ends."""
+        ends = (each.ended_ms + BACKOFF_S * 1000 for each in self.attempts if each.backs_off)
+        return [each for each in ends if each > self.now_ms]
 
     def next_timer_ms(self):
         return min((each for each in self.timers_ms() if each > self.now_ms), default=None)
@@ -290,6 +299,10 @@ class Ledger(NamedTuple):
 
 def observed(ledger, cluster):
     """Returns the ledger with what the worker has received, and with what the API shows now."""
+    if "lock" in ledger.program.limits:
+        if not ledger.is_paused:
+            cluster.resume_after_lost_locks()
+        ledger = ledger._replace(lock_holders=tuple(each.id for each in cluster.limit("lock").holders))
     new = [_attempt(each)._replace(started_ms=cluster.now_ms) for each in cluster.deliveries()]
     attempts = sorted([*ledger.attempts, *new], key=lambda each: each.call)
     ledger = ledger._replace(now_ms=cluster.now_ms, attempts=tuple(attempts))

@@ -26,6 +26,9 @@ EVENTS = {
 a, b, queued, reply, own, mail = EVENTS.values()
 
 lock, slot = Limit("lock", concurrent=1), Limit("slot", concurrent=1)
+pool, room, toll = (Limit(name, concurrent=2) for name in ("pool", "room", "toll"))
+"""Blocks nest as `pool`, `lock`, `room`. Tasks take `slot` and `toll`."""
+QUEUE = "side"
 
 
 @dataclass

@@ -28,6 +28,7 @@ from datetime import timedelta
 from konik.sdk import Event, Request, ask, first, interrupt, parallel, reminder, sleep, timeout, undo, wait_until
 from konik.sdk import restart, workflow
 from tests.explorer.library import Approval, a, b, compensate, mark, own, queued, remind, reply, retried, work
+from tests.explorer.library import QUEUE, pool, room, toll
 from tests.explorer.library import limited, lock, mail, slot
 """
 

@@ -58,7 +58,12 @@ def stuck_run_is_an_incident(t):
     if after.is_closed or any(site.is_a(Deadline) for site in after.program.body):
         return
     waits = [each for each in after.free_steps if each.kind in (*LEAVES, "compensation")]
-    if any(each.kind != "wait_for_condition" for each in waits) or waits and _can_be_released(after):
+    # Only the run itself, its orphans and its retried compensations can hold a limit.
+    is_alone = not after.orphans and not after.open_attempts
+    if any(each.kind != "wait_for_condition" and not (each.kind == "acquire" and is_alone) for each in waits):
+        return
+    is_locked_out = any(each.kind == "acquire" and each.site.blocks[0][0].is_a(Release) for each in waits)
+    if waits and _can_be_released(after) and not is_locked_out:
         return
     with t.cluster.fork():
         t.cluster.advance(after.now_ms + PATIENCE_MS)

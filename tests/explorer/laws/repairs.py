@@ -8,7 +8,7 @@ from collections import Counter
 from konik.api.pb.ids_pb2 import VariableId, WfRunId
 from konik.api.pb.variable_pb2 import Variable
 from tests.explorer.abandonment import MARKER
-from tests.explorer.constructs import Child, Locked, Repairable, Timeout
+from tests.explorer.constructs import Block, Child, Repairable, Timeout
 from tests.explorer.laws.rules import rule
 from tests.explorer.ledger import LEAVES, MAIN
 from tests.explorer.library import compensate
@@ -121,7 +121,7 @@ def rewound_step_starts_again(t):
     if not isinstance(t.stimulus, Rewind) or t.after.repairs.refusal or t.after.repairs.is_rewinding or t.after.is_held:
         return
     step = t.stimulus.step(t.before)
-    if step.site.inside(Locked) and (t.after.is_closed or not t.after.is_connected):
+    if step.site.inside(Block) and (t.after.is_closed or not t.after.is_connected):
         return  # It waits for its permit.
     later = [each for each in t.after.steps if each.thread == MAIN and each.position >= step.position]
     if not later or later[0].site != step.site or later[0].position == step.position:
