@@ -93,7 +93,7 @@ _FIELDS_BY_LIMIT: Final = {
         JsonIndex.field_path LHPath.Selector.key SourceText.file InputMatch.path
         LHTaskError.classes[] LHTaskException.classes[] ServerACL.name ServerACL.prefix
         RepairAction.Migrate.accept[] RepairAction.Rewind.accept[] RepairAction.Rewind.step SwitchRule.accept[]
-        ClassOrigins.paths[] ClassOrigins.namesakes[]
+        ClassOrigins.paths[] ClassOrigins.namesakes[] ReportedCause.classes[]
     """,
     TEXT_BYTES_MAX: """
         PutStructDefRequest.description PutTaskDefRequest.description PutUserTaskDefRequest.description
@@ -121,7 +121,8 @@ _FIELDS_BY_LIMIT: Final = {
         InlineStructDef.fields[] InlineStructBuilder.fields[] StructFieldDef.description PutTaskDefRequest.signature
         PutWfSpecRequest.module NopNode.program VariableAssignment.program Node.source NopNode.source SourceText.text
         FailureDef.message LHTaskError.message LHTaskError.text LHTaskException.name LHTaskException.message
-        LHTaskError.attributes LHTaskException.attributes
+        LHTaskError.attributes LHTaskException.attributes VariableValue.tags
+        ReportedCause.text ReportedCause.attributes ReportedCause.name
         PutCheckpointRequest.logs PutUserTaskRunCommentRequest.comment EditUserTaskRunCommentRequest.comment
         AbortWfRunRequest.reason TerminateWfRunRequest.reason ResolveIncidentRequest.reason
 
@@ -162,7 +163,7 @@ _FIELDS_BY_LIMIT: Final = {
         ListThreadRunsRequest.statuses RepairAction.Migrate.accept RepairAction.Assign.variables
         RepairAction.Rewind.accept SwitchRule.accept PreviewMigrationRequest.child_candidates
         RepairAction.Assign.typed TaskNode.permits AcquireNode.permits Node.blocks
-        PutSubscriptionRequest.kinds
+        PutSubscriptionRequest.kinds LHTaskError.causes LHTaskException.causes ReportedCause.classes
     """,
     LIST_ITEMS_MAX: """
         LHTaskError.classes LHTaskException.classes FailureEdge.classes TaskNode.non_retryable IndexedInput.keys

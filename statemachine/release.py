@@ -129,6 +129,10 @@ _ADDED_IN_3: Final = {
 }
 
 _ADDED_IN_4: Final = {
+    "VariableValue": "tags",
+    "LHTaskError": "causes",
+    "LHTaskException": "causes",
+    "ReportedCause": "classes origins text attributes name content",
     "ExternalEventNode": "drops_earlier",
     "InterruptDef": "drops_earlier",
     "LimitRate": "strict",

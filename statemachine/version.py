@@ -263,6 +263,10 @@ JOINT_PERMITS: Final = Change(4)
 """A call or a block with several limits gives its permits back while it waits for another."""
 PAUSED_LIMITS: Final = Change(4)
 """An override that pauses a limit also pauses the keys that have their own."""
+TAGGED_VALUES: Final = Change(4)
+"""In this language version, programs read and write `VariableValue.tags`, and an offset decides a datetime's fold."""
+TASK_CAUSES: Final = Change(4)
+"""In this language version, a task's exception has the `__cause__` that its worker has reported."""
 WHOLE_REQUESTS: Final = Change(4)
 """A move compares everything that the code asks of a step, and gives each open step what the new code asks."""
 RETURNED_BATCHES: Final = Change(4)

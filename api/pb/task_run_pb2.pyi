@@ -132,23 +132,41 @@ class TaskNodeReference(_message.Message):
     def __init__(self, node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ...) -> None: ...
 
 class LHTaskError(_message.Message):
-    __slots__ = ("type", "message", "classes", "text", "origins", "attributes")
+    __slots__ = ("type", "message", "classes", "text", "origins", "attributes", "causes")
     TYPE_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     CLASSES_FIELD_NUMBER: _ClassVar[int]
     TEXT_FIELD_NUMBER: _ClassVar[int]
     ORIGINS_FIELD_NUMBER: _ClassVar[int]
     ATTRIBUTES_FIELD_NUMBER: _ClassVar[int]
+    CAUSES_FIELD_NUMBER: _ClassVar[int]
     type: _enums_pb2.LHErrorType
     message: str
     classes: _containers.RepeatedScalarFieldContainer[str]
     text: str
     origins: _values_pb2.ClassOrigins
     attributes: str
-    def __init__(self, type: _Optional[_Union[_enums_pb2.LHErrorType, str]] = ..., message: _Optional[str] = ..., classes: _Optional[_Iterable[str]] = ..., text: _Optional[str] = ..., origins: _Optional[_Union[_values_pb2.ClassOrigins, _Mapping]] = ..., attributes: _Optional[str] = ...) -> None: ...
+    causes: _containers.RepeatedCompositeFieldContainer[ReportedCause]
+    def __init__(self, type: _Optional[_Union[_enums_pb2.LHErrorType, str]] = ..., message: _Optional[str] = ..., classes: _Optional[_Iterable[str]] = ..., text: _Optional[str] = ..., origins: _Optional[_Union[_values_pb2.ClassOrigins, _Mapping]] = ..., attributes: _Optional[str] = ..., causes: _Optional[_Iterable[_Union[ReportedCause, _Mapping]]] = ...) -> None: ...
+
+class ReportedCause(_message.Message):
+    __slots__ = ("classes", "origins", "text", "attributes", "name", "content")
+    CLASSES_FIELD_NUMBER: _ClassVar[int]
+    ORIGINS_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    ATTRIBUTES_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    CONTENT_FIELD_NUMBER: _ClassVar[int]
+    classes: _containers.RepeatedScalarFieldContainer[str]
+    origins: _values_pb2.ClassOrigins
+    text: str
+    attributes: str
+    name: str
+    content: _values_pb2.VariableValue
+    def __init__(self, classes: _Optional[_Iterable[str]] = ..., origins: _Optional[_Union[_values_pb2.ClassOrigins, _Mapping]] = ..., text: _Optional[str] = ..., attributes: _Optional[str] = ..., name: _Optional[str] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ...) -> None: ...
 
 class LHTaskException(_message.Message):
-    __slots__ = ("name", "message", "content", "classes", "origins", "masked", "attributes")
+    __slots__ = ("name", "message", "content", "classes", "origins", "masked", "attributes", "causes")
     NAME_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     CONTENT_FIELD_NUMBER: _ClassVar[int]
@@ -156,6 +174,7 @@ class LHTaskException(_message.Message):
     ORIGINS_FIELD_NUMBER: _ClassVar[int]
     MASKED_FIELD_NUMBER: _ClassVar[int]
     ATTRIBUTES_FIELD_NUMBER: _ClassVar[int]
+    CAUSES_FIELD_NUMBER: _ClassVar[int]
     name: str
     message: str
     content: _values_pb2.VariableValue
@@ -163,7 +182,8 @@ class LHTaskException(_message.Message):
     origins: _values_pb2.ClassOrigins
     masked: bool
     attributes: str
-    def __init__(self, name: _Optional[str] = ..., message: _Optional[str] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., classes: _Optional[_Iterable[str]] = ..., origins: _Optional[_Union[_values_pb2.ClassOrigins, _Mapping]] = ..., masked: bool = ..., attributes: _Optional[str] = ...) -> None: ...
+    causes: _containers.RepeatedCompositeFieldContainer[ReportedCause]
+    def __init__(self, name: _Optional[str] = ..., message: _Optional[str] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., classes: _Optional[_Iterable[str]] = ..., origins: _Optional[_Union[_values_pb2.ClassOrigins, _Mapping]] = ..., masked: bool = ..., attributes: _Optional[str] = ..., causes: _Optional[_Iterable[_Union[ReportedCause, _Mapping]]] = ...) -> None: ...
 
 class Checkpoint(_message.Message):
     __slots__ = ("id", "value", "logs", "created_at")

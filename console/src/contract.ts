@@ -880,6 +880,7 @@ export interface LHTaskError {
   text?: string;
   origins?: ClassOrigins;
   attributes?: string;
+  causes?: ReportedCause[];
 }
 
 export interface LHTaskException {
@@ -890,6 +891,7 @@ export interface LHTaskException {
   origins?: ClassOrigins;
   masked?: boolean;
   attributes?: string;
+  causes?: ReportedCause[];
 }
 
 export interface LegacyEdgeCondition {
@@ -1762,6 +1764,15 @@ export interface ReportTaskRun {
   totalCheckpoints?: number;
   retryAfter?: RetryDelay;
   completesWithinMs?: string;
+}
+
+export interface ReportedCause {
+  classes?: string[];
+  origins?: ClassOrigins;
+  text?: string;
+  attributes?: string;
+  name?: string;
+  content?: VariableValue;
 }
 
 export interface RescueThreadRunRequest {
@@ -2931,6 +2942,7 @@ export interface VariableValue {
   array?: Array;
   map?: Map;
   timeZone?: string;
+  tags?: string;
 }
 
 export interface Verdict {
