@@ -16,7 +16,7 @@ from typing import Final
 from konik.cluster.callers.fairness import Capacity
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, QUEUE_FULL, UNKNOWN_OUTCOME, Done
 from konik.cluster.config.resources import DEFAULT_MEMORY, Memory
-from konik.cluster.gateway import merging, starts
+from konik.cluster.gateway import addresses, merging, starts
 from konik.cluster.links.failover import INVITE_RETRY
 from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.maintenance.replica_time import LAG_MS_MAX
@@ -232,6 +232,8 @@ class Router:
 
     async def query(self, call: Call, request: bytes, deadline_s: float | None) -> Result:
         """Answers a query. Unless the call is `stale`, the answer reflects every earlier acknowledged command."""
+        if call.method == addresses.METHOD and (refusal := addresses.refusal(request, self.now_ms)):
+            return refusal
         if self.direct is not None:
             started = monotonic()
             result = await self.direct.query(call, request, deadline_s)
@@ -249,6 +251,9 @@ class Router:
 
     async def follow(self, call: Call, request: bytes) -> AsyncGenerator[Result]:
         """Yields the answer to a query, and a new one whenever it may have changed. Ends with the first refusal."""
+        if call.method == addresses.METHOD and (refusal := addresses.refusal(request, self.now_ms)):
+            yield refusal
+            return
         if self.direct is not None:
             async with aclosing(self.direct.follow(call, request)) as results:
                 async for result in results:
