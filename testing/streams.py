@@ -8,15 +8,15 @@ from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.worker_pb2 import StreamChunk
 from konik.sdk.ids import wf_run_id_text
-from konik.sdk.language.task_context import Sink
-from konik.statemachine.queries.shared.stream_cursors import StreamPosition
+from konik.sdk.language.pieces import Sink
+from konik.statemachine.queries.shared.stream_cursors import StreamPosition, is_wanted
 from konik.statemachine.storage.encoding import milliseconds
 
 _BUFFER = 1
 
 
 class Streams:
-    """The chunks of all runs, each with one piece."""
+    """The chunks of all runs, each with at most one piece."""
 
     def __init__(self) -> None:
         self._chunks: dict[tuple[str, str, int], list[StreamChunk]] = {}
@@ -25,21 +25,26 @@ class Streams:
         """Returns the receiver of one attempt's pieces. `run` returns its run, unless that was deleted."""
         counts = Counter[str]()
 
-        def write(name: str, text: str) -> None:
+        def write(name: str, text: str | int) -> None:
             chunk = StreamChunk(task_run_id=scheduled.task_run_id, attempt_number=scheduled.attempt_number, name=name)
-            chunk.offset, counts[name] = counts[name], counts[name] + 1
-            chunk.pieces.append(text)
+            if isinstance(text, int):
+                chunk.offset = counts[name] = counts[name] + text
+            else:
+                chunk.offset, counts[name] = counts[name], counts[name] + 1
+                chunk.pieces.append(text)
             if (found := run()) is not None:
                 self._chunks.setdefault(_identity(found), []).append(chunk)
 
+        if scheduled.attempt_number:  # A worker also starts a retry with a chunk without a name.
+            write("", 0)
         return write
 
     def read(self, run: WfRun, request: ReadStreamRequest) -> StreamPieces:
         """Returns the items after the request's cursor. Raises Rejection."""
-        cursor, found = StreamPosition(request.after), StreamPieces()
+        cursor, found = StreamPosition(request.after, request.name), StreamPieces()
         start = cursor.buffers.get(_BUFFER, 0)
         for number, chunk in enumerate(self._chunks.get(_identity(run), [])[start:], start + 1):
-            if request.name in ("", chunk.name):
+            if is_wanted(request.name, chunk.name):
                 cursor.read(_BUFFER, number, chunk, found)
         return found
 

@@ -30,7 +30,7 @@ async def read(
     id = request.wf_run_id.SerializeToString(deterministic=True)
     wf_run = WfRun.FromString(body_of(await router.query(Call("GetWfRun", tenant, principal), id, None)))
     topic = tenant, keys.wf_run_text(wf_run.id)
-    wanted = Wanted(topic, request.name, milliseconds(wf_run.start_time), StreamPosition(request.after))
+    wanted = Wanted(topic, request.name, milliseconds(wf_run.start_time), StreamPosition(request.after, request.name))
 
     async def until_finished() -> None:
         """Without a leader it keeps asking, because the pieces need none."""

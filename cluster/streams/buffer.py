@@ -17,6 +17,7 @@ from konik.cluster.config.resources import DEFAULT_MEMORY
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.partitions.streams import Stream
 from konik.statemachine.entry import DONE, Result
+from konik.statemachine.queries.shared.stream_cursors import is_wanted
 
 WRITE: Final = "streams.write"
 """Its items are (tenant, run, name, serialised StreamChunk)."""
@@ -80,7 +81,7 @@ class Buffer:
         tenant, run, name, read = msgpack.unpackb(request)
         topic, last = (tenant, run), dict(read).get(self._id, 0)
         buffered = self._runs[topic].chunks if topic in self._runs else ()
-        wanted = ((each.number, each.raw) for each in buffered if each.number > last and name in ("", each.name))
+        wanted = ((each.number, each.raw) for each in buffered if each.number > last and is_wanted(name, each.name))
         stream.send((self._id, tuple(wanted)))
         subscribers = self._subscribers.setdefault(topic, {})
         subscribers[stream] = name
@@ -96,7 +97,7 @@ class Buffer:
         topic, chunk = (tenant, run), _Chunk(next(self._numbers), name, raw)
         if topic in self._subscribers:
             for stream, wanted in self._subscribers[topic].items():
-                if wanted in ("", name):
+                if is_wanted(wanted, name):
                     stream.send((self._id, ((chunk.number, raw),)))
         if (kept := self._runs.get(topic)) is None:
             kept = self._runs[topic] = _Chunks()

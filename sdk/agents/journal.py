@@ -17,12 +17,14 @@ import re
 from collections import Counter
 from collections.abc import Callable, Coroutine
 from concurrent.futures import CancelledError
+from contextlib import ExitStack
 from contextvars import ContextVar
 from hashlib import blake2b
-from typing import Annotated, Any, Final, Literal, NoReturn, Self, TypedDict, TypeVar
+from typing import Annotated, Any, Final, Literal, NoReturn, NotRequired, Self, TypedDict, TypeVar
 
 from konik.sdk.agents.supervision import CONTROL_ERRORS, AgentLoop, current_loop
 from konik.sdk.errors import WorkerError
+from konik.sdk.language import pieces
 from konik.sdk.language.retries import RetryAfter
 from konik.sdk.language.streams import Stream
 from konik.sdk.language.task_context import TaskContext, stored_keys, task_context
@@ -64,6 +66,8 @@ class Record(TypedDict):
     arguments: str
     shown: str
     data: Any
+    streamed: NotRequired[list[pieces.Written]]
+    """What a tool has written to streams."""
 
 
 class NextPermit(RetryAfter):
@@ -161,6 +165,10 @@ class Journal:
             await self._stop(error)
         self._has_stored_call |= record["kind"] != "graph"
 
+    def kept(self, streamed: pieces.Recording, beside: object) -> list[pieces.Written]:
+        """Returns the pieces that fit into a record with this content."""
+        return streamed.kept(0 if Marking.STORED in self._marking else len(to_json(beside).encode()))
+
     async def on_call_failed(self, call: "Call", error: BaseException | None) -> None:
         """Raises one of the `CONTROL_ERRORS` from `supervise`, bypassing the framework. Ignores other errors."""
         if isinstance(error, CONTROL_ERRORS):
@@ -245,13 +253,18 @@ class Call:
         self.id, self._journal, self._name = id, journal, name
         self.record: Record | None = None
         self._written = 0
+        self._streamed, self._exits = pieces.Recording(), ExitStack()
 
     def __enter__(self) -> Self:
-        self._token = _is_in_call.set(True)
+        self._exits.callback(_is_in_call.reset, _is_in_call.set(True))
+        if self.record is not None:
+            pieces.replay(self.record.get("streamed", ()))
+        elif self.kind == "tool":  # A model's text is part of its result.
+            self._exits.enter_context(pieces.copied_to(self._streamed))
         return self
 
     def __exit__(self, *error: object) -> None:
-        _is_in_call.reset(self._token)
+        self._exits.close()
         self._journal.on_call_ended(self)
 
     async def __aenter__(self) -> Self:
@@ -266,6 +279,8 @@ class Call:
     async def store(self, data: object, shown: str, arguments: str = "") -> None:
         """Stores the result as `data`, which must be JSON."""
         record = Record(id=self.id, kind=self.kind, arguments=_cut(arguments), shown=_cut(shown), data=data)
+        if streamed := self._journal.kept(self._streamed, record):
+            record["streamed"] = streamed
         await self._journal.save(self._name, record)
         self.record = record
 

@@ -9,6 +9,7 @@ import functools
 import itertools
 import operator
 from base64 import b64decode, b64encode
+from collections import defaultdict
 from collections.abc import AsyncIterator, Callable, Generator, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -35,6 +36,7 @@ from pydantic_core import to_jsonable_python
 
 from konik.sdk.agents.journal import Call, Journal, Record, describe_answer, is_in_call, to_json, write
 from konik.sdk.agents.supervision import shielded
+from konik.sdk.language.pieces import Recording, copied_to, replay, sent_to
 from konik.sdk.language.streams import Stream
 
 _SERIALIZER = JsonPlusSerializer()
@@ -65,7 +67,7 @@ class NodeCalls:
         self._answers: dict[str, object] = load(paused["answers"]) | answers if paused else answers
         self._earlier: dict[str, Record] = {each["id"]: each for each in paused["records"]} if paused else {}
         self._records: dict[str, list[Record]] = {}
-        self._texts: dict[str, str] = {}
+        self._streamed = defaultdict[str, Recording](Recording)
         """Both by the id of the node's execution."""
         self.has_failed_node = False
         self.failed_calls = 0
@@ -76,21 +78,30 @@ class NodeCalls:
     def intercepted(self) -> Generator[None]:
         token = _current.set(self)
         try:
-            yield
+            with copied_to(self._on_piece):
+                yield
         finally:
             _current.reset(token)
             self._is_over = True
 
-    def unfinished(self) -> dict[str, Any]:
-        return {"records": list(itertools.chain(*self._records.values())), "answers": dump(self._answers)}
+    def _on_piece(self, name: str, piece: str | int) -> None:
+        if not is_in_call():  # `finish` adds the pieces of a call.
+            self._streamed[_execution(ensure_config())](name, piece)
 
-    def on_node_finished(self, node: str) -> dict[str, Any]:
+    def unfinished(self) -> dict[str, Any]:
+        """The next turn is another task, so it must not write this one's pieces again."""
+        records = [{**each, "streamed": ()} for each in itertools.chain(*self._records.values())]
+        return {"records": records, "answers": dump(self._answers)}
+
+    def on_node_finished(self, node: str, writes: str) -> dict[str, Any]:
         """Returns what `on_node_replayed` needs in a later attempt, in which the node does not run."""
-        return {"ids": [each["id"] for each in self._records.pop(node, ())], "text": self._texts.pop(node, "")}
+        streamed = self.journal.kept(self._streamed.pop(node, Recording()), writes)
+        return {"ids": [each["id"] for each in self._records.pop(node, ())], "text": "", "streamed": streamed}
 
     def on_node_replayed(self, finished: dict[str, Any] | None) -> None:
         if finished is not None:
-            write(self._stream, finished["text"])
+            write(self._stream, finished["text"])  # Release 0.3.0 stores and requires it.
+            replay(finished.get("streamed", ()))
             for id in finished["ids"]:
                 self.journal.unmatched.pop(id, None)
 
@@ -153,12 +164,15 @@ class NodeCalls:
             await call.store(dump(result), str(getattr(result, "content", result)), _arguments(target, input))
         elif call.record is None:
             await call.store(dump(result), describe_answer(result.text, [each["name"] for each in result.tool_calls]))
-        node = _namespace(config).rpartition(":")[2]
-        self._records.setdefault(node, []).append(cast(Record, call.record))
+        node, record = _execution(config), cast(Record, call.record)
+        self._records.setdefault(node, []).append(record)
+        with sent_to(self._streamed[node]):
+            replay(record.get("streamed", ()))
         if isinstance(target, BaseChatModel) and call.id not in self._earlier:
             if (stream := self._stream_of(target, config)) is not None:
                 call.on_answer(stream, result.text)
-                self._texts[node] = self._texts.get(node, "") + result.text
+                with sent_to(self._streamed[node]):
+                    write(stream, result.text)
 
     def _stream_of(self, model: BaseChatModel, config: RunnableConfig) -> Stream[str] | None:
         return None if TAG_NOSTREAM in (*config.get("tags", ()), *(model.tags or ())) else self._stream
@@ -177,6 +191,10 @@ class _Pieces(BaseCallbackHandler):
 def _namespace(config: RunnableConfig) -> str:
     """Identifies one execution of a node, alike in every attempt and after an interrupt. It ends with `:ID`."""
     return str(config.get("configurable", {}).get("checkpoint_ns", ""))
+
+
+def _execution(config: RunnableConfig) -> str:
+    return _namespace(config).rpartition(":")[2]
 
 
 def _json(value: object) -> str:

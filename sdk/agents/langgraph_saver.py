@@ -115,8 +115,8 @@ class Saver(BaseCheckpointSaver[int]):
             "id": config.get("configurable", {})["checkpoint_id"],
             "task": task_id,
             "path": task_path,
-            "writes": dump(list(writes), self.serde),
-            "calls": None if INTERRUPT in channels else self._calls.on_node_finished(task_id),
+            "writes": (dumped := dump(list(writes), self.serde)),
+            "calls": None if INTERRUPT in channels else self._calls.on_node_finished(task_id, dumped),
         }
         await self._save(change)
 

@@ -32,7 +32,7 @@ from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, PutCheckpointRe
 from konik.api.pb.task_run_pb2 import Checkpoint
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.errors import ValueConversionError, WorkerError
-from konik.sdk.language import sealed_checkpoints
+from konik.sdk.language import pieces, sealed_checkpoints
 from konik.sdk.logs import logger
 from konik.sdk.values import inference, transfers
 from konik.sdk.values.codec.scalars import SCALARS
@@ -159,14 +159,21 @@ class Parts:
             with self._lock:
                 if self._saved is None:
                     self._saved = self._checkpoints.wait_for(self._load())
-            return _result(part, self._find(part) or self._checkpoints.wait_for(self._save(part, part.call())))
+            if (saved := self._replay(part)) is None:
+                with pieces.copied_to(streamed := pieces.Recording()):
+                    result = part.call()
+                saved = self._checkpoints.wait_for(self._save(part, result, streamed))
+            return _result(part, saved)
 
     async def run_async(self, part: Part) -> Any:
         with self._running(part):
             async with self._loading:
                 if self._saved is None:
                     self._saved = await self._load()
-            saved = self._find(part) or await self._save(part, await part.call())
+            if (saved := self._replay(part)) is None:
+                with pieces.copied_to(streamed := pieces.Recording()):
+                    result = await part.call()
+                saved = await self._save(part, result, streamed)
             return await transfers.converted(partial(_result, part, saved))
 
     async def stored_keys(self) -> list[str]:
@@ -211,6 +218,12 @@ class Parts:
                 self._ambiguous.add(label["name"])
         return found
 
+    def _replay(self, part: Part) -> _Saved | None:
+        """Returns the part's checkpoint from an earlier attempt, after writing its pieces to their streams again."""
+        if (saved := self._find(part)) is not None:
+            pieces.replay(saved.label.get("streamed", ()))
+        return saved
+
     def _find(self, part: Part) -> _Saved | None:
         saved = self._saved or {}
         if (found := saved.get(("position", part.position))) is not None:
@@ -227,7 +240,7 @@ class Parts:
         found = saved.get(("name", part.name, part.repeat))
         return None if found is None or found.is_taken else found
 
-    async def _save(self, part: Part, result: object) -> _Saved:
+    async def _save(self, part: Part, result: object, streamed: pieces.Recording) -> _Saved:
         encode = partial(_encoded, result, _returns(part))
         value, inferred = await converted_in(self._scheduled, self._checkpoints, encode)
         known = {
@@ -235,6 +248,7 @@ class Parts:
             "position": part.position,
             "ambiguous": part.name in self._ambiguous or None,
             "type": inferred,
+            "streamed": streamed.kept(value.ByteSize()) or None,
         }
         label = {"name": part.name} | {field: given for field, given in known.items() if given is not None}
         scheduled, sent_label, sent_value = self._scheduled, label, value

@@ -4,7 +4,7 @@ import json
 from typing import Any, Final, Generic, TypeVar, cast, overload
 
 from konik.sdk.errors import ValueConversionError, WorkflowError
-from konik.sdk.language.task_context import current_sink
+from konik.sdk.language.pieces import current_sink
 from konik.sdk.names import is_a_name
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect

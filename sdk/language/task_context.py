@@ -16,6 +16,7 @@ from konik.sdk.errors import WorkerError
 from konik.sdk.ids import task_run_id_text, wf_run_id_text
 from konik.sdk.language.checkpoints import Checkpoints, Parts
 from konik.sdk.language.completion import Traits, token_of
+from konik.sdk.language.pieces import Sink, sent_to
 from konik.sdk.values.envelopes import has_sealed
 from konik.sdk.values.schema import holds_envelope, holds_sealed
 
@@ -23,9 +24,6 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 CANCELLED = "the workflow has cancelled the task"
-
-Sink = Callable[[str, str], None]
-"""Takes the name of a stream, and a piece as JSON. Any thread may call it."""
 
 
 class TaskContext:
@@ -227,15 +225,10 @@ def activate(context: TaskContext) -> Generator[None]:
     """Makes `task_context()` return this context inside the block."""
     token = _current.set(context)
     try:
-        yield
+        with sent_to(context._sink):  # pyright: ignore[reportPrivateUsage]
+            yield
     finally:
         _current.reset(token)
-
-
-def current_sink() -> Sink | None:
-    """Returns the receiver of what the current attempt writes to streams, or None outside a worker."""
-    context = _current.get()
-    return None if context is None else context._sink  # pyright: ignore[reportPrivateUsage]
 
 
 def task_context() -> TaskContext:

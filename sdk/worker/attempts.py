@@ -23,10 +23,11 @@ from konik.sdk.language import reports
 from konik.sdk.language.checkpoints import Checkpoints, converted_in
 from konik.sdk.language.completion import CompleteLater
 from konik.sdk.language.interceptors import Interceptor, enter_task
+from konik.sdk.language.pieces import Sink
 from konik.sdk.language.rehearsal import running_task
 from konik.sdk.language.reports import FUNCTION, INPUT, RESULT, Stage
 from konik.sdk.language.retries import RetryAfter
-from konik.sdk.language.task_context import CANCELLED, Sink, TaskContext, activate, is_sealed
+from konik.sdk.language.task_context import CANCELLED, TaskContext, activate, is_sealed
 from konik.sdk.logs import logger
 
 T = TypeVar("T")

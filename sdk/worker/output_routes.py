@@ -20,13 +20,16 @@ class OutputRoutes:
 
     def open(self, scheduled: ScheduledTask, stream: WorkStream) -> Output:
         """Returns the output of an attempt that the stream has delivered."""
-        return Output(scheduled, partial(self.send, stream))
+        output = Output(scheduled, partial(self.send, stream))
+        if output.is_used:
+            self.send(stream, output)
+        return output
 
     def send(self, preferred: WorkStream | None, output: Output) -> None:
         """Queues the unsent pieces. An output stays with one node while it can, which keeps its pieces in order."""
         if output.is_reported:
             return
-        self.is_used = True
+        self.is_used |= output.has_pieces
         stream = self._routes.get(output, preferred)
         if stream is None or not stream.is_writable:
             stream = next((each for each in self._streams() if each.is_writable), None)

@@ -2,6 +2,8 @@
 
 Nodes acknowledge nothing. The latest pieces are kept instead, and are all sent again if the Work stream breaks. Readers
 recognise them by their offsets.
+
+A retry starts with a chunk without a name. That resets all streams of its task, also those to which it writes nothing.
 """
 
 import asyncio
@@ -45,12 +47,17 @@ class Output:
         self._counts: dict[str, int] = {}
         self._bytes = self._unsent = 0
         self._is_announced = self._is_closed = self._is_complete = self.is_reported = False
+        self._is_retry = self._is_reset_unsent = scheduled.attempt_number > 0
 
     @property
     def is_used(self) -> bool:
+        return self._is_retry or self.has_pieces
+
+    @property
+    def has_pieces(self) -> bool:
         return bool(self._counts)
 
-    def write(self, name: str, text: str) -> None:
+    def write(self, name: str, text: str | int) -> None:
         """Implements `Sink`. A function that outlasts its attempt writes nothing."""
         with self._lock:
             if self._is_closed:
@@ -58,6 +65,9 @@ class Output:
             if name not in self._counts and len(self._counts) == STREAMS_MAX:
                 raise WorkerError(f"a task may write to at most {STREAMS_MAX} streams; put the name into the pieces")
             offset = self._counts.get(name, 0)
+            if isinstance(text, int):  # Readers see the gap in the offsets.
+                self._counts[name] = offset + text
+                return
             self._counts[name] = offset + 1
             self._kept.append(piece := _Piece(name, offset, text, len(text.encode()) + PIECE_OVERHEAD_BYTES))
             self._bytes += piece.size
@@ -77,18 +87,19 @@ class Output:
     def rewind(self) -> None:
         """Counts every kept piece as unsent."""
         with self._lock:
-            self._unsent = len(self._kept)
+            self._unsent, self._is_reset_unsent = len(self._kept), self._is_retry
 
     def take(self) -> list[StreamChunk]:
         """Returns the unsent pieces. The order is kept within each stream."""
         with self._lock:
             pieces = list(islice(reversed(self._kept), self._unsent))
             self._unsent, self._is_announced = 0, False
-        chunks: list[StreamChunk] = []
+        chunks = [self._chunk("", 0)] if self._is_reset_unsent else []
+        self._is_reset_unsent = False
         filling: dict[str, tuple[StreamChunk, int]] = {}
         for name, offset, text, size in reversed(pieces):
             chunk, filled = filling.get(name, (None, 0))
-            if chunk is None or filled + size > CHUNK_BYTES_MAX:
+            if chunk is None or filled + size > CHUNK_BYTES_MAX or offset > chunk.offset + len(chunk.pieces):
                 chunks.append(chunk := self._chunk(name, offset))
                 filled = 0
             chunk.pieces.append(text)

@@ -11,7 +11,19 @@ from urllib.request import Request, urlopen
 import pytest
 
 from konik.api.pb.security_pb2 import PutTenantRequest, Tenant
-from konik.sdk import Client, CompleteLater, Interceptor, NotFound, Stream, Worker, task, task_context, workflow
+from konik.api.pb.streams_pb2 import GetStreamAddressRequest, StreamAddress
+from konik.sdk import (
+    Client,
+    CompleteLater,
+    Interceptor,
+    InvalidArgument,
+    NotFound,
+    Stream,
+    Worker,
+    task,
+    task_context,
+    workflow,
+)
 from konik.sdk.admin.partitions import follow_split, start_split
 from tests.processes.client_clusters import client_cluster
 from tests.processes.partitioned import PartitionedCluster
@@ -23,6 +35,8 @@ handed_out: list[str] = []
 
 @task(timeout=timedelta(minutes=2))
 def say(text: str) -> None:
+    if text.startswith("cached") and task_context().attempt_number:
+        return
     for word in text.split(" "):
         if word == "wait":
             assert may_continue.acquire(timeout=100)
@@ -110,6 +124,16 @@ async def test_pieces_of_tasks_on_all_nodes_arrive_in_order_at_any_node(cluster)
                 assert "".join(seen) == "b012345c|ccrash"
 
 
+@pytest.mark.thorough
+@pytest.mark.asyncio
+async def test_a_retry_that_writes_nothing_resets_its_task(cluster):
+    async with serving(cluster) as client:
+        run, seen = await client.start(talk, ["cached crash"]), []
+        async for piece in run.stream(tokens, on_reset=lambda task: seen.append("reset")):
+            seen.append(piece)
+        assert seen == ["cached", "reset"]
+
+
 @pytest.mark.asyncio
 async def test_an_address_opens_one_stream_until_it_expires(cluster):
     first, second, _ = (f"http://{address}" for address in cluster.http.values())
@@ -125,6 +149,10 @@ async def test_an_address_opens_one_stream_until_it_expires(cluster):
         start = len(first) + len("/streams/") + 22
         assert status_of(url[:start] + other[start:]) == status_of(url[:-4]) == status_of(f"{first}/streams/x") == 403
         assert status_of(f"{url}?after=x") == 400
+        endless = GetStreamAddressRequest(wf_run_id={"id": "page"}, name="tokens", expires_at={"seconds": 10**10})
+        with pytest.raises(InvalidArgument, match="within 7 days"):
+            await client.call("GetStreamAddress", endless, StreamAddress)
+        assert events(await run.stream_url(tokens, first, expires_in=7 * 86_400))[-1][0] == "end"
         short = await run.stream_url(tokens, first, expires_in=0.001)
         await client.start(talk, [])
         await asyncio.sleep(0.3)

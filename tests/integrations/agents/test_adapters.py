@@ -4,6 +4,7 @@ import asyncio
 import itertools
 from dataclasses import replace
 from datetime import timedelta
+from functools import partial
 
 import pytest
 
@@ -12,7 +13,17 @@ from konik.sdk import RunFailed, WorkerError, task_context
 from konik.sdk.agents import ToolApproval
 from konik.testing import worker
 from tests.integrations.agents.model_server import THINKING
-from tests.integrations.agents.support import FRAMEWORKS, Shop, cluster_with, limited, support, tokens
+from tests.integrations.agents.support import (
+    FRAMEWORKS,
+    Shop,
+    agent_with,
+    cluster_with,
+    finished,
+    limited,
+    support,
+    support_graph,
+    tokens,
+)
 from tests.samples import sample
 
 MINUTE = timedelta(minutes=1)
@@ -206,3 +217,25 @@ def test_the_turn_of_another_framework_is_refused(framework, shop, message):
     for state in ("hello", "[]", "{}"):
         with pytest.raises(WorkerError, match="the previous turn is not from"):
             asyncio.run(framework(shop)("again", replace(turn, state=state)))
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("name", FRAMEWORKS)
+def test_what_a_tool_has_streamed_returns_in_later_attempts(name, server):
+    def lookup(order: str) -> str:
+        """Finds an order."""
+        tokens.write(f"[searching {order}]")
+        return order
+
+    calm = cluster_with(agent_with(name, [lookup])).start(support, ["lookup 1; lookup 2"])
+    replayed = finished(agent_with(name, [lookup]), "lookup 1; lookup 2")
+    assert "[searching 1]" in calm.stream(tokens)
+    assert "".join(replayed.stream(tokens)) == "".join(calm.stream(tokens))
+
+
+@pytest.mark.thorough
+def test_what_a_finished_graph_node_has_streamed_returns_in_later_attempts(shop, server):
+    from konik.sdk.agents.langgraph import run
+
+    graph = support_graph(shop).add_node("greet", lambda state: tokens.write("[hello]")).add_edge("__start__", "greet")
+    assert finished(partial(run, graph.compile()), "lookup 1; lookup 2").stream(tokens).count("[hello]") == 1

@@ -52,8 +52,8 @@ class Network:
         for stream in lost.opened:
             stream.close()
 
-    async def write(self, node, task, pieces, offset=0, attempt=0, tenant="t", run="r", **more):
-        chunk = StreamChunk(name="s", pieces=pieces, offset=offset, attempt_number=attempt, **more)
+    async def write(self, node, task, pieces, offset=0, attempt=0, tenant="t", run="r", name="s", **more):
+        chunk = StreamChunk(name=name, pieces=pieces, offset=offset, attempt_number=attempt, **more)
         chunk.task_run_id.wf_run_id.id, chunk.task_run_id.task_guid = run, str(task)
         chunk.scheduled_at.FromMilliseconds(1_000 + 10 * task + attempt)
         await settle()
@@ -61,7 +61,7 @@ class Network:
         await settle()
 
     def follow(self, ending, node="a", after="", since_ms=0):
-        return self.gateways[node].read(Wanted(("t", "r"), "s", since_ms, StreamPosition(after)), ending)
+        return self.gateways[node].read(Wanted(("t", "r"), "s", since_ms, StreamPosition(after, "s")), ending)
 
     async def items(self, **arguments):
         (ended := asyncio.Future()).set_result(None)
@@ -207,3 +207,17 @@ async def test_more_concurrent_writers_than_a_cursor_lists_lose_and_repeat_nothi
         for task in range(100):
             await network.write("a", task, [f"{task}.{offset}"], offset)
     assert shown(await network.items()) == [f"{task}.{offset}" for offset in range(2) for task in range(100)]
+
+
+@pytest.mark.asyncio
+@pytest.mark.parametrize("writers", [1, 70], ids=["remembered", "forgotten"])
+async def test_the_start_of_a_retry_resets_its_task_once(writers):
+    network = Network()
+    for task in range(writers):
+        await network.write("a", task, ["1"])
+    cursor = (await network.items())[-1].cursor
+    for node in "bc":
+        await network.write(node, 0, [], attempt=1, name="")
+    assert [(each.task_guid, each.name, each.is_reset) for each in await network.items(after=cursor)] == [
+        ("0", "s", True)
+    ]

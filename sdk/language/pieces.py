@@ -1,0 +1,89 @@
+"""Where the pieces that a task writes to streams go, and how a checkpoint keeps its own.
+
+A retry resets the task's streams and skips the finished checkpoints, so it must write their pieces again.
+"""
+
+import json
+import threading
+from collections import Counter, deque
+from collections.abc import Callable, Generator, Iterable
+from contextlib import contextmanager
+from contextvars import ContextVar
+from typing import Final
+
+Sink = Callable[[str, str | int], None]
+"""Takes the name of a stream, and a piece as JSON or a number of dropped pieces. Any thread may call it."""
+Written = tuple[str, str | int]
+"""The arguments of one call of a `Sink`."""
+
+RECORDED_BYTES_MAX: Final = 512 << 10
+CHECKPOINT_BYTES_MAX: Final = 750_000
+"""A checkpoint's result and pieces together. Sealing adds a third, and the whole must fit into one stored object."""
+
+_sink: ContextVar[Sink | None] = ContextVar("sink", default=None)
+
+
+def current_sink() -> Sink | None:
+    """Returns the receiver of what the current attempt writes to streams, or None outside a worker."""
+    return _sink.get()
+
+
+@contextmanager
+def sent_to(sink: Sink | None) -> Generator[None]:
+    """Makes this the receiver of the pieces that the block writes."""
+    token = _sink.set(sink)
+    try:
+        yield
+    finally:
+        _sink.reset(token)
+
+
+@contextmanager
+def copied_to(copy: Sink) -> Generator[None]:
+    """Adds a receiver for the pieces that the block writes."""
+    outer = current_sink()
+
+    def both(name: str, piece: str | int) -> None:
+        if outer is not None:
+            outer(name, piece)
+            copy(name, piece)
+
+    with sent_to(both):
+        yield
+
+
+def replay(recorded: Iterable[Written]) -> None:
+    """Writes what `Recording.kept` has returned in an earlier attempt."""
+    if (sink := current_sink()) is not None:
+        for name, piece in recorded:
+            sink(name, piece)
+
+
+class Recording:
+    """A `Sink` that keeps the latest pieces, and counts the others."""
+
+    def __init__(self) -> None:
+        self._written, self._dropped = deque[Written](), Counter[str]()
+        self._bytes, self._lock = 0, threading.Lock()
+
+    def __call__(self, name: str, piece: str | int) -> None:
+        with self._lock:
+            self._written.append((name, piece))
+            self._bytes += _size(name, piece)
+            self._shrink_to(RECORDED_BYTES_MAX)
+
+    def kept(self, result_bytes: int) -> list[Written]:
+        """Returns what fits into a checkpoint beside a result of this size."""
+        with self._lock:
+            self._shrink_to(max(0, CHECKPOINT_BYTES_MAX - result_bytes))
+            return [*self._dropped.items(), *self._written]
+
+    def _shrink_to(self, size: int) -> None:
+        while self._bytes > size:
+            name, piece = self._written.popleft()
+            self._bytes -= _size(name, piece)
+            self._dropped[name] += piece if isinstance(piece, int) else 1
+
+
+def _size(name: str, piece: str | int) -> int:
+    return len(json.dumps((name, piece))) + len(", ")
