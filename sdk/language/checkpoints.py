@@ -9,6 +9,8 @@ has a label, which is JSON in its `logs`, so that any server stores it. A part i
 3. Its function and arguments, and how often they have occurred. If equal ones come from different threads or asyncio
    tasks, nothing tells them apart, and a retry fails instead of guessing.
 
+A part inside other parts names them in its label. An attempt that skips one of those counts it as if it had run.
+
 Releases before 0.3.0 stored no label. Their checkpoints are matched by number. `sealed_checkpoints.py` has the form for
 a task with `Sealed` values.
 """
@@ -19,6 +21,7 @@ import typing
 from collections import deque
 from collections.abc import Callable, Coroutine, Generator, Iterator, Mapping
 from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from dataclasses import dataclass
 from enum import Enum
 from functools import cached_property, partial
@@ -50,6 +53,9 @@ DIGESTED_VALUES_MAX: Final = 1_000
 """The values within a part's arguments that its digest covers, so that a large argument costs little."""
 
 _ADVICE: Final = "Give each of them a key, as in checkpoint(key, function, …)"
+
+_enclosing: "ContextVar[tuple[tuple[Parts, Part], ...]]" = ContextVar("enclosing_parts", default=())
+"""The parts in which the caller runs. In the test kit, they can belong to several attempts."""
 
 
 class Checkpoints(Protocol):
@@ -94,6 +100,8 @@ class Part:
     repeat: int
     """How many of those have had its name."""
     position: int | None = None
+    within: tuple[str, ...] = ()
+    """The places of the parts in which it runs."""
 
 
 @dataclass(slots=True)
@@ -124,6 +132,8 @@ class Parts:
         self._repeats: dict[str, int] = {}
         self._callers: dict[str, object] = {}
         self._ambiguous: set[str] = set()
+        self._nested: dict[str, list[str]] = {}
+        """The names of the stored parts without a key, by the place of each part around them."""
 
     @cached_property
     def _is_sealed(self) -> bool:
@@ -144,6 +154,8 @@ class Parts:
                 self._next_position = None
             if part.has_key:
                 return part
+            outer = (each for parts, each in _enclosing.get() if parts is self)
+            part.within = tuple(_place(each.position, each.name, each.repeat) for each in outer)
             if self._next_position is not None:
                 part.position, self._next_position = self._next_position, self._next_position + 1
             elif self._callers.setdefault(name, caller) is not caller and name not in self._ambiguous:
@@ -186,11 +198,12 @@ class Parts:
 
     @contextmanager
     def _running(self, part: Part) -> Generator[None]:
-        has_failed = True
+        has_failed, token = True, _enclosing.set((*_enclosing.get(), (self, part)))
         try:
             yield
             has_failed = False
         finally:
+            _enclosing.reset(token)
             with self._lock:
                 self._unfinished -= 1
                 if has_failed or self._unfinished:
@@ -202,6 +215,7 @@ class Parts:
 
     async def _load(self) -> dict[tuple[object, ...], _Saved]:
         found: dict[tuple[object, ...], _Saved] = {}
+        nested: dict[str, list[str]] = {}
         for number in range(self._scheduled.total_observed_checkpoints):
             id = CheckpointId(task_run=self._scheduled.task_run_id, checkpoint_number=number)
             checkpoint = await self._checkpoints.get(id)
@@ -214,14 +228,23 @@ class Parts:
             found.setdefault(("any of", label["name"]), saved)
             if "position" in label:
                 found.setdefault(("position", label["position"]), saved)
+            for place in label.get("within", ()):
+                nested.setdefault(place, []).append(label["name"])
             if label.get("ambiguous"):
                 self._ambiguous.add(label["name"])
+        self._nested = nested
         return found
 
     def _replay(self, part: Part) -> _Saved | None:
-        """Returns the part's checkpoint from an earlier attempt, after writing its pieces to their streams again."""
+        """Returns the part's checkpoint from an earlier attempt, after repeating its pieces and counting its parts."""
         if (saved := self._find(part)) is not None:
-            pieces.replay(saved.label.get("streamed", ()))
+            label = saved.label
+            pieces.replay(label.get("streamed", ()))
+            place = _place(label.get("position"), label.get("name", ""), label.get("repeat", 0))
+            with self._lock:
+                for name in self._nested.get(place, ()):
+                    self._repeats[name] = self._repeats.get(name, 0) + 1
+                    self._next_position = None
         return saved
 
     def _find(self, part: Part) -> _Saved | None:
@@ -246,6 +269,7 @@ class Parts:
         known = {
             "repeat": part.repeat or None,
             "position": part.position,
+            "within": part.within or None,
             "ambiguous": part.name in self._ambiguous or None,
             "type": inferred,
             "streamed": streamed.kept(value.ByteSize()) or None,
@@ -266,6 +290,11 @@ class Parts:
             raise WorkerError("the attempt is over: it timed out, or its run has finished")
         is_echoed = answer.created_checkpoint.HasField("value") and not self._is_sealed
         return _Saved(label, answer.created_checkpoint.value if is_echoed else value)
+
+
+def _place(position: int | None, name: str, repeat: int) -> str:
+    """Identifies a part across attempts. One with a position may have other arguments, and so another name, in each."""
+    return f"{name} {repeat}" if position is None else str(position)
 
 
 def _caller() -> object:
