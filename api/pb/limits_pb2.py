@@ -28,7 +28,7 @@ from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
 from konik.api.pb import permits_pb2 as konik_dot_v1_dot_permits__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15konik/v1/limits.proto\x12\x08konik.v1\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\x1a\x16konik/v1/permits.proto\"L\n\tLimitRate\x12\r\n\x05\x63ount\x18\x01 \x01(\x04\x12\x11\n\tperiod_ms\x18\x02 \x01(\x04\x12\r\n\x05\x62urst\x18\x03 \x01(\x04\x12\x0e\n\x06strict\x18\x04 \x01(\x08\"Z\n\rLimitSettings\x12\x17\n\nconcurrent\x18\x01 \x01(\rH\x00\x88\x01\x01\x12!\n\x04rate\x18\x02 \x01(\x0b\x32\x13.konik.v1.LimitRateB\r\n\x0b_concurrent\"n\n\x08LimitDef\x12\x0c\n\x04name\x18\x01 \x01(\t\x12)\n\x08\x64\x65\x63lared\x18\x02 \x01(\x0b\x32\x17.konik.v1.LimitSettings\x12)\n\x08override\x18\x03 \x01(\x0b\x32\x17.konik.v1.LimitSettings\"R\n\x05\x43laim\x12!\n\x07permits\x18\x01 \x03(\x0b\x32\x10.konik.v1.Permit\x12&\n\x0cplaceholders\x18\n \x03(\x0b\x32\x10.konik.v1.Permit\"\xc6\x02\n\x08LimitKey\x12\x1d\n\x02id\x18\x01 \x01(\x0b\x32\x11.konik.v1.LimitId\x12\x0f\n\x07holders\x18\x02 \x01(\r\x12\x0f\n\x07waiters\x18\x03 \x01(\x04\x12)\n\x08override\x18\x04 \x01(\x0b\x32\x17.konik.v1.LimitSettings\x12\x30\n\x0c\x63losed_until\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\r\n\x05spent\x18\x06 \x01(\x01\x12\x13\n\x0bspent_at_ms\x18\x07 \x01(\x03\x12\x10\n\x08reserved\x18\x08 \x01(\x04\x12\x0e\n\x06\x64ue_ms\x18\t \x01(\x03\x12\x0e\n\x06masked\x18\n \x01(\x08\x12\x10\n\x08in_lanes\x18\x14 \x01(\x04\x12\x0e\n\x06keeper\x18\x15 \x01(\t\x12$\n\x06window\x18\x16 \x01(\x0b\x32\x14.konik.v1.RateWindow\">\n\nRateWindow\x12\x10\n\x08times_ms\x18\x01 \x03(\x03\x12\r\n\x05\x63osts\x18\x02 \x03(\x04\x12\x0f\n\x07kept_ms\x18\x03 \x01(\x04\"`\n\x0fPutLimitRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12)\n\x08settings\x18\x02 \x01(\x0b\x32\x17.konik.v1.LimitSettings\x12\x14\n\x0cunless_known\x18\x03 \x01(\x08\"x\n\x14OverrideLimitRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x03key\x18\x02 \x01(\tH\x00\x88\x01\x01\x12)\n\x08settings\x18\x03 \x01(\x0b\x32\x17.konik.v1.LimitSettings\x12\r\n\x05reset\x18\x04 \x01(\x08\x42\x06\n\x04_key\"@\n\x12\x44\x65leteLimitRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x12\n\x05\x66orce\x18\x02 \x01(\x08H\x00\x88\x01\x01\x42\x08\n\x06_force\"c\n\x11ListLimitsRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05limit\x18\x02 \x01(\x05H\x01\x88\x01\x01\x12\x0c\n\x04name\x18\x03 \x01(\tB\x0b\n\t_bookmarkB\x08\n\x06_limit\"u\n\x0cLimitSummary\x12!\n\x05limit\x18\x01 \x01(\x0b\x32\x12.konik.v1.LimitDef\x12\x0f\n\x07waiters\x18\x02 \x01(\x04\x12\x31\n\rwaiting_since\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"X\n\tLimitList\x12\'\n\x07results\x18\x01 \x03(\x0b\x32\x16.konik.v1.LimitSummary\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmark\"f\n\x14ListLimitKeysRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05limit\x18\x02 \x01(\x05H\x01\x88\x01\x01\x12\x0c\n\x04name\x18\x03 \x01(\tB\x0b\n\t_bookmarkB\x08\n\x06_limit\"W\n\x0cLimitKeyList\x12#\n\x07results\x18\x01 \x03(\x0b\x32\x12.konik.v1.LimitKey\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmark\"C\n\x12GetLimitKeyRequest\x12\x1d\n\x02id\x18\x01 \x01(\x0b\x32\x11.konik.v1.LimitId\x12\x0e\n\x06permit\x18\x02 \x01(\t\"\xc1\x01\n\x0fLimitKeyDetails\x12\x1f\n\x03key\x18\x01 \x01(\x0b\x32\x12.konik.v1.LimitKey\x12)\n\x08settings\x18\x02 \x01(\x0b\x32\x17.konik.v1.LimitSettings\x12!\n\x07holders\x18\x03 \x03(\x0b\x32\x10.konik.v1.Permit\x12!\n\x07waiters\x18\x04 \x03(\x0b\x32\x10.konik.v1.Permit\x12\x12\n\x05\x61head\x18\x05 \x01(\rH\x00\x88\x01\x01\x42\x08\n\x06_ahead\"{\n\x11ListClaimsRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05limit\x18\x02 \x01(\x05H\x01\x88\x01\x01\x12$\n\twf_run_id\x18\x03 \x01(\x0b\x32\x11.konik.v1.WfRunIdB\x0b\n\t_bookmarkB\x08\n\x06_limit\"Q\n\tClaimList\x12 \n\x07results\x18\x01 \x03(\x0b\x32\x0f.konik.v1.Claim\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmark2\xf0\x03\n\x06Limits\x12;\n\x08PutLimit\x12\x19.konik.v1.PutLimitRequest\x1a\x12.konik.v1.LimitDef\"\x00\x12I\n\rOverrideLimit\x12\x1e.konik.v1.OverrideLimitRequest\x1a\x16.google.protobuf.Empty\"\x00\x12\x45\n\x0b\x44\x65leteLimit\x12\x1c.konik.v1.DeleteLimitRequest\x1a\x16.google.protobuf.Empty\"\x00\x12@\n\nListLimits\x12\x1b.konik.v1.ListLimitsRequest\x1a\x13.konik.v1.LimitList\"\x00\x12I\n\rListLimitKeys\x12\x1e.konik.v1.ListLimitKeysRequest\x1a\x16.konik.v1.LimitKeyList\"\x00\x12H\n\x0bGetLimitKey\x12\x1c.konik.v1.GetLimitKeyRequest\x1a\x19.konik.v1.LimitKeyDetails\"\x00\x12@\n\nListClaims\x12\x1b.konik.v1.ListClaimsRequest\x1a\x13.konik.v1.ClaimList\"\x00\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15konik/v1/limits.proto\x12\x08konik.v1\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\x1a\x16konik/v1/permits.proto\"L\n\tLimitRate\x12\r\n\x05\x63ount\x18\x01 \x01(\x04\x12\x11\n\tperiod_ms\x18\x02 \x01(\x04\x12\r\n\x05\x62urst\x18\x03 \x01(\x04\x12\x0e\n\x06strict\x18\x04 \x01(\x08\"Z\n\rLimitSettings\x12\x17\n\nconcurrent\x18\x01 \x01(\rH\x00\x88\x01\x01\x12!\n\x04rate\x18\x02 \x01(\x0b\x32\x13.konik.v1.LimitRateB\r\n\x0b_concurrent\"n\n\x08LimitDef\x12\x0c\n\x04name\x18\x01 \x01(\t\x12)\n\x08\x64\x65\x63lared\x18\x02 \x01(\x0b\x32\x17.konik.v1.LimitSettings\x12)\n\x08override\x18\x03 \x01(\x0b\x32\x17.konik.v1.LimitSettings\"R\n\x05\x43laim\x12!\n\x07permits\x18\x01 \x03(\x0b\x32\x10.konik.v1.Permit\x12&\n\x0cplaceholders\x18\n \x03(\x0b\x32\x10.konik.v1.Permit\"\x8f\x03\n\x08LimitKey\x12\x1d\n\x02id\x18\x01 \x01(\x0b\x32\x11.konik.v1.LimitId\x12\x0f\n\x07holders\x18\x02 \x01(\r\x12\x0f\n\x07waiters\x18\x03 \x01(\x04\x12)\n\x08override\x18\x04 \x01(\x0b\x32\x17.konik.v1.LimitSettings\x12\x30\n\x0c\x63losed_until\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\r\n\x05spent\x18\x06 \x01(\x01\x12\x13\n\x0bspent_at_ms\x18\x07 \x01(\x03\x12\x10\n\x08reserved\x18\x08 \x01(\x04\x12\x0e\n\x06\x64ue_ms\x18\t \x01(\x03\x12\x0e\n\x06masked\x18\n \x01(\x08\x12\x10\n\x08in_lanes\x18\x14 \x01(\x04\x12\x0e\n\x06keeper\x18\x15 \x01(\t\x12$\n\x06window\x18\x16 \x01(\x0b\x32\x14.konik.v1.RateWindow\x12*\n\x0c\x61\x62\x61ndoned_by\x18\x8a\x0f \x01(\x0b\x32\x13.konik.v1.NodeRunId\x12\x1b\n\x12\x61\x62\x61ndoned_until_ms\x18\x8b\x0f \x01(\x03\">\n\nRateWindow\x12\x10\n\x08times_ms\x18\x01 \x03(\x03\x12\r\n\x05\x63osts\x18\x02 \x03(\x04\x12\x0f\n\x07kept_ms\x18\x03 \x01(\x04\"`\n\x0fPutLimitRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12)\n\x08settings\x18\x02 \x01(\x0b\x32\x17.konik.v1.LimitSettings\x12\x14\n\x0cunless_known\x18\x03 \x01(\x08\"x\n\x14OverrideLimitRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x03key\x18\x02 \x01(\tH\x00\x88\x01\x01\x12)\n\x08settings\x18\x03 \x01(\x0b\x32\x17.konik.v1.LimitSettings\x12\r\n\x05reset\x18\x04 \x01(\x08\x42\x06\n\x04_key\"@\n\x12\x44\x65leteLimitRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x12\n\x05\x66orce\x18\x02 \x01(\x08H\x00\x88\x01\x01\x42\x08\n\x06_force\"c\n\x11ListLimitsRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05limit\x18\x02 \x01(\x05H\x01\x88\x01\x01\x12\x0c\n\x04name\x18\x03 \x01(\tB\x0b\n\t_bookmarkB\x08\n\x06_limit\"u\n\x0cLimitSummary\x12!\n\x05limit\x18\x01 \x01(\x0b\x32\x12.konik.v1.LimitDef\x12\x0f\n\x07waiters\x18\x02 \x01(\x04\x12\x31\n\rwaiting_since\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"X\n\tLimitList\x12\'\n\x07results\x18\x01 \x03(\x0b\x32\x16.konik.v1.LimitSummary\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmark\"f\n\x14ListLimitKeysRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05limit\x18\x02 \x01(\x05H\x01\x88\x01\x01\x12\x0c\n\x04name\x18\x03 \x01(\tB\x0b\n\t_bookmarkB\x08\n\x06_limit\"W\n\x0cLimitKeyList\x12#\n\x07results\x18\x01 \x03(\x0b\x32\x12.konik.v1.LimitKey\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmark\"C\n\x12GetLimitKeyRequest\x12\x1d\n\x02id\x18\x01 \x01(\x0b\x32\x11.konik.v1.LimitId\x12\x0e\n\x06permit\x18\x02 \x01(\t\"\xc1\x01\n\x0fLimitKeyDetails\x12\x1f\n\x03key\x18\x01 \x01(\x0b\x32\x12.konik.v1.LimitKey\x12)\n\x08settings\x18\x02 \x01(\x0b\x32\x17.konik.v1.LimitSettings\x12!\n\x07holders\x18\x03 \x03(\x0b\x32\x10.konik.v1.Permit\x12!\n\x07waiters\x18\x04 \x03(\x0b\x32\x10.konik.v1.Permit\x12\x12\n\x05\x61head\x18\x05 \x01(\rH\x00\x88\x01\x01\x42\x08\n\x06_ahead\"{\n\x11ListClaimsRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05limit\x18\x02 \x01(\x05H\x01\x88\x01\x01\x12$\n\twf_run_id\x18\x03 \x01(\x0b\x32\x11.konik.v1.WfRunIdB\x0b\n\t_bookmarkB\x08\n\x06_limit\"Q\n\tClaimList\x12 \n\x07results\x18\x01 \x03(\x0b\x32\x0f.konik.v1.Claim\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmark2\xf0\x03\n\x06Limits\x12;\n\x08PutLimit\x12\x19.konik.v1.PutLimitRequest\x1a\x12.konik.v1.LimitDef\"\x00\x12I\n\rOverrideLimit\x12\x1e.konik.v1.OverrideLimitRequest\x1a\x16.google.protobuf.Empty\"\x00\x12\x45\n\x0b\x44\x65leteLimit\x12\x1c.konik.v1.DeleteLimitRequest\x1a\x16.google.protobuf.Empty\"\x00\x12@\n\nListLimits\x12\x1b.konik.v1.ListLimitsRequest\x1a\x13.konik.v1.LimitList\"\x00\x12I\n\rListLimitKeys\x12\x1e.konik.v1.ListLimitKeysRequest\x1a\x16.konik.v1.LimitKeyList\"\x00\x12H\n\x0bGetLimitKey\x12\x1c.konik.v1.GetLimitKeyRequest\x1a\x19.konik.v1.LimitKeyDetails\"\x00\x12@\n\nListClaims\x12\x1b.konik.v1.ListClaimsRequest\x1a\x13.konik.v1.ClaimList\"\x00\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -44,33 +44,33 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_CLAIM']._serialized_start=423
   _globals['_CLAIM']._serialized_end=505
   _globals['_LIMITKEY']._serialized_start=508
-  _globals['_LIMITKEY']._serialized_end=834
-  _globals['_RATEWINDOW']._serialized_start=836
-  _globals['_RATEWINDOW']._serialized_end=898
-  _globals['_PUTLIMITREQUEST']._serialized_start=900
-  _globals['_PUTLIMITREQUEST']._serialized_end=996
-  _globals['_OVERRIDELIMITREQUEST']._serialized_start=998
-  _globals['_OVERRIDELIMITREQUEST']._serialized_end=1118
-  _globals['_DELETELIMITREQUEST']._serialized_start=1120
-  _globals['_DELETELIMITREQUEST']._serialized_end=1184
-  _globals['_LISTLIMITSREQUEST']._serialized_start=1186
-  _globals['_LISTLIMITSREQUEST']._serialized_end=1285
-  _globals['_LIMITSUMMARY']._serialized_start=1287
-  _globals['_LIMITSUMMARY']._serialized_end=1404
-  _globals['_LIMITLIST']._serialized_start=1406
-  _globals['_LIMITLIST']._serialized_end=1494
-  _globals['_LISTLIMITKEYSREQUEST']._serialized_start=1496
-  _globals['_LISTLIMITKEYSREQUEST']._serialized_end=1598
-  _globals['_LIMITKEYLIST']._serialized_start=1600
-  _globals['_LIMITKEYLIST']._serialized_end=1687
-  _globals['_GETLIMITKEYREQUEST']._serialized_start=1689
-  _globals['_GETLIMITKEYREQUEST']._serialized_end=1756
-  _globals['_LIMITKEYDETAILS']._serialized_start=1759
-  _globals['_LIMITKEYDETAILS']._serialized_end=1952
-  _globals['_LISTCLAIMSREQUEST']._serialized_start=1954
-  _globals['_LISTCLAIMSREQUEST']._serialized_end=2077
-  _globals['_CLAIMLIST']._serialized_start=2079
-  _globals['_CLAIMLIST']._serialized_end=2160
-  _globals['_LIMITS']._serialized_start=2163
-  _globals['_LIMITS']._serialized_end=2659
+  _globals['_LIMITKEY']._serialized_end=907
+  _globals['_RATEWINDOW']._serialized_start=909
+  _globals['_RATEWINDOW']._serialized_end=971
+  _globals['_PUTLIMITREQUEST']._serialized_start=973
+  _globals['_PUTLIMITREQUEST']._serialized_end=1069
+  _globals['_OVERRIDELIMITREQUEST']._serialized_start=1071
+  _globals['_OVERRIDELIMITREQUEST']._serialized_end=1191
+  _globals['_DELETELIMITREQUEST']._serialized_start=1193
+  _globals['_DELETELIMITREQUEST']._serialized_end=1257
+  _globals['_LISTLIMITSREQUEST']._serialized_start=1259
+  _globals['_LISTLIMITSREQUEST']._serialized_end=1358
+  _globals['_LIMITSUMMARY']._serialized_start=1360
+  _globals['_LIMITSUMMARY']._serialized_end=1477
+  _globals['_LIMITLIST']._serialized_start=1479
+  _globals['_LIMITLIST']._serialized_end=1567
+  _globals['_LISTLIMITKEYSREQUEST']._serialized_start=1569
+  _globals['_LISTLIMITKEYSREQUEST']._serialized_end=1671
+  _globals['_LIMITKEYLIST']._serialized_start=1673
+  _globals['_LIMITKEYLIST']._serialized_end=1760
+  _globals['_GETLIMITKEYREQUEST']._serialized_start=1762
+  _globals['_GETLIMITKEYREQUEST']._serialized_end=1829
+  _globals['_LIMITKEYDETAILS']._serialized_start=1832
+  _globals['_LIMITKEYDETAILS']._serialized_end=2025
+  _globals['_LISTCLAIMSREQUEST']._serialized_start=2027
+  _globals['_LISTCLAIMSREQUEST']._serialized_end=2150
+  _globals['_CLAIMLIST']._serialized_start=2152
+  _globals['_CLAIMLIST']._serialized_end=2233
+  _globals['_LIMITS']._serialized_start=2236
+  _globals['_LIMITS']._serialized_end=2732
 # @@protoc_insertion_point(module_scope)

@@ -289,7 +289,7 @@ class StartMultipleThreadsRun(_message.Message):
     def __init__(self, thread_spec_name: _Optional[str] = ..., child_thread_ids: _Optional[_Iterable[int]] = ..., group: _Optional[_Union[GroupRun, _Mapping]] = ...) -> None: ...
 
 class GroupRun(_message.Message):
-    __slots__ = ("count", "limit", "started", "completed", "failed", "deciding_thread", "stopping", "unrescuable", "repeated_stops", "counts", "raised")
+    __slots__ = ("count", "limit", "started", "completed", "failed", "deciding_thread", "stopping", "unrescuable", "repeated_stops", "counts", "raised", "idle")
     COUNT_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     STARTED_FIELD_NUMBER: _ClassVar[int]
@@ -301,6 +301,7 @@ class GroupRun(_message.Message):
     REPEATED_STOPS_FIELD_NUMBER: _ClassVar[int]
     COUNTS_FIELD_NUMBER: _ClassVar[int]
     RAISED_FIELD_NUMBER: _ClassVar[int]
+    IDLE_FIELD_NUMBER: _ClassVar[int]
     count: int
     limit: int
     started: int
@@ -312,7 +313,8 @@ class GroupRun(_message.Message):
     repeated_stops: int
     counts: _containers.RepeatedScalarFieldContainer[int]
     raised: int
-    def __init__(self, count: _Optional[int] = ..., limit: _Optional[int] = ..., started: _Optional[int] = ..., completed: _Optional[int] = ..., failed: _Optional[int] = ..., deciding_thread: _Optional[int] = ..., stopping: bool = ..., unrescuable: bool = ..., repeated_stops: _Optional[int] = ..., counts: _Optional[_Iterable[int]] = ..., raised: _Optional[int] = ...) -> None: ...
+    idle: int
+    def __init__(self, count: _Optional[int] = ..., limit: _Optional[int] = ..., started: _Optional[int] = ..., completed: _Optional[int] = ..., failed: _Optional[int] = ..., deciding_thread: _Optional[int] = ..., stopping: bool = ..., unrescuable: bool = ..., repeated_stops: _Optional[int] = ..., counts: _Optional[_Iterable[int]] = ..., raised: _Optional[int] = ..., idle: _Optional[int] = ...) -> None: ...
 
 class RunChildWfNodeRun(_message.Message):
     __slots__ = ("child_wf_run_id", "inputs", "wf_spec_id")

@@ -689,6 +689,7 @@ export interface GroupRun {
   repeatedStops?: number;
   counts?: number[];
   raised?: number;
+  idle?: number;
 }
 
 export interface HaltedByParentNodeHaltReason {
@@ -925,6 +926,8 @@ export interface LimitKey {
   inLanes?: string;
   keeper?: string;
   window?: RateWindow;
+  abandonedBy?: NodeRunId;
+  abandonedUntilMs?: string;
 }
 
 export interface LimitKeyDetails {
@@ -2482,6 +2485,7 @@ export interface TaskRun {
   queue?: string;
   isQueueMasked?: boolean;
   nextAttempt?: TaskRun;
+  locks?: Permit[];
 }
 
 export interface TaskRunId {
@@ -2614,6 +2618,8 @@ export interface ThreadRun {
   isUnraised?: boolean;
   droppedSteps?: number;
   isUnwinding?: boolean;
+  isIdle?: boolean;
+  abandonedLocks?: string[];
 }
 
 export interface ThreadRunList {
@@ -3082,6 +3088,7 @@ export interface WfRun {
   switchedRoundMs?: string;
   pendingSwitch?: PendingSwitch;
   startArrival?: string;
+  hasBeenIdle?: boolean;
 }
 
 export interface WfRunId {
