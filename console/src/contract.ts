@@ -1428,6 +1428,7 @@ export interface Permit {
   joint?: JointRequest;
   lane?: string;
   isPlaceholder?: boolean;
+  isStrict?: boolean;
 }
 
 export interface PermitRequest {

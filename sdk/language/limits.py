@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import Any, Final, cast
 
@@ -27,15 +27,16 @@ _MILLISECOND: Final = timedelta(milliseconds=1)
 
 @dataclass(frozen=True)
 class Rate:
-    """`count` starts for each period: `Rate(10, per=timedelta(seconds=1))`. A call counts as its `cost`.
+    """`count` starts for each period: `Rate(10, per=timedelta(seconds=1), strict=True)`. A call counts as its `cost`.
 
-    It is a token bucket. After an idle time, `burst` calls can start at once, and by default that is `count`. With
-    `burst=1`, the calls are evenly spaced.
+    With `strict`, no window of that length has more. Otherwise it is a token bucket, which bounds the average: after an
+    idle time, `burst` more calls can start, and by default that is `count`. With `burst=1`, calls are evenly spaced.
     """
 
     count: int
     per: timedelta
     burst: int | None = None
+    strict: bool = field(default=False, kw_only=True)
 
     def __post_init__(self) -> None:
         if not is_within(self.count, int, 0, COUNT_MAX):
@@ -44,6 +45,10 @@ class Rate:
             raise WorkflowError(f"a Rate is per a timedelta from 1 ms to {PERIOD_MAX.days} days, not {self.per!r}")
         if self.burst is not None and not is_within(self.burst, int, 1, COUNT_MAX):
             raise WorkflowError(f"the burst of a Rate is an int from 1 to {COUNT_MAX:,}, not {self.burst!r}")
+        if not isinstance(cast(object, self.strict), bool):
+            raise WorkflowError(f"strict is True or False, not {self.strict!r}")
+        if self.strict and self.burst is not None:
+            raise WorkflowError("a strict Rate has no burst; to spread its calls, give it a shorter period")
 
 
 def settings(concurrent: int | None, rate: Rate | None) -> LimitSettings:
@@ -55,7 +60,8 @@ def settings(concurrent: int | None, rate: Rate | None) -> LimitSettings:
     if not isinstance(cast(object, rate), Rate):
         raise WorkflowError(f"rate is {rate!r}; write Rate(10, per=timedelta(seconds=1))")
     period_ms = math.ceil(rate.per / _MILLISECOND)
-    return LimitSettings(concurrent=concurrent, rate=LimitRate(count=rate.count, period_ms=period_ms, burst=rate.burst))
+    message = LimitRate(count=rate.count, period_ms=period_ms, burst=rate.burst, strict=rate.strict)
+    return LimitSettings(concurrent=concurrent, rate=message)
 
 
 class _Block:

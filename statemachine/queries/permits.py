@@ -64,7 +64,8 @@ def get_limit_key(reader: Reader, request: GetLimitKeyRequest) -> LimitKeyDetail
     details = LimitKeyDetails(key=state, settings=limit_keys.settings_of(reader, state))
     rows = waiters.rows(reader.tenant, request.id)
     for listed, part in ((details.holders, waiters.HOLDERS), (details.waiters, waiters.QUEUE)):
-        listed.extend(islice(waiters.listed(reader.txn, rows + part), limits.PERMITS_LISTED_MAX))
+        found = islice(waiters.listed(reader.txn, rows + part), limits.PERMITS_LISTED_MAX)
+        listed.extend(each for each in found if not each.is_placeholder)
     if request.permit and (place := waiters.place_of(reader.txn, rows, request.permit)) is not None:
         details.ahead = waiters.ahead_of(reader.txn, rows, place)
     return visible(details)

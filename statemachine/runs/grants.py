@@ -14,7 +14,6 @@ from konik.statemachine.runs.permits import claims, protocol
 from konik.statemachine.runs.tasks import attempts, task_runs
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import CLAIMS
 
 
 def _on_failed(context: Context, grant: PermitGrant, reason: str) -> None:
@@ -24,15 +23,15 @@ def _on_failed(context: Context, grant: PermitGrant, reason: str) -> None:
 
 @protocol.GRANT.on_receipt(otherwise=_on_failed)
 def _on_grant(context: Context, grant: PermitGrant) -> None:
-    """A grant of a permit that is not granted only asks whether the run still wants it."""
+    """A grant of a permit that is not granted says how it waits, and asks whether the run still wants it."""
     owner = claims.owner_of(grant.permit)
     claim = claims.find(context, owner) or Claim()
-    permit = next((each for each in claim.permits if each.id == grant.permit.id), None)
+    known = claim.placeholders if grant.permit.is_placeholder else claim.permits
+    permit = next((each for each in known if each.id == grant.permit.id), None)
     if permit is None or (run := wf_runs.find(context, owner.wf_run_id)) is None:
         claims.give_back(context, grant.permit)
     elif grant.permit.is_granted and not permit.is_granted:
-        permit.is_granted, permit.is_metered = True, grant.permit.is_metered
-        context.save(CLAIMS, claims.key_of(context, owner), claim)
+        claims.on_granted(context, owner, claim, permit, grant.permit)
         if isinstance(owner, TaskRunId):
             task = task_runs.find(context, owner)
             assert task is not None, "a claim without its TaskRun"
@@ -40,6 +39,8 @@ def _on_grant(context: Context, grant: PermitGrant) -> None:
             task.save()
         else:
             _on_granted_to_thread(run, owner, claim, permit)
+    elif not permit.is_granted and not permit.is_placeholder:
+        claims.on_waiting(context, owner, claim, permit, grant.permit.joint.wait)
 
 
 def _on_granted_to_thread(run: Run, id: NodeRunId, claim: Claim, permit: Permit) -> None:
@@ -49,6 +50,7 @@ def _on_granted_to_thread(run: Run, id: NodeRunId, claim: Claim, permit: Permit)
         claims.release(context, id)
     elif engine_of(run.plan).holder_of_attempts(run, thread) is not None:
         claims.give_back(context, permit)
+        claims.withdraw(context, claim)
     elif claims.require(context, id, claim.permits):
         wf_runs.wake_thread(context, id)
         if run.wf_run.repairs_made:

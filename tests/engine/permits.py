@@ -45,7 +45,7 @@ def check_at_rest(*views):
         at_keys |= {(x.id, x.is_granted) for _, _, held, waiting in stored_keys(view) for x in (*held, *waiting)}
         for claim in _parts(view, CLAIMS):
             _check_owner(view, claim.permits[0])
-            at_runs |= {(each.id, each.is_granted) for each in claim.permits if each.id}
+            at_runs |= {(each.id, each.is_granted) for each in (*claim.permits, *claim.placeholders) if each.id}
         for task in _parts(view, TASK_RUNS):
             _check_task(view, task)
     assert at_keys == at_runs, f"only keys know {at_keys - at_runs}, and only runs know {at_runs - at_keys}"
@@ -59,13 +59,15 @@ def check_nothing_is_left(*views):
 
 def _check_keys(view):
     backlog = Counter()
-    for state, settings, held, waiting in stored_keys(view):
+    for state, settings, held, entries in stored_keys(view):
+        waiting = [each for each in entries if not each.is_placeholder]
         assert (state.holders, state.waiters) == (len(held), len(waiting)), f"{state} has other rows"
         assert state.reserved == sum(each.cost for each in held if each.is_metered and not each.has_started)
         is_full = settings.HasField("concurrent") and state.holders >= settings.concurrent
         is_delayed = state.due_ms or settings.HasField("rate") and (state.reserved or not settings.rate.count)
-        assert not waiting or is_full or is_delayed, f"{state} has a waiter beside a free permit"
-        assert held or waiting or state.due_ms or state.override.ByteSize() or state.spent, f"{state} is idle"
+        is_queue_empty = len(entries) == state.in_lanes
+        assert is_queue_empty or is_full or is_delayed, f"{state} has a waiter beside a free permit"
+        assert held or entries or state.due_ms or state.override.ByteSize() or state.spent, f"{state} is idle"
         backlog[state.id.name] += len(waiting)
     for name, count in backlog.items():
         assert waiters.backlog(view, TENANT, name)[0] == count, f"the backlog of {name} is counted wrongly"

@@ -52,7 +52,7 @@ CALLEES = {
         r"\b(crm|gate|lock|barrier)",
         {"key": (*_KEYS, None), "cost": ("2",), "priority": _NUMBER, "share": _TEXT, "weight": ("3",)},
     ),
-    "Rate": Callee(r"\bRate", {"count": ("3", "9"), "per": ("{duration}",), "burst": ("2", "4")}),
+    "Rate": Callee(r"\bRate", {"count": ("3", "9"), "per": ("{duration}",), "burst": ("2", "4"), "strict": ("True",)}),
     "Event": Callee(
         "= Event", {"name": ('"other"',), "content": ("str | int",), "queue": ("1", "9"), "expires": ("{duration}",)}
     ),

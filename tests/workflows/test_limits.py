@@ -617,13 +617,15 @@ def test_an_override_survives_a_deploy_and_revokes_nothing():
     assert desk.api.limit("sized").held == 4
 
 
-def test_the_override_of_a_key_comes_before_that_of_its_limit():
+def test_the_override_of_a_key_comes_before_that_of_its_limit_unless_that_pauses():
     desk = Desk(guarded)
     desk.api.set_limit(lock, concurrent=0)
     desk.api.set_limit(lock, "vip", concurrent=2)
     desk.begin(guarded, "a", key="plain")
     desk.begin(guarded, *"bcd", key="vip")
-    assert desk.texts == ["b", "c"]
+    assert not desk.texts
+    desk.api.set_limit(lock, concurrent=1)
+    assert sorted(desk.texts) == ["a", "b", "c"]
     with pytest.raises(NotFound, match="there is no limit lokc"):
         desk.api.set_limit("lokc", concurrent=1)
 

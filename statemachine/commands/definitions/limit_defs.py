@@ -81,5 +81,7 @@ def _check(settings: LimitSettings) -> None:
     rate = settings.rate
     if settings.HasField("rate") and not 1 <= rate.period_ms <= limits.RATE_PERIOD_MS_MAX:
         raise invalid(f"the period of a rate must be from 1 ms to {limits.RATE_PERIOD_MS_MAX // 86_400_000} days")
+    if rate.strict and rate.burst:
+        raise invalid("a strict rate has no burst")
     if max(rate.count, rate.burst) > limits.PERMIT_COST_MAX:
         raise invalid(f"the count and the burst of a rate must be {limits.PERMIT_COST_MAX:,} at most")

@@ -146,6 +146,8 @@ def _hide_in_migration(given: MigrationVars) -> None:
 
 
 def _hide_in_permit(permit: Permit) -> None:
+    permit.ClearField("joint")  # Both have digests of the owner's other keys, which may be masked.
+    permit.ClearField("lane")
     if permit.masked:
         permit.limit.key, permit.share = permit.limit.key and MASK.str, permit.share and MASK.str
 

@@ -1,6 +1,7 @@
 """A run's side of its permits. An attempt of a task has one claim, and so has a thread for all its open blocks.
 
-A claim asks for its permits one after the other. All claims order their limits alike, so they cannot deadlock.
+A claim asks for its permits one after the other. Those that it lacks are one joint request until it has them all
+(`joint.py`). The permits of blocks that the thread has entered are not part of it, and are never given back for it.
 """
 
 from collections.abc import Sequence
@@ -10,9 +11,10 @@ from operator import attrgetter
 from konik.api.pb.ids_pb2 import NodeRunId, TaskRunId
 from konik.api.pb.internal_pb2 import PermitUpdate
 from konik.api.pb.limits_pb2 import Claim
-from konik.api.pb.permits_pb2 import Permit
+from konik.api.pb.permits_pb2 import JointRequest, Permit
+from konik.statemachine import version
 from konik.statemachine.context import Context
-from konik.statemachine.runs.permits import protocol
+from konik.statemachine.runs.permits import joint, protocol
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import CLAIMS
 
@@ -45,6 +47,8 @@ def require(context: Context, owner: Owner, wanted: Sequence[Permit], *, may_ask
     while kept < min(len(permits), len(wanted)) and permits[kept].limit == wanted[kept].limit:
         kept += 1
     if kept < max(len(permits), len(wanted)):
+        if permits and permits[-1].HasField("joint"):
+            withdraw(context, claim)
         for permit in permits[kept:]:
             give_back(context, permit)
         del permits[kept:]
@@ -52,11 +56,82 @@ def require(context: Context, owner: Owner, wanted: Sequence[Permit], *, may_ask
         context.save(CLAIMS, key, claim if permits else None)
     awaited = next((each for each in permits if not each.is_granted), None)
     if awaited is not None and not awaited.id and may_ask:
+        if len(permits) > 1:
+            if any(each.id and not each.is_granted for each in permits):
+                return False
+            _join(context, owner, claim)
         awaited.id = context.new_id()
         (awaited.task if isinstance(owner, TaskRunId) else awaited.thread).MergeFromString(owner.SerializeToString())
         context.save(CLAIMS, key, claim)
         context.send(protocol.ACQUIRE, Permit.FromString(awaited.SerializeToString()))
+        if claim.placeholders:
+            _set_placeholders(context, claim, [each for each in claim.placeholders if each.limit != awaited.limit])
+    elif awaited is None and len(permits) > 1 and permits[-1].HasField("joint"):
+        for permit in permits:
+            permit.ClearField("joint")
+        context.save(CLAIMS, key, claim)
     return awaited is None
+
+
+def _join(context: Context, owner: Owner, claim: Claim) -> None:
+    """Begins a joint request, unless the claim has one or needs none. It always ends with the claim's last permit."""
+    unused = [each for each in claim.permits if isinstance(owner, TaskRunId) or not each.is_granted]
+    if len(unused) > 1 and not unused[-1].HasField("joint") and version.JOINT_PERMITS.is_active(context.txn):
+        joint.begin(context, unused)
+
+
+def on_granted(context: Context, owner: Owner, claim: Claim, permit: Permit, granted: Permit) -> None:
+    """Records the grant of `permit`, which is in the claim."""
+    if len(claim.permits) > 1:
+        _join(context, owner, claim)  # It may have asked before an upgrade, or before a move added a permit.
+    permit.is_granted, permit.is_metered, permit.is_strict = True, granted.is_metered, granted.is_strict
+    context.save(CLAIMS, key_of(context, owner), claim)
+
+
+def on_waiting(context: Context, owner: Owner, claim: Claim, awaited: Permit, wait: JointRequest.Wait) -> None:
+    """Gives back the other permits of a joint request. A message that a later one has overtaken changes nothing."""
+    if wait <= awaited.joint.wait or not awaited.HasField("joint"):
+        return
+    awaited.joint.wait = wait
+    request = [each for each in claim.permits if each.HasField("joint")]
+    kept = request.index(awaited) if wait == JointRequest.NEXT else 0
+    returned = [each for each in request[kept:] if each.id != awaited.id]
+    for permit in returned:
+        permit.joint.lost_turns += permit.joint.wait != JointRequest.NOT_WAITING
+        permit.joint.wait = JointRequest.NOT_WAITING
+    # A call in a lane waits for a third key, which the calls behind its placeholders might not need.
+    lost = [each for each in returned if each.joint.lost_turns and wait != JointRequest.ASIDE]
+    _set_placeholders(context, claim, [_placeholder(each, awaited) for each in lost])
+    for permit in returned:
+        give_back(context, permit)
+    context.save(CLAIMS, key_of(context, owner), claim)
+
+
+def _placeholder(permit: Permit, awaited: Permit) -> Permit:
+    placeholder = Permit.FromString(permit.SerializeToString())
+    placeholder.id, placeholder.is_granted = "", False
+    placeholder.is_placeholder, placeholder.lane = True, joint.lane(permit, awaited)
+    return placeholder
+
+
+def _set_placeholders(context: Context, claim: Claim, wanted: Sequence[Permit]) -> None:
+    """Sends the new ones first, so that a lane that stays is never without one. The caller saves the claim."""
+    obsolete = [each for each in claim.placeholders if each not in wanted]
+    for placeholder in (each for each in wanted if not each.id):
+        placeholder.id = context.new_id()
+        context.send(protocol.ACQUIRE, placeholder)
+    for placeholder in obsolete:
+        give_back(context, placeholder)
+    del claim.placeholders[:]
+    claim.placeholders.extend(wanted)
+
+
+def withdraw(context: Context, claim: Claim) -> None:
+    """Gives back everything of the claim's joint request, if it has one. The caller saves the claim."""
+    _set_placeholders(context, claim, ())
+    for permit in (each for each in claim.permits if each.HasField("joint")):
+        give_back(context, permit)
+        permit.ClearField("joint")
 
 
 def revise(context: Context, owner: Owner, wanted: Sequence[Permit]) -> None:
@@ -83,21 +158,29 @@ def give_back(context: Context, permit: Permit) -> None:
     if permit.id:
         update = PermitUpdate(limit=permit.limit, id=permit.id, has_started=permit.has_started, is_release=True)
         context.send(protocol.UPDATE, update)
-        permit.id, permit.is_granted, permit.is_metered, permit.has_started = "", False, False, False
+        permit.id = ""
+        permit.is_granted = permit.is_metered = permit.is_strict = permit.has_started = False
 
 
-def set_started(context: Context, owner: Owner, has_started: bool = True) -> None:
-    """Tells the rates that the owner's work has started, or that it has not after all."""
+def set_started(context: Context, owner: Owner, has_started: bool = True) -> bool:
+    """Tells the rates that the owner's work has started, or that it has not after all.
+
+    Returns False if the owner must ask again, because a strict rate may have given its place to another call.
+    """
     claim = context.load(CLAIMS, key := key_of(context, owner))
+    if not has_started and claim is not None and any(each.is_strict for each in claim.permits):
+        release(context, owner)
+        return False
     for permit in () if claim is None else claim.permits:
         if permit.is_metered and permit.has_started != has_started:
             permit.has_started = has_started
             context.save(CLAIMS, key, claim)
             context.send(protocol.UPDATE, PermitUpdate(limit=permit.limit, id=permit.id, has_started=has_started))
+    return True
 
 
 def on_deleted(context: Context, key: bytes, claim: Claim) -> None:
     """Releases the permits of a claim that is deleted with its WfRun."""
     del key
-    for permit in claim.permits:
+    for permit in (*claim.permits, *claim.placeholders):
         give_back(context, permit)

@@ -4,7 +4,8 @@ It stores a row for each holder, so a repeated release is harmless, and each slo
 can be granted, so cheap calls cannot starve an expensive one.
 
 A rate is a token bucket in entry time. A grant only reserves its cost, which leaves the bucket when the work starts.
-The bucket therefore does not refill for tasks that wait for a worker, and they cannot start in a larger burst.
+The bucket therefore does not refill for tasks that wait for a worker, and they cannot start in a larger burst. A
+strict rate reserves likewise, and has a window of starts in place of the bucket (`windows.py`).
 
 Invariant: while the first waiter could be granted, a message to advance the key is on its way. If time alone will allow
 it, the key's timer is due by then.
@@ -15,10 +16,11 @@ from typing import Final
 
 from konik.api.pb.internal_pb2 import PermitGrant, PermitUpdate, Timer
 from konik.api.pb.limits_pb2 import LimitKey, LimitSettings
-from konik.api.pb.permits_pb2 import LimitId, Permit
-from konik.statemachine import limits, messages, meta
+from konik.api.pb.permits_pb2 import JointRequest, LimitId, Permit
+from konik.statemachine import limits, messages, meta, version
 from konik.statemachine.context import Context, Reader
-from konik.statemachine.runs.permits import protocol, waiters
+from konik.statemachine.runs.permits import joint, protocol, waiters, windows
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import LIMIT_DEFS, LIMIT_KEYS, limit_def_key, limit_key
 from konik.statemachine.timing import timers
@@ -28,13 +30,31 @@ ADVANCE: Final = messages.MessageKind("AdvanceLimitKey", LimitId)
 _ROUNDING: Final = 1e-6
 """A shortfall of tokens that counts as none."""
 
+_TOO_COSTLY: Final = bytes(joint.LANE_BYTES)
+"""The lane of the waiters whose cost exceeds a strict rate that was lowered. It is sorted by cost."""
+
 
 def settings_of(reader: Reader, state: LimitKey) -> LimitSettings:
     """Returns the settings that apply to the key. A deleted limit has none, and so grants everything."""
-    settings, found = LimitSettings(), reader.definition(LIMIT_DEFS, limit_def_key(reader.tenant, state.id.name))
-    for layer in () if found is None else (found.declared, found.override, state.override):
-        apply(settings, layer)
+    settings, limit = LimitSettings(), reader.definition(LIMIT_DEFS, limit_def_key(reader.tenant, state.id.name))
+    if limit is None:
+        return settings
+    apply(settings, limit.declared)
+    for layer in (limit.override, state.override):
+        if layer.ByteSize():
+            rate = settings.rate
+            was_strict, period_ms = rate.strict, rate.period_ms
+            apply(settings, layer)
+            if was_strict and not rate.burst:  # Another number keeps the guarantee, and a pause keeps the window.
+                rate.strict, rate.period_ms = True, rate.period_ms if rate.count else period_ms
+    if state.HasField("override") and _is_paused(limit.override) and version.PAUSED_LIMITS.is_active(reader.txn):
+        settings.concurrent = 0
     return settings
+
+
+def _is_paused(settings: LimitSettings) -> bool:
+    has_no_slot = settings.HasField("concurrent") and not settings.concurrent
+    return has_no_slot or (settings.HasField("rate") and not settings.rate.count)
 
 
 def apply(settings: LimitSettings, changes: LimitSettings) -> None:
@@ -53,6 +73,8 @@ class Key:
         self._now_ms = meta.now_ms(context.txn)  # A timer's context has its due time, which can be long ago.
         self.state = context.load(LIMIT_KEYS, self._key) or LimitKey(id=id)
         self._settings = settings_of(context, self.state)
+        self._arrived = ""
+        """The id of a joint request that this transaction has queued."""
         self._refill()
 
     def _refill(self) -> None:
@@ -63,6 +85,27 @@ class Key:
         state.spent_at_ms = self._now_ms
         if state.HasField("closed_until") and milliseconds(state.closed_until) <= self._now_ms:
             state.ClearField("closed_until")
+        if rate.strict or state.HasField("window"):
+            self._slide_window()
+
+    def _slide_window(self) -> None:
+        state, rate = self.state, self._settings.rate
+        if rate.strict:
+            state.window.kept_ms = max(state.window.kept_ms, rate.period_ms)
+            owed, state.spent = math.ceil(state.spent), 0  # The rate was a bucket until now.
+            self._spend(owed)
+        windows.expire(state.window, self._now_ms)
+        if not state.window.times_ms:
+            state.ClearField("window")
+
+    def _spend(self, cost: int) -> None:
+        """A negative cost undoes a start. Only a bucket takes it back."""
+        state, rate = self.state, self._settings.rate
+        if not rate.strict:
+            state.spent = max(state.spent + cost, 0)
+        elif cost > 0:
+            state.window.kept_ms = max(state.window.kept_ms, rate.period_ms)
+            windows.record(state.window, self._now_ms, cost, rate.period_ms)
 
     def override(self, changes: LimitSettings, *, reset: bool) -> None:
         if reset:
@@ -70,21 +113,28 @@ class Key:
             self.state.ClearField("closed_until")
         apply(self.state.override, changes)
         self._settings = settings_of(self._context, self.state)
+        if self._settings.rate.strict:
+            self._slide_window()
 
     def acquire(self, permit: Permit) -> None:
         """Grants or queues a permit. One that is already granted has lost its row in a recovery."""
         txn, state = self._context.txn, self.state
         state.masked |= permit.masked
+        is_busy = state.waiters or state.in_lanes
         if (held := txn.get(self._holder(permit.id))) is not None:
             self._context.send(protocol.GRANT, PermitGrant(permit=Permit.FromString(held)))
-        elif state.waiters and (place := waiters.place_of(txn, self._rows, permit.id)) is not None:
+        elif is_busy and (place := waiters.place_of(txn, self._rows, permit.id)) is not None:
             if permit.is_granted:
                 self._dequeue(place, is_granted=True)
                 self._grant(permit)
-        elif permit.is_granted or (not state.waiters and self._ready_ms(permit) == self._now_ms):
+        elif permit.is_placeholder:
+            self._set_aside(permit, permit.lane)
+        elif permit.is_granted or (not is_busy and self._ready_ms(permit) == self._now_ms):
             self._grant(permit)
         else:
             set_timestamp(permit.since, self._now_ms)
+            if permit.HasField("joint"):
+                self._arrived, permit.joint.wait = permit.id, JointRequest.QUEUED
             waiters.add(self._context, permit)
             state.waiters += 1
 
@@ -99,7 +149,8 @@ class Key:
         permit = Permit.FromString(held)
         if permit.is_metered and permit.has_started != update.has_started:
             permit.has_started, taken = update.has_started, permit.cost if update.has_started else -permit.cost
-            state.spent, state.reserved = max(state.spent + taken, 0), state.reserved - taken
+            state.reserved -= taken
+            self._spend(taken)
         if update.is_release:
             txn.delete(row)
             state.holders -= 1
@@ -109,25 +160,89 @@ class Key:
 
     def advance(self) -> None:
         """Grants what the settings allow, and stores the key."""
-        state, granted, due_ms = self.state, 0, None
-        while state.waiters:
-            found = waiters.first(self._context.txn, self._rows)
-            assert found is not None, "a key counts more waiters than it has"
-            if (due_ms := self._ready_ms(found[1])) != self._now_ms:
-                break
-            due_ms = None
-            if granted == limits.GRANTED_PER_TRANSACTION_MAX:
-                self._context.send(ADVANCE, LimitId(name=state.id.name, key=state.id.key))
-                break
-            self._dequeue(found[0], is_granted=True)
-            self._grant(found[1])
-            granted += 1
-        is_used = state.holders or state.waiters or state.override.ByteSize()
-        if not is_used and (state.spent or state.HasField("closed_until")):
-            due_ms = max(self._refilled_ms(0) or 0, milliseconds(state.closed_until)) or None
+        state = self.state
+        due_ms = self._serve() if state.waiters else None
+        if self._arrived or state.keeper:
+            self._announce_waits()
+        is_used = state.holders or state.waiters or state.in_lanes or state.override.ByteSize()
+        if not is_used and (state.spent or state.HasField("closed_until") or state.HasField("window")):
+            idle_ms = self._refilled_ms(0) or 0, milliseconds(state.closed_until), windows.empty_ms(state.window)
+            due_ms = max(idle_ms) or None
         is_stored = bool(is_used) or due_ms is not None
         self._set_timer(due_ms, keeps_earlier=is_stored)
         self._context.save(LIMIT_KEYS, self._key, state if is_stored else None)
+
+    def _serve(self) -> int | None:
+        """Grants the first waiters, or sets them aside. Returns when time alone will let the next one be granted."""
+        state, served = self.state, 0
+        self._recall(_TOO_COSTLY)
+        while state.waiters:
+            if (found := waiters.first(self._context.txn, self._rows)) is None:
+                assert state.in_lanes >= state.waiters, "a key counts more waiters than it has"
+                break
+            place, permit = found
+            is_too_costly = self._is_too_costly(permit)
+            if not is_too_costly and (due_ms := self._ready_ms(permit)) != self._now_ms:
+                return due_ms
+            if served == limits.GRANTED_PER_TRANSACTION_MAX:
+                self._context.send(ADVANCE, LimitId(name=state.id.name, key=state.id.key))
+                break
+            lane = _TOO_COSTLY if is_too_costly else self._lane_ahead(permit)
+            left = self._remove(place, is_granted=lane is None).lane
+            if lane is None:
+                self._grant(permit)
+            else:
+                self._set_aside(permit, lane)
+            self._recall(left)
+            served += 1
+        return None
+
+    def _is_too_costly(self, permit: Permit) -> bool:
+        return self._settings.rate.strict and 0 < self._settings.rate.count < permit.cost
+
+    def _lane_ahead(self, permit: Permit) -> bytes | None:
+        """Returns a lane in which an earlier call waits for a key that this one needs too."""
+        for lane in joint.lanes(permit) if self.state.in_lanes else ():
+            found = waiters.first(self._context.txn, self._rows, lane)
+            if found is not None and found[1].joint.ticket < permit.joint.ticket:
+                return lane
+        return None
+
+    def _set_aside(self, permit: Permit, lane: bytes) -> None:
+        """The run hears of a placeholder too, because its release may have overtaken it."""
+        permit.lane = lane
+        if permit.HasField("joint"):
+            self._announce(permit, JointRequest.ASIDE)
+        order = keys.long(permit.cost) + self._context.next_arrival() if lane == _TOO_COSTLY else permit.joint.ticket
+        waiters.add_to_lane(self._context, self._rows, permit, order)
+        self.state.in_lanes += 1
+        self.state.waiters += not permit.is_placeholder
+
+    def _recall(self, lane: bytes) -> None:
+        """Returns the first waiter of a lane to the queue. When it leaves the queue, it recalls the next one."""
+        if not lane or not self.state.in_lanes or not (found := waiters.first(self._context.txn, self._rows, lane)):
+            return
+        place, permit = found
+        if not permit.is_placeholder and not (lane == _TOO_COSTLY and self._is_too_costly(permit)):
+            waiters.add(self._context, self._remove(place, is_granted=False))
+            self.state.waiters += 1
+
+    def _announce_waits(self) -> None:
+        """Tells a new joint request how it waits, and the keeper if it may no longer keep its other permits."""
+        txn, state, keeper = self._context.txn, self.state, self.state.keeper
+        is_open = not _is_paused(self._settings) and not state.HasField("closed_until")
+        first, state.keeper = waiters.first(txn, self._rows), ""
+        for id in filter(None, (keeper, self._arrived)):
+            if is_open and first is not None and first[1].id == id and joint.is_overdue(first[1]):
+                state.keeper = id
+                if id != keeper:
+                    self._announce(first[1], JointRequest.NEXT)
+            elif (place := waiters.place_of(txn, self._rows, id)) is not None and not waiters.is_in_lane(place):
+                self._announce(waiters.at(txn, self._rows, place), JointRequest.QUEUED)
+
+    def _announce(self, permit: Permit, wait: JointRequest.Wait) -> None:
+        permit.joint.wait = wait
+        self._context.send(protocol.GRANT, PermitGrant(permit=permit))
 
     def _ready_ms(self, permit: Permit) -> int | None:
         """Returns when the permit can be granted, or None if time alone does not suffice."""
@@ -135,13 +250,15 @@ class Key:
         if settings.HasField("concurrent") and state.holders >= settings.concurrent:
             return None
         ready_ms: int | None = self._now_ms
-        if settings.HasField("rate"):
+        if settings.rate.strict:
+            ready_ms = windows.ready_ms(state.window, settings.rate, state.reserved + permit.cost)
+        elif settings.HasField("rate"):
             size = settings.rate.burst or settings.rate.count
             spare = (
                 size - state.reserved - min(permit.cost, size)
             )  # A greater cost takes a full bucket, and leaves debt.
             ready_ms = self._refilled_ms(spare) if spare >= 0 else None
-        return None if ready_ms is None else max(ready_ms, milliseconds(state.closed_until))
+        return None if ready_ms is None else max(ready_ms, self._now_ms, milliseconds(state.closed_until))
 
     def _refilled_ms(self, missing: int) -> int | None:
         """Returns when at most that many tokens are missing from the bucket, or None if it does not refill."""
@@ -152,6 +269,7 @@ class Key:
 
     def _grant(self, permit: Permit) -> None:
         permit.is_metered = self._settings.HasField("rate") and not permit.is_granted
+        permit.is_strict = permit.is_metered and self._settings.rate.strict
         permit.is_granted, permit.has_started = True, False
         set_timestamp(permit.since, self._now_ms)
         self._context.txn.put(self._holder(permit.id), permit.SerializeToString(deterministic=True))
@@ -160,8 +278,13 @@ class Key:
         self._context.send(protocol.GRANT, PermitGrant(permit=permit))
 
     def _dequeue(self, place: bytes, *, is_granted: bool) -> None:
-        waiters.remove(self._context, self._rows, place, is_granted=is_granted)
-        self.state.waiters -= 1
+        self._recall(self._remove(place, is_granted=is_granted and not waiters.is_in_lane(place)).lane)
+
+    def _remove(self, place: bytes, *, is_granted: bool) -> Permit:
+        permit = waiters.remove(self._context, self._rows, place, is_granted=is_granted)
+        self.state.waiters -= not permit.is_placeholder
+        self.state.in_lanes -= waiters.is_in_lane(place)
+        return permit
 
     def _holder(self, id: str) -> bytes:
         return self._rows + waiters.HOLDERS + id.encode()

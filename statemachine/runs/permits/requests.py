@@ -1,8 +1,9 @@
 """Evaluates what a graph node asks of its limits, and the queue of a task."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from konik.api.pb.expressions_pb2 import PermitRequest, VariableAssignment
+from konik.api.pb.limits_pb2 import LimitDef
 from konik.api.pb.permits_pb2 import LimitId, Permit
 from konik.statemachine import limits
 from konik.statemachine.runs import failures
@@ -33,11 +34,25 @@ def permits(run: Run, requests: Iterable[PermitRequest], scope: Scope) -> list[P
     return [found[each] for each in sorted(found)]
 
 
-def require_limits(run: Run, requests: Iterable[PermitRequest]) -> None:
-    """Raises NodeFailure if a limit was never declared, or was deleted. A rescue can follow its declaration."""
+def require_limits(run: Run, requests: Sequence[PermitRequest], scope: Scope) -> None:
+    """Raises NodeFailure if a limit does not exist, or can never grant the cost. A rescue can follow its change."""
     for request in requests:
-        if run.context.definition(LIMIT_DEFS, limit_def_key(run.context.tenant, request.limit)) is None:
+        if (limit := run.context.definition(LIMIT_DEFS, limit_def_key(run.context.tenant, request.limit))) is None:
             raise NodeFailure("TASK_ERROR", f"there is no limit {request.limit}")
+        if limit.declared.rate.strict:
+            for permit in permits(run, (each for each in requests if each.limit == limit.name), scope):
+                if (reason := excess(limit, permit.cost)) is not None:
+                    raise NodeFailure("TASK_ERROR", reason)
+
+
+def excess(limit: LimitDef, cost: int) -> str | None:
+    """Says why no window of the declared rate can hold the cost. Under an override that is too low, a call waits."""
+    declared = limit.declared.rate
+    if declared.strict and declared.count and cost > (count := max(declared.count, limit.override.rate.count)):
+        return (
+            f"a cost of {cost:,} exceeds the strict rate of {limit.name}, {count:,}; split the call, or raise the rate"
+        )
+    return None
 
 
 def text(assignment: VariableAssignment, scope: Scope, what: str) -> str:

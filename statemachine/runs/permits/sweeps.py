@@ -97,7 +97,8 @@ def _on_sweep_claims(context: Context, sweep: LimitSweep) -> None:
         key, raw = found
         run = key[: keys.end_of_wf_run(key)]
         if key.startswith(run + keys.PART_CLAIM):
-            for permit in filter(lambda each: each.id, CLAIMS.parse(raw).permits):
+            claim = CLAIMS.parse(raw)
+            for permit in filter(lambda each: each.id, (*claim.permits, *claim.placeholders)):
                 context.send(protocol.ACQUIRE, permit)
             start = key + b"\0"
         else:

@@ -16,6 +16,7 @@ from typing import Final
 from konik.api.pb.permits_pb2 import LimitId, Permit
 from konik.statemachine import limits
 from konik.statemachine.context import Context
+from konik.statemachine.runs.permits import joint
 from konik.statemachine.storage import counts, keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import limit_home
@@ -25,7 +26,7 @@ from konik.statemachine.topology import slots
 HOLDERS: Final = b"\1"
 """The granted permits, by id."""
 QUEUE: Final = b"\2"
-"""The waiting permits, by their place: priority, tag and arrival."""
+"""The waiting permits, by their place: priority, tag and arrival. The lanes follow (`joint.py`)."""
 _PLACES: Final = b"\3"
 """The place of each waiter, by its id."""
 _SHARES: Final = b"\4"
@@ -39,6 +40,10 @@ _PRIORITY_BYTES, _TAG_BYTES = 4, 16
 _TAG_UNIT: Final = 720_720
 """It is divisible by all weights up to 16."""
 _TAG_MAX: Final[int] = 256**_TAG_BYTES - 1
+_OVERDUE: Final = bytes(_TAG_BYTES)
+"""The tag of overdue waiters, which sorts first."""
+_LANES: Final = b"\xff" * (_PRIORITY_BYTES + _TAG_BYTES)
+"""The start of each place in a lane, which sorts after every priority and tag."""
 
 
 def rows(tenant: str, id: LimitId) -> bytes:
@@ -47,38 +52,68 @@ def rows(tenant: str, id: LimitId) -> bytes:
 
 def add(context: Context, permit: Permit) -> None:
     txn, prefix = context.txn, rows(context.tenant, permit.limit)
-    priority = keys.descending(permit.priority + 2**31)
+    if joint.is_overdue(permit):
+        place = _priority(permit.joint.priority) + _OVERDUE + permit.joint.ticket + permit.id.encode()
+        _put(context, prefix, place, permit)
+        return
+    priority, is_new = _priority(permit.priority), not _has_had_turn(permit)
     share, tag = _share(prefix, priority, permit), counts.number(txn.get(prefix + _CLOCKS + priority))
-    if (last := txn.first(share, keys.after(share))) is not None:
+    if is_new and (last := txn.first(share, keys.after(share))) is not None:
         tag = max(tag, int.from_bytes(last[1], "big"))
     tag += max(permit.cost, 1) * _TAG_UNIT // permit.weight
     place = priority + tag.to_bytes(_TAG_BYTES, "big") + context.next_arrival()
-    txn.put(prefix + QUEUE + place, permit.SerializeToString(deterministic=True))
-    txn.put(prefix + _PLACES + permit.id.encode(), place)
-    txn.put(_share_row(prefix, place, permit), _tag(place))
+    _put(context, prefix, place, permit)
+    if is_new:
+        txn.put(_share_row(prefix, place, permit), _tag(place))
+
+
+def add_to_lane(context: Context, prefix: bytes, permit: Permit, order: bytes) -> None:
+    _put(context, prefix, _LANES + permit.lane + order + permit.id.encode(), permit)
+
+
+def _put(context: Context, prefix: bytes, place: bytes, permit: Permit) -> None:
+    context.txn.put(prefix + QUEUE + place, permit.SerializeToString(deterministic=True))
+    context.txn.put(prefix + _PLACES + permit.id.encode(), place)
     _count(context, permit, 1)
+
+
+def _has_had_turn(permit: Permit) -> bool:
+    """Such a waiter does not queue behind its share again, and has no row in `_SHARES`."""
+    return bool(permit.lane or permit.joint.lost_turns)
+
+
+def is_in_lane(place: bytes) -> bool:
+    return place.startswith(_LANES)
 
 
 def place_of(state: View, prefix: bytes, id: str) -> bytes | None:
     return state.get(prefix + _PLACES + id.encode())
 
 
-def first(state: View, prefix: bytes) -> tuple[bytes, Permit] | None:
-    """Returns the next waiter with its place."""
-    found = state.first(prefix + QUEUE, keys.after(prefix + QUEUE))
+def at(state: View, prefix: bytes, place: bytes) -> Permit:
+    return Permit.FromString(state.get(prefix + QUEUE + place) or b"")
+
+
+def first(state: View, prefix: bytes, lane: bytes = b"") -> tuple[bytes, Permit] | None:
+    """Returns the next waiter of the queue, or the first entry of a lane, with its place."""
+    aside = prefix + QUEUE + _LANES + lane
+    found = state.first(aside, keys.after(aside)) if lane else state.first(prefix + QUEUE, aside)
     return None if found is None else (found[0][len(prefix + QUEUE) :], Permit.FromString(found[1]))
 
 
-def remove(context: Context, prefix: bytes, place: bytes, *, is_granted: bool) -> None:
-    txn, priority = context.txn, place[:_PRIORITY_BYTES]
-    permit = Permit.FromString(txn.get(prefix + QUEUE + place) or b"")
-    for key in (prefix + QUEUE + place, prefix + _PLACES + permit.id.encode(), _share_row(prefix, place, permit)):
-        txn.delete(key)
-    if txn.first(prefix + QUEUE + priority, keys.after(prefix + QUEUE + priority)) is None:
+def remove(context: Context, prefix: bytes, place: bytes, *, is_granted: bool) -> Permit:
+    txn, queue, priority = context.txn, prefix + QUEUE, place[:_PRIORITY_BYTES]
+    permit = at(txn, prefix, place)
+    txn.delete(queue + place)
+    txn.delete(prefix + _PLACES + permit.id.encode())
+    if not _has_had_turn(permit):
+        txn.delete(_share_row(prefix, place, permit))
+    if txn.first(queue + priority, queue + priority + _LANES[_PRIORITY_BYTES:]) is None:
         txn.delete(prefix + _CLOCKS + priority)
-    elif is_granted:
+    elif is_granted and _tag(place) != _OVERDUE:
         txn.put(prefix + _CLOCKS + priority, _tag(place))
     _count(context, permit, -1)
+    return permit
 
 
 def ahead_of(state: View, prefix: bytes, place: bytes) -> int:
@@ -100,6 +135,10 @@ def backlog(state: View, tenant: str, name: str) -> tuple[int, int | None]:
     return total, counts.number(oldest[1])
 
 
+def _priority(priority: int) -> bytes:
+    return keys.descending(priority + 2**31)
+
+
 def _tag(place: bytes) -> bytes:
     return place[_PRIORITY_BYTES : _PRIORITY_BYTES + _TAG_BYTES]
 
@@ -119,6 +158,8 @@ def _backlog(tenant: str, name: str) -> bytes:
 
 
 def _count(context: Context, permit: Permit, by: int) -> None:
+    if permit.is_placeholder:
+        return
     prefix, slot = (
         _backlog(context.tenant, permit.limit.name),
         keys.number(slots.of_limit(context.tenant, permit.limit)),

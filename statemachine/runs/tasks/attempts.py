@@ -36,7 +36,6 @@ from konik.statemachine import limits, version
 from konik.statemachine.entry import Cancellation
 from konik.statemachine.metrics import counters
 from konik.statemachine.runs import failures
-from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.tasks import holds, queue, task_runs
 from konik.statemachine.runs.tasks.task_runs import FINAL, OPEN, RETRIED, Task
 from konik.statemachine.storage import keys
@@ -57,11 +56,8 @@ def schedule(task: Task, *, first: bool = False, pending_ms: int = 0) -> None:
 
     `pending_ms` is the backoff that the attempt has waited for. Without its permits, the attempt waits for a grant.
     """
-    if permits := task.task_run.permits:
-        task.attempt.awaits_permit = not claims.require(task.context, task.task_run.id, permits)
-        if task.attempt.awaits_permit:
-            task.set_status(TASK_PENDING)
-            return
+    if task.task_run.permits and not task.require_permits():
+        return
     task.set_status(TASK_SCHEDULED)
     counters.task_run_changed(task.context, task.task_def, "taskattempt_pending_to_scheduled", pending_ms)
     set_timestamp(task.attempt.schedule_time, task.context.now_ms)
@@ -117,7 +113,7 @@ def replace_lost(task: Task, message: str) -> None:
     """Ends an attempt that no worker started, and puts a new one at the front of the queue.
 
     `total_attempts` grows by one, so this does not use up a retry. The new attempt has a new number, so a late report
-    of the old one is ignored. It keeps the permits.
+    of the old one is ignored. It keeps the permits, except under a strict rate.
     """
     task.stop_timeout()
     if task.task_run.cancelled:

@@ -43,7 +43,7 @@ def fill_call(run: Run, task_run: TaskRun, node: TaskNode, scope: Scope) -> None
 
 def fill_route(run: Run, task_run: TaskRun, node: TaskNode, scope: Scope) -> None:
     if node.permits:
-        requests.require_limits(run, node.permits)
+        requests.require_limits(run, node.permits, scope)
         task_run.permits.extend(requests.permits(run, node.permits, scope))
     if node.HasField("queue") and (queue := requests.text(node.queue, scope, "the queue")) not in ("", DEFAULT_QUEUE):
         task_run.queue, task_run.is_queue_masked = queue, run.masks(node.queue)

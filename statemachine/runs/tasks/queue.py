@@ -171,11 +171,12 @@ def requeue(context: Context, process: Process, ticket: TicketRef) -> None:
         return
     for field in ("start_time", "task_worker_id", "task_worker_version"):
         task.attempt.ClearField(field)
-    task.set_started(False)
+    has_permits = task.set_started(False)
     if holds.hold(task):
         return
-    task.set_status(TASK_SCHEDULED)
-    offer_at(task, attempt)
+    if has_permits or task.require_permits():
+        task.set_status(TASK_SCHEDULED)
+        offer_at(task, attempt)
     task.save()
 
 

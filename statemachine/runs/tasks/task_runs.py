@@ -128,16 +128,22 @@ class Task:
         self.attempt = self.task_run.attempts[-1]
         self.number += 1
 
+    def require_permits(self) -> bool:
+        """Returns whether the latest attempt has its permits. Otherwise it waits for a grant."""
+        self.attempt.awaits_permit = not claims.require(self.context, self.task_run.id, self.task_run.permits)
+        if self.attempt.awaits_permit:
+            self.set_status(TASK_PENDING)
+        return not self.attempt.awaits_permit
+
     def release_permits(self) -> None:
         """Releases the permits that the latest attempt holds or waits for."""
         if self.task_run.permits:
             self.attempt.awaits_permit = False
             claims.release(self.context, self.task_run.id)
 
-    def set_started(self, has_started: bool) -> None:
-        """Tells the rates of its limits whether a worker has the latest attempt."""
-        if self.task_run.permits:
-            claims.set_started(self.context, self.task_run.id, has_started)
+    def set_started(self, has_started: bool) -> bool:
+        """Tells its rates whether a worker has the latest attempt. Returns whether it keeps its permits."""
+        return not self.task_run.permits or claims.set_started(self.context, self.task_run.id, has_started)
 
     def drop(self, message: str = "the task was cancelled before this attempt started") -> None:
         """Ends a cancelled TaskRun whose latest attempt no worker has."""

@@ -7,10 +7,11 @@ from konik.statemachine.engines.python.live.control import abort
 from konik.statemachine.engines.python.live.steps.step import StepType
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.permits import claims, requests
+from konik.statemachine.runs.variables import Scope
 
 
 def _arrive(at: At) -> None:
-    requests.require_limits(at.run, at.plan.node.acquire.permits)
+    requests.require_limits(at.run, at.plan.node.acquire.permits, Scope(at.run, at.thread))
     at.node_run.acquire.limits[:] = sorted({each.limit for each in at.plan.node.acquire.permits})
 
 
