@@ -1,13 +1,13 @@
 """Reads limits, and overrides their settings."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb import limits_pb2 as pb
 from konik.api.pb.permits_pb2 import LimitId, Permit
-from konik.sdk.client.machine_version import PERMITS, require_version
+from konik.sdk.client.machine_version import PERMITS, STRICT_RATES, require_version
 from konik.sdk.client.searches import every_page
 from konik.sdk.errors import WorkflowError
 from konik.sdk.ids import wf_run_id_text
@@ -48,12 +48,15 @@ class LimitKeyStatus:
 
 def active_settings(limit: pb.LimitDef) -> tuple[int | None, Rate | None]:
     declared, override = _read(limit.declared), _read(limit.override)
-    return declared[0] if override[0] is None else override[0], override[1] or declared[1]
+    rate = override[1] or declared[1]
+    if rate is not None and limit.declared.rate.strict and rate.burst is None:
+        rate = replace(rate, strict=True)
+    return declared[0] if override[0] is None else override[0], rate
 
 
 def _read(of: pb.LimitSettings) -> tuple[int | None, Rate | None]:
     per = timedelta(milliseconds=of.rate.period_ms)
-    rate = Rate(of.rate.count, per, of.rate.burst or None) if of.HasField("rate") else None
+    rate = Rate(of.rate.count, per, of.rate.burst or None, strict=of.rate.strict) if of.HasField("rate") else None
     return of.concurrent if of.HasField("concurrent") else None, rate
 
 
@@ -106,6 +109,8 @@ async def override(
     if key is not None:
         request.key = str(key)
     await require_version(client, "a limit", needed=PERMITS)
+    if request.settings.rate.strict:
+        await require_version(client, "a strict Rate", needed=STRICT_RATES)
     await client.call("OverrideLimit", request, Empty)
 
 

@@ -39,6 +39,9 @@ SWITCHES: Final = 4
 NAMED_FORMS: Final = 4
 """The first version of the state machine that refuses another answer to a form that has ended."""
 
+STRICT_RATES: Final = 4
+"""The first version of the state machine that has strict rates."""
+
 LANGUAGE: Final = 4
 """The newest language version. A language version has the number of the state machine that introduced it."""
 
@@ -65,7 +68,10 @@ RESTARTS: Final = "restarts"
 FACTORIES: Final = "factories"
 """The key of a module that has digests of the default factories that cannot be compiled."""
 
-_SINCE: Final = {EXCEPTIONS: 3, LOCALS: 3, ZONES: 3, MASKS: 4, RESTARTS: 4, FACTORIES: 4}
+LIMITS: Final = "limits"
+"""The key of a module that has the settings of the limits that it declares."""
+
+_SINCE: Final = {EXCEPTIONS: 3, LOCALS: 3, ZONES: 3, MASKS: 4, RESTARTS: 4, FACTORIES: 4, LIMITS: 4}
 """The first language version that has each of these keys."""
 
 _ACTIVATION_WAIT_S, _POLL_S = 10.0, 0.05

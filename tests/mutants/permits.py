@@ -5,6 +5,9 @@ from tests.mutants.mutant import Mutant
 PERMITS = "konik.statemachine.runs.permits"
 ENGINE = "konik.statemachine.engines.python.live"
 TEST = "workflows/test_limits.py::test_"
+SHARED = "workflows/test_shared_limits.py::test_"
+SCHEDULING = "engine/scheduling/test_scheduling.py::test_"
+REFERENCE = SCHEDULING + "the_cluster_agrees_with_the_reference_scheduler"
 
 MUTANTS = (
     Mutant(
@@ -38,8 +41,8 @@ MUTANTS = (
     Mutant(
         "permits: a closed key grants nothing",
         f"{PERMITS}.limit_keys",
-        "max(ready_ms, milliseconds(state.closed_until))",
-        "ready_ms",
+        "max(ready_ms, self._now_ms, milliseconds(state.closed_until))",
+        "max(ready_ms, self._now_ms)",
         TEST + "retry_after_can_close_the_key_for_everybody[False]",
     ),
     Mutant(
@@ -52,7 +55,7 @@ MUTANTS = (
     Mutant(
         "permits: an idle share saves no credit",
         f"{PERMITS}.waiters",
-        "elif is_granted:",
+        "elif is_granted and _tag(place) != _OVERDUE:",
         "elif False:",
         TEST + "a_late_share_waits_one_turn_and_has_saved_no_credit",
     ),
@@ -61,12 +64,82 @@ MUTANTS = (
         f"{PERMITS}.requests",
         "for each in sorted(found)",
         "for each in found",
-        TEST + "several_limits_of_one_block_cannot_deadlock",
+        SCHEDULING + "an_overdue_call_keeps_nothing_at_a_paused_key",
+    ),
+    Mutant(
+        "permits: law 13, a waiting call gives its permits back",
+        f"{PERMITS}.claims",
+        "if wait == JointRequest.NEXT else 0",
+        "",
+        REFERENCE + "[0]",
+    ),
+    Mutant(
+        "permits: law 13, an overdue call keeps its earlier permits",
+        f"{PERMITS}.claims",
+        "request.index(awaited) if wait == JointRequest.NEXT else 0",
+        "0",
+        SCHEDULING + "a_call_is_served_although_its_keys_are_never_free_together[ab-1]",
+    ),
+    Mutant(
+        "permits: law 13, only an overdue call keeps permits",
+        f"{PERMITS}.limit_keys",
+        " and joint.is_overdue(first[1])",
+        "",
+        SHARED + "one_customers_backlog_blocks_no_other_customer[api]",
+    ),
+    Mutant(
+        "permits: law 13, nothing is kept at a paused key",
+        f"{PERMITS}.limit_keys",
+        "if is_open and first",
+        "if first",
+        SCHEDULING + "an_overdue_call_keeps_nothing_at_a_paused_key",
+    ),
+    Mutant(
+        "permits: law 13, a lane returns to the queue",
+        f"{PERMITS}.limit_keys",
+        "self._recall(left)",
+        "pass",
+        REFERENCE + "[0]",
+    ),
+    Mutant(
+        "permits: law 13, a backlog stays at its key",
+        f"{PERMITS}.limit_keys",
+        "else self._lane_ahead(permit)",
+        "else None",
+        SCHEDULING + "a_backlog_does_not_travel_between_its_keys[20]",
+    ),
+    Mutant(
+        "permits: a strict rate counts what waits for a worker",
+        f"{PERMITS}.limit_keys",
+        "state.reserved + permit.cost",
+        "permit.cost",
+        SHARED + "a_strict_rate_counts_from_when_a_late_worker_gets_the_call",
+    ),
+    Mutant(
+        "permits: an idle key keeps its window",
+        f"{PERMITS}.limit_keys",
+        ", windows.empty_ms(state.window)",
+        "",
+        SHARED + "a_strict_rate_remembers_its_window_while_idle_or_paused",
+    ),
+    Mutant(
+        "permits: a returned attempt asks a strict rate again",
+        f"{PERMITS}.claims",
+        "any(each.is_strict for each in claim.permits)",
+        "False",
+        SHARED + "an_attempt_that_never_reached_its_worker_asks_a_strict_rate_again[False]",
+    ),
+    Mutant(
+        "permits: a paused limit pauses every key",
+        f"{PERMITS}.limit_keys",
+        "_is_paused(limit.override)",
+        "False",
+        TEST + "the_override_of_a_key_comes_before_that_of_its_limit_unless_that_pauses",
     ),
     Mutant(
         "permits: a deletion releases",
         f"{PERMITS}.claims",
-        "    for permit in claim.permits:\n        give_back(context, permit)",
+        "    for permit in (*claim.permits, *claim.placeholders):\n        give_back(context, permit)",
         "",
         TEST + "a_run_that_is_ended_releases_what_it_holds_and_waits_for[delete]",
     ),

@@ -70,14 +70,15 @@ def set_(
     concurrent: Annotated[int | None, typer.Option(min=0, help="How many may run at once. 0 pauses it.")] = None,
     rate: Annotated[str | None, typer.Option(help="How many may start: 10/s, 600/min or 5/10s. 0 pauses it.")] = None,
     burst: Annotated[int | None, typer.Option(min=1, help="With --rate: how many may start at once.")] = None,
+    strict: Annotated[bool, typer.Option("--strict", help="With --rate: never exceed it in any window.")] = False,
     reset: Annotated[bool, typer.Option("--reset", help="Remove the override, and reopen a closed key.")] = False,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
     """Override the settings of a limit or of one key. The override survives deploys, and revokes no permit."""
-    if burst is not None and rate is None:
-        raise UsageError("--burst needs --rate")
-    parsed = None if rate is None else _parse_rate(rate, burst)
+    if (burst is not None or strict) and rate is None:
+        raise UsageError(f"{'--strict' if strict else '--burst'} needs --rate")
+    parsed = None if rate is None else _parse_rate(rate, burst, strict=strict)
 
     async def change(client: Client) -> pb.LimitKeyDetails:
         if concurrent is None and rate is None and not reset:
@@ -101,13 +102,13 @@ def delete(
     ask_cluster(server, certificates, lambda client: client.call("DeleteLimit", request, Empty))
 
 
-def _parse_rate(text: str, burst: int | None) -> Rate:
+def _parse_rate(text: str, burst: int | None, *, strict: bool) -> Rate:
     count, slash, period = (part.strip() for part in text.lower().replace(" per ", "/").partition("/"))
     try:
         if not slash and parse_integer(count):
             raise ValueError(f"{text!r} has no period; write 10/s, 600/min or 5/10s")
         seconds = parse_seconds(period if period[:1].isdigit() else f"1{period or 's'}")
-        return Rate(parse_integer(count), timedelta(seconds=seconds), burst)
+        return Rate(parse_integer(count), timedelta(seconds=seconds), burst, strict=strict)
     except (ValueError, OverflowError, WorkflowError) as error:
         raise UsageError(f"--rate: {error}") from None
 
@@ -121,8 +122,8 @@ def _settings(settings: pb.LimitSettings) -> str:
     if settings.HasField("concurrent"):
         parts.append(f"{settings.concurrent:,} at once" if settings.concurrent else "paused")
     if settings.HasField("rate"):
-        burst = f" (burst {rate.burst:,})" if rate.burst else ""
-        parts.append(f"{rate.count:,} per {duration(rate.period_ms / 1000)}{burst}" if rate.count else "paused")
+        kind = f" (burst {rate.burst:,})" if rate.burst else " (strict)" * rate.strict
+        parts.append(f"{rate.count:,} per {duration(rate.period_ms / 1000)}{kind}" if rate.count else "paused")
     return ", ".join(dict.fromkeys(parts))
 
 

@@ -17,10 +17,11 @@ from konik.sdk.cli.connection import Certificates, Server, ask
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import log_to_stderr
 from konik.sdk.client.async_client import Client
+from konik.sdk.client.deployment.registration import register_workflows
 from konik.sdk.client.deployment.tasks import is_stub
 from konik.sdk.language.interceptors import Interceptor
 from konik.sdk.language.tasks import Task
-from konik.sdk.language.workflows import WorkflowFunction
+from konik.sdk.language.workflows import WorkflowFunction, with_children
 from konik.sdk.outbox.base import BaseOutbox
 from konik.sdk.worker.poller import LAST_REPORTS_S
 from konik.sdk.worker.signals import SIGNALS
@@ -113,6 +114,14 @@ def worker(
             _work(options)
 
 
+async def _register(client: Client, workflows: Sequence[WorkflowFunction[..., Any]]) -> None:
+    """Registers them together, so that a limit that they share can change. Children with one name cannot be."""
+    families = [with_children(each) for each in workflows]
+    every = list(dict.fromkeys(each for family in families for each in family))
+    for group in [every] if len({each.name for each in every}) == len(every) else families:
+        await register_workflows(client, [each.compiled for each in group])
+
+
 def _work(options: _Options) -> None:
     found = [loader.load(place) for place in options.places]
     workflows = _unique([each for place in found for each in place.served(WorkflowFunction)])
@@ -137,9 +146,8 @@ def _work(options: _Options) -> None:
             await worker.register()  # This waits for a cluster that is not up yet.
         if options.registers and options.deploys and workflows:
             await client.deploy(*workflows)  # Registering would not bring back the code of an edit that was undone.
-        elif options.registers:
-            for workflow in workflows:
-                await workflow.register(client)
+        elif options.registers and workflows:
+            await _register(client, workflows)
         doing = [f"working on {', '.join(x.name for x in tasks)}"] if tasks else []
         if outboxes:
             doing.append("relaying the outbox")

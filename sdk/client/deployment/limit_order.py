@@ -4,12 +4,13 @@ A run *nests* B in A if it can wait for B while it holds A: inside a block, in t
 block waits for, and in a handler that pauses the block. A call or a block with several limits takes them by name.
 """
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cache
 from graphlib import CycleError, TopologicalSorter
 from itertools import combinations, pairwise, product
 
 from konik.api.pb.expressions_pb2 import PermitRequest
+from konik.api.pb.limits_pb2 import LimitSettings
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.sdk.client.deployment.specs import Spec, in_use, nodes_of, task_calls
@@ -27,6 +28,31 @@ async def require_no_cycle(client: ApiClient, new: Sequence[PutWfSpecRequest]) -
     for each in await in_use(client, list(by_name)):
         by_name.setdefault(each.spec.id.name, []).append(each.spec)
     _refuse_cycle(_nestings(by_name) | own)
+
+
+def warnings(new: Sequence[PutWfSpecRequest], settings: Mapping[str, LimitSettings]) -> list[str]:
+    """Finds blocks that many keys share, and that stay open while they wait for one of those keys."""
+    awaited, found = _awaited({each.name: [each] for each in new}, _keyed_names), dict[tuple[str, str], str]()
+    for spec, node in ((each, step) for each in new for step in nodes_of(each)):
+        for outer in (each for block in node.blocks for each in block.permits):
+            slots = settings[outer.limit].concurrent
+            for inner in sorted(awaited(spec, node)) if slots else ():
+                # Two computed keys cannot be compared. The limit with more slots is taken to be the shared one.
+                if not _keyed_names([outer]) or 0 < settings[inner].concurrent < slots:
+                    found.setdefault((outer.limit, inner), _place(spec.name, node))
+    return [
+        f"a block holds the limit {outer} while it waits for a key of {inner} {place}, so one key's backlog can take "
+        f"all permits of {outer} and block the other keys. Put {inner} outside, or take both in one `with` or one call"
+        for (outer, inner), place in found.items()
+    ]
+
+
+def _keyed_names(requests: Iterable[PermitRequest]) -> set[str]:
+    return {each.limit for each in requests if each.key.WhichOneof("source") not in (None, "literal_value")}
+
+
+def _place(workflow: str, node: Node) -> str:
+    return f"in {workflow}{''.join(f' at {place}' for place in node.places[:1])}"
 
 
 def _refuse_cycle(nestings: Nestings) -> None:
@@ -53,26 +79,36 @@ def _held(node: Node) -> set[str]:
     return _names(each for block in node.blocks for each in block.permits)
 
 
-def _nestings(by_name: Mapping[str, Sequence[Spec]]) -> Nestings:
-    def of_thread(spec: Spec, name: str) -> set[str]:
-        return {each for node in spec.thread_specs[name].nodes.values() for each in awaited(spec, node)}
+def _awaited(
+    by_name: Mapping[str, Sequence[Spec]], names: Callable[[Iterable[PermitRequest]], set[str]]
+) -> Callable[[Spec, Node], set[str]]:
+    """Returns a function that gives the `names` of the limits for which a step, or anything below it, can wait."""
 
     @cache
     def of_workflow(name: str) -> set[str]:
         """Workflows cannot call themselves, but two stored versions can call each other."""
         found, pending, seen = set[str](), [name], {name}
         for node in (node for each in pending for spec in by_name.get(each, ()) for node in nodes_of(spec)):
-            found |= _names((*node.acquire.permits, *node.task.permits))
+            found |= names((*node.acquire.permits, *node.task.permits))
             if (child := _awaited_child(node)) and child not in seen:
                 seen.add(child)
                 pending.append(child)
         return found
 
     def awaited(spec: Spec, node: Node) -> set[str]:
-        found, start = _names((*node.acquire.permits, *node.task.permits)), node.start_multiple_threads
+        found, start = names((*node.acquire.permits, *node.task.permits)), node.start_multiple_threads
         for name in start.group.branches or ([start.thread_spec_name] if start.HasField("group") else ()):
-            found |= of_thread(spec, name)
+            found.update(*(awaited(spec, each) for each in spec.thread_specs[name].nodes.values()))
         return found | of_workflow(child) if (child := _awaited_child(node)) else found
+
+    return awaited
+
+
+def _nestings(by_name: Mapping[str, Sequence[Spec]]) -> Nestings:
+    awaited = _awaited(by_name, _names)
+
+    def of_thread(spec: Spec, name: str) -> set[str]:
+        return {each for node in spec.thread_specs[name].nodes.values() for each in awaited(spec, node)}
 
     def pairs(spec: Spec) -> Iterator[tuple[tuple[str, str], Node, str]]:
         handlers = spec.thread_specs[spec.entrypoint_thread_name].interrupt_defs
@@ -89,7 +125,7 @@ def _nestings(by_name: Mapping[str, Sequence[Spec]]) -> Nestings:
     found: Nestings = {}
     for name, specs in by_name.items():
         for pair, node, remark in (each for spec in specs for each in pairs(spec)):
-            found.setdefault(pair, f"in {name}{''.join(f' at {place}' for place in node.places[:1])}{remark}")
+            found.setdefault(pair, _place(name, node) + remark)
     return found
 
 

@@ -11,15 +11,17 @@ import grpc
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.ids_pb2 import WfSpecId
+from konik.api.pb.limits_pb2 import LimitDef, PutLimitRequest
 from konik.api.pb.metadata_requests_pb2 import DeleteWfSpecRequest, PutWfSpecRequest
 from konik.api.pb.overview_pb2 import MachineVersion
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk.client.deployment import child_rules, meanings, schedule_inputs, shared_types
+from konik.sdk.client.deployment import child_rules, limit_settings, meanings, schedule_inputs, shared_types
 from konik.sdk.client.deployment.contracts import Contract
 from konik.sdk.client.deployment.registration import (
     candidate,
     fingerprints_in,
     for_cluster,
+    limits_of,
     register_workflows,
     require_sound_limits,
     stored_module,
@@ -59,7 +61,7 @@ class WorkflowChange:
     stranded: dict[str, str]
     """The schedules that could no longer start the workflow, each with the reason."""
     unrestored: list[str] = field(default_factory=list[str])
-    """In a rollback, a refusal for each value that would be misread, and each child that would still switch."""
+    """In a rollback, a refusal for each misread value, child that would still switch, and conflict over a limit."""
 
     @property
     def name(self) -> str:
@@ -96,7 +98,7 @@ class DeployPlan:
     """One for each of `workflows`."""
     tasks: list[TaskChange]
     changed_values: list[str]
-    """A refusal for each event, form or other value that would lose its meaning."""
+    """A refusal for each event, form or other value that would lose its meaning, and each conflict over a limit."""
 
     @property
     def refusals(self) -> list[str]:
@@ -137,6 +139,7 @@ async def plan_deploy(client: ApiClient, workflows: Sequence[WorkflowFunction[..
     ]
     values = await shared_types.retyped_events(client, compiled)
     values = values or [each.text for each in await meanings.refusals(client, candidates, names)]
+    values += await limit_settings.refusals(client, limits_of(compiled), names)
     return DeployPlan(every, changes, changed_tasks, values)
 
 
@@ -182,7 +185,14 @@ async def plan_rollback(client: ApiClient, name: str, to: str | None = None) -> 
     values = shared_types.unrestored_events(restored, current)
     values = values or [each.text for each in await meanings.refusals(client, candidates, [name])]
     values += await child_rules.refusals(client, restored, current)
+    values += await limit_settings.refusals(client, {name: _restored_limits(change)}, [name])
     return target, replace(change, unrestored=values)
+
+
+def _restored_limits(change: WorkflowChange) -> list[PutLimitRequest]:
+    """Returns the declarations that a rollback changes."""
+    current = [] if change.current is None else limit_settings.declared_by(change.current)
+    return [each for each in limit_settings.declared_by(change.request) if each not in current]
 
 
 async def _protects_deploys(client: ApiClient) -> bool:
@@ -195,6 +205,8 @@ async def roll_back(client: MetadataClient, change: WorkflowChange, *, force: bo
     refuse(change.refusals, force)
     if change.current is not None and not change.is_changed:
         return change.current
+    for limit in _restored_limits(change):
+        await client.call("PutLimit", limit, LimitDef)
     return await client.put_wf_spec(change.request)
 
 

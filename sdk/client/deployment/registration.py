@@ -7,7 +7,7 @@ A new version gets the newest language version that the cluster has. The fingerp
 the cluster or of the SDK changes no workflow. Only a deploy moves unchanged code to a newer language version.
 """
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Protocol
 
@@ -19,7 +19,7 @@ from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_pb2 import UserTaskDef
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk.client.deployment import event_retention, limit_order, meanings
+from konik.sdk.client.deployment import event_retention, limit_order, limit_settings, meanings
 from konik.sdk.client.deployment.contracts import Contract, retention_of
 from konik.sdk.client.deployment.signatures import Signature, digest
 from konik.sdk.client.deployment.specs import (
@@ -35,6 +35,7 @@ from konik.sdk.client.deployment.zone_rules import Zones, changed_zones, with_la
 from konik.sdk.client.machine_version import (
     PROGRAMS,
     REPAIRS,
+    STRICT_RATES,
     active_language,
     language_of,
     require_version,
@@ -88,6 +89,9 @@ async def register_workflows(
     if None in versions.values():
         await require_sound_limits(client, workflows)
     if not is_deploy and not force:
+        new = limits_of(each for each in workflows if versions[each.request.name] is None)
+        if conflicts := await limit_settings.refusals(client, new, marks):
+            raise DeployError("\n".join(f"{each} with `konik deploy --force`" for each in conflicts))
         await _require_same_meanings(client, workflows, [name for name in marks if versions[name] is None])
     for workflow in workflows:
         name = workflow.request.name
@@ -145,17 +149,20 @@ async def _with_zones(client: ApiClient, name: str, module: str, known: WfSpec |
 
 async def require_sound_limits(client: ApiClient, workflows: Sequence[CompiledWorkflow]) -> None:
     """Raises DeployError if two workflows declare one limit differently, or if limits are nested in a cycle."""
-    declared = dict[str, PutLimitRequest]()
-    for limit in (limit for each in workflows for limit in each.limits):
-        if declared.setdefault(limit.name, limit) != limit:
-            raise DeployError(f"two limits are named {limit.name}, and their settings differ. Declare it once")
-    if declared:
-        await limit_order.require_no_cycle(client, [each.request for each in workflows])
+    if declared := limit_settings.agreed(limits_of(workflows)):
+        requests = [each.request for each in workflows]
+        await limit_order.require_no_cycle(client, requests)
+        for warning in limit_order.warnings(requests, {name: each for name, (_, each) in declared.items()}):
+            log.warning("%s", warning)
+
+
+def limits_of(workflows: Iterable[CompiledWorkflow]) -> limit_settings.Declarations:
+    return {each.request.name: each.limits for each in workflows}
 
 
 def stored_module(workflow: CompiledWorkflow, language: int) -> str:
     """In the first language version it has no contract, so that it equals the module that release 0.2.0 stored."""
-    module = with_language(workflow.request.module, language)
+    module = with_language(limit_settings.added_to(workflow.request.module, workflow.limits), language)
     return module if language == PROGRAMS else Contract.declared(workflow.exchanged, workflow.events).added_to(module)
 
 
@@ -202,6 +209,8 @@ async def for_cluster(client: ApiClient, workflows: Sequence[CompiledWorkflow]) 
             await require_version(client, f"{feature} in {subject}", needed=needed)
         if workflow.request.retention_policy.seconds_holding_failures:
             await require_version(client, f"hold_failures in {subject}", ", or remove the option", needed=REPAIRS)
+        if any(each.settings.rate.strict for each in workflow.limits):
+            await require_version(client, f"a strict Rate in {subject}", needed=STRICT_RATES)
     language, fitting = await active_language(client), list(workflows)
     for index, workflow in enumerate(workflows):
         if language == PROGRAMS and workflow.uncorrected is not None:
