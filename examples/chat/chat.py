@@ -46,7 +46,7 @@ Conversation = Turn[str, Annotated[str, Stored()]]
 said = Event("said", str, queue=100)
 entries = WorkflowEvent("chat-entry", Entry)
 tokens = Stream("tokens", str)
-model_calls = Limit("model-calls", rate=Rate(60, per=timedelta(minutes=1)))
+model_calls = Limit("model-calls", rate=Rate(60, per=timedelta(minutes=1), strict=True))
 
 
 @task(limit=model_calls, retries=10, timeout=timedelta(seconds=float(os.environ.get("CHAT_TIMEOUT_S", "60"))))

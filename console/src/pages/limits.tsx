@@ -17,10 +17,10 @@ const count = (of?: number | string) => Number(of ?? 0).toLocaleString();
 
 function settingsText({ concurrent, rate }: LimitSettings = {}): string {
   if (concurrent === 0 || (rate && !Number(rate.count ?? 0))) return "paused";
-  const burst = rate?.burst ? ` (burst ${count(rate.burst)})` : "";
+  const kind = rate?.strict ? " (strict)" : rate?.burst ? ` (burst ${count(rate.burst)})` : "";
   const parts = [
     concurrent !== undefined && `${count(concurrent)} at once`,
-    rate && `${count(rate.count)} per ${words(Number(rate.periodMs))}${burst}`,
+    rate && `${count(rate.count)} per ${words(Number(rate.periodMs))}${kind}`,
   ];
   return parts.filter(Boolean).join(", ") || "–";
 }
@@ -172,6 +172,8 @@ const SETTINGS: Asked[] = [
   { name: "burst", label: "Burst", type: "INT", hint: "The starts of one period if it is empty." },
 ];
 
+const STRICT: Asked = { name: "strict", label: "Strict", type: "BOOL", hint: "Never exceed the rate in any window." };
+
 function settingsOf(texts: Record<string, string>): LimitSettings {
   const [concurrent, count, seconds, burst] = SETTINGS.map(({ name }) => {
     const text = texts[name]?.trim();
@@ -179,10 +181,14 @@ function settingsOf(texts: Record<string, string>): LimitSettings {
     return text || undefined;
   });
   if (!count && (seconds || burst)) throw Error("A period or a burst needs the starts per period.");
+  const strict = texts.strict === "true";
+  if (strict && !count) throw Error("A strict rate needs the starts per period.");
   if (!count && !concurrent) throw Error("Enter a number of calls at once, a rate, or both.");
+  // Only a burst turns a strict rate into a bucket.
+  const size = burst ?? (texts.strict === "false" ? count : undefined);
   return {
     concurrent: concurrent ? Number(concurrent) : undefined,
-    rate: count ? { count, burst, periodMs: `${seconds ?? 1}000` } : undefined,
+    rate: count ? { count, burst: size, strict, periodMs: `${seconds ?? 1}000` } : undefined,
   };
 }
 
@@ -204,7 +210,7 @@ function Override({ name, keyName: key, done }: { name: string; keyName?: string
         act={async () => call("konik.v1.Limits/OverrideLimit", { name, key, settings: settingsOf(texts) })}
         done={done}
       >
-        <Fields of={SETTINGS} texts={texts} changed={change} />
+        <Fields of={[...SETTINGS, STRICT]} texts={texts} changed={change} />
       </Action>
     </>
   );

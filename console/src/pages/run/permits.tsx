@@ -26,7 +26,8 @@ async function awaited(step: NodeRun, task?: TaskRun): Promise<Permit | undefine
       bookmark: page.bookmark,
       limit: 1000,
     });
-    const found = page.results?.flatMap((each) => each.permits ?? []).find((each) => !each.isGranted && isOwn(each));
+    const permits = page.results?.flatMap((each) => each.permits ?? []);
+    const found = permits?.find((each) => each.id && !each.isGranted && isOwn(each));
     if (found) return found;
   } while (page.bookmark);
   return undefined;
