@@ -25,6 +25,7 @@ class Delivery(NamedTuple):
     """The TaskRun's key in the state."""
     secret: bytes | None = None
     """Signs the task's token."""
+    signs_attempt: bool = False
 
     @property
     def task_run_id(self) -> bytes:
@@ -49,6 +50,8 @@ class Delivery(NamedTuple):
         task.total_observed_checkpoints = task_run.total_checkpoints
         if self.secret is not None:
             task.signature = signatures.of_task_run(self.secret, self.key, task_run)
+            if self.signs_attempt:
+                task.signature = signatures.with_attempt(task.signature, self.attempt_number)
         if task_run.permits:
             task.is_limited = True
         return answer.SerializeToString()

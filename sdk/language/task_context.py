@@ -68,7 +68,7 @@ class TaskContext:
 
     @property
     def token(self) -> str:
-        """A secret with which `client.complete` finishes this task. It is the same in every attempt, and safe in a URL.
+        """A secret with which `client.complete` finishes this task. It stays valid in retries, and is safe in a URL.
 
         Raises WorkerError if the cluster is too old for that. Outside a worker it is empty.
         """

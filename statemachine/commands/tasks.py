@@ -1,7 +1,6 @@
 """The reports of tasks, and the timers for an attempt's timeout and backoff. `runs/tasks/attempts.py` has retries."""
 
 import copy
-from hmac import compare_digest
 from operator import attrgetter
 
 from google.protobuf.empty_pb2 import Empty
@@ -26,7 +25,7 @@ from konik.api.pb.security_pb2 import ACL_TASK, RUN
 from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, PutCheckpointResponse, ReportTaskRun
 from konik.api.pb.task_run_pb2 import Checkpoint, TaskAttempt
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine import limits, signatures, version
+from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
@@ -80,13 +79,15 @@ def report_task(context: Context, request: ReportTaskRun) -> Empty:
 @command("CompleteTask", CompleteTaskRequest, (ACL_TASK, RUN), "report.task_run_id", since=version.TASK_TOKENS)
 def complete_task(context: Context, request: CompleteTaskRequest) -> Empty:
     """Finishes a task with its token. Unlike a worker, the caller learns of a result that cannot be used."""
-    report, secret = request.report, signatures.secret(context.txn) or b""
+    report = request.report
     task = task_runs.find(context, report.task_run_id)
-    if task is None or not compare_digest(request.signature, signatures.of_task_run(secret, task.key, task.task_run)):
+    if task is None or (attempt := completion.attempt_of(task, request.signature)) is None:
         raise not_found("no task has this token: it is wrong or from another tenant, or the task's run was deleted")
     status = _status(report)
     if task.task_run.status not in OPEN:
         _require_repeat(task, report, status)
+        return Empty()
+    if status == TASK_FAILED and completion.is_counted(task, attempt, report.error):
         return Empty()
     completion.take_over(task)
     if _record(task, report, status) != status:

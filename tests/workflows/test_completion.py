@@ -30,6 +30,7 @@ from konik.sdk import (
     workflow,
 )
 from konik.sdk.language.completion import parse_token, token_of
+from konik.statemachine import signatures
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
 
@@ -149,7 +150,7 @@ def test_the_first_token_works_in_every_open_state(cluster, state):
         cluster.resume(run)
     calls = len(tokens)
     cluster.skip(3 * HOUR)
-    assert run.result == "b" and len(tokens) == calls and len(set(tokens)) == 1
+    assert run.result == "b" and len(tokens) == calls and len(set(tokens)) == len(tokens)
     assert cluster.incidents() == [] and cluster.sync_client().limit(jobs).holders == []
 
 
@@ -347,3 +348,32 @@ def test_a_malformed_token_is_named_as_such(cluster, token):
 def test_the_timeout_must_be_a_positive_duration(given):
     with pytest.raises((TypeError, ValueError), match="CompleteLater"):
         CompleteLater(given)
+
+
+@pytest.mark.parametrize("is_of_version_3", [False, True])
+def test_a_repeated_or_late_failure_uses_up_no_retry(is_of_version_3, monkeypatch):
+    if is_of_version_3:
+        monkeypatch.setattr(signatures, "with_attempt", lambda signature, attempt: signature)
+    given = []
+
+    @task(retries=3, backoff=timedelta(minutes=1), backoff_factor=1)
+    def render() -> str:
+        given.append(task_context().token)
+        raise CompleteLater(timedelta(hours=1))
+
+    @workflow
+    def renders() -> str:
+        return render()
+
+    cluster = Cluster(renders, retries=True)
+    run = cluster.start(renders)
+    for minutes in (0, 0, 1, 60):  # The last repetition comes during the second attempt, which then times out.
+        cluster.complete(given[0], ConnectionError("failed"))
+        cluster.skip(timedelta(minutes=minutes))
+    cluster.complete(given[1], ConnectionError("late"))
+    cluster.skip(timedelta(minutes=1))
+    assert len(given) == 3
+    cluster.complete(given[2], ConnectionError("another" if is_of_version_3 else "failed"))
+    cluster.skip(timedelta(minutes=1))
+    cluster.complete(given[0], "done")
+    assert (len(given), run.result) == (4, "done")

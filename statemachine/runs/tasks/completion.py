@@ -1,11 +1,12 @@
 """Attempts that outlast their worker, and are finished from outside with a token.
 
-Such an attempt stays RUNNING and keeps its permits, but has a deadline of its own. A token names the TaskRun and not an
-attempt, as the idempotency key does: a service that ignores a repeated request keeps the first token.
+Such an attempt stays RUNNING and keeps its permits, but has a deadline of its own. Any attempt's token can finish the
+TaskRun, because a service that ignores a repeated request keeps the first one. But each attempt fails only once.
 """
 
 from konik.api.pb.enums_pb2 import TASK_RUNNING
-from konik.statemachine import limits
+from konik.api.pb.task_run_pb2 import LHTaskError
+from konik.statemachine import limits, signatures, version
 from konik.statemachine.runs.tasks import attempts, queue
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.storage.encoding import set_timestamp
@@ -21,6 +22,26 @@ def await_completion(task: Task, timeout_ms: int) -> None:
     with task.restarting_timeout():
         set_timestamp(task.attempt.completion_deadline, min(task.context.now_ms + timeout_ms, limits.TIME_MS_MAX))
     task.save()
+
+
+def attempt_of(task: Task, given: bytes) -> int | None:
+    """Returns the attempt that a token's signature names, -1 if it names none, or None if it is wrong."""
+    txn = task.context.txn
+    signature = signatures.of_task_run(signatures.secret(txn) or b"", task.key, task.task_run)
+    return signatures.attempt_in(given, signature, task.number if version.ATTEMPT_TOKENS.is_active(txn) else -1)
+
+
+def is_counted(task: Task, attempt: int, error: LHTaskError) -> bool:
+    """Returns whether an error from outside is about an attempt that has already used up its retry."""
+    task_run = task.task_run
+    if not version.ATTEMPT_TOKENS.is_active(task.context.txn) or attempt == task.number:
+        return False
+    known = (each.error for each in task_run.attempts if each.is_completed_from_outside)
+    if any((each.classes, each.text) == (error.classes, error.text) for each in known):
+        return True
+    if not set(error.classes).isdisjoint(task_run.non_retryable):
+        return False  # It ends the whole call, as a result does.
+    return attempt >= 0 or task_run.status != TASK_RUNNING
 
 
 def take_over(task: Task) -> None:

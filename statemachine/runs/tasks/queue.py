@@ -32,7 +32,7 @@ from struct import Struct
 
 from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SCHEDULED
 from konik.api.pb.internal_pb2 import AttemptRef, Ticket, TicketRef, WaitingTicket
-from konik.statemachine import signatures
+from konik.statemachine import signatures, version
 from konik.statemachine.context import Context
 from konik.statemachine.entry import Delivery, Process, QueueChanged
 from konik.statemachine.metrics import counters
@@ -278,7 +278,8 @@ def _assign(task: Task, assigned: AttemptRef, process: tuple[str, bytes], ticket
 
 
 def _delivery(task: Task, process: tuple[str, bytes], stream: int, number: int) -> Delivery:
-    return Delivery(*process, stream, number, task.number, task.task_run, task.key, signatures.secret(task.context.txn))
+    secret, signs_attempt = signatures.secret(task.context.txn), version.ATTEMPT_TOKENS.is_active(task.context.txn)
+    return Delivery(*process, stream, number, task.number, task.task_run, task.key, secret, signs_attempt)
 
 
 def _signal_change(task: Task) -> None:
