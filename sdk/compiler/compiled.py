@@ -349,6 +349,8 @@ class Assembler:
             self.needs["a Limit"] = 3
         if any(each.concurrent for each in self._to.interrupts):
             self.needs["@interrupt(pauses=False)"] = 3
+        if any(each.drops_earlier for each in self._to.interrupts):
+            self.needs["before_run=False"] = 4
         types = {each.name: self._to.describe(each.type, parameter_at(self._tree, each.name)) for each in self._inputs}
         module = self._to.module
         parts = {"classes": module.classes, "functions": module.functions, "variables": types, "inputs": list(types)}
@@ -423,6 +425,8 @@ class Assembler:
                 self.needs["restart()"] = 3
             if node.external_event.gives_way:
                 self.needs["collect()"] = 3
+            if node.external_event.drops_earlier:
+                self.needs["before_run=False"] = 4
             if any(call.HasField("queue") for call in (node.task, *(x.task.task for x in node.user_task.actions))):
                 self.needs["queue="] = 3
             if node.run_child_wf.prefers_current:

@@ -63,16 +63,29 @@ class Event(Generic[T]):
 
     With `queue`, up to that many events wait for each key, and each goes to exactly one `wait`, in the order in which
     they were sent. An event that no run has taken within `expires` is deleted.
+
+    With `before_run=False`, a run drops the events that were sent before it started. That needs a `queue`.
     """
 
     def __init__(
-        self, name: str, content: type[T], *, queue: int | None = None, expires: timedelta | None = None
+        self,
+        name: str,
+        content: type[T],
+        *,
+        queue: int | None = None,
+        expires: timedelta | None = None,
+        before_run: bool = True,
     ) -> None:
         if queue is not None and (type(queue) is not int or not 1 <= queue <= QUEUE_MAX):
             raise WorkflowError(f"the queue of the event {name} is a length from 1 to {QUEUE_MAX}, not {queue!r}")
         if expires is not None and not _is_a_second_or_more(expires):
             raise WorkflowError(f"the event {name} expires after a timedelta of a second or more, not {expires!r}")
+        if not before_run and queue is None:
+            raise WorkflowError(
+                f"the event {name} has before_run=False, so an old event must not block its key. Add queue=10"
+            )
         self.name, self.content, self.queue, self.expires = name, content, queue, expires
+        self.before_run = before_run
 
     def wait(self, key: object, timeout: timedelta | None = None) -> T:
         """Waits for the event with this key and returns its content. Raises TimeoutError after `timeout`."""

@@ -85,6 +85,7 @@ _HOMES: Final[dict[type[Message], Home | None]] = {
     internal.CorrelationWait: _awaited_key,
     WaitClosing: _at("wait", _awaited_key),
     internal.EventOfferAnswer: _at("id", slots.of_correlation),
+    internal.BatchedEvent: _at("event.id", slots.of_correlation),
     internal.SentGuid: _at("id", slots.of_correlation),
     internal.ScheduledRunReport: _at("schedule_id", slots.of_schedule),
     internal.BulkBatchResult: lambda tenant, result: slots.of_bulk_jobs(tenant),

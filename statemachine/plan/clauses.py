@@ -21,10 +21,10 @@ class Clauses:
     def around(self, node: str) -> list[FailureEdge]:
         """Returns the edges to the `except` clauses of all `try` statements that contain the node, innermost first."""
         if node not in self._around:
-            self._around[node] = [edge for edge in self._edges(node) if not edge.only_if and not _is_finally(edge)]
+            self._around[node] = [edge for edge in self.edges(node) if not edge.only_if and not is_finally(edge)]
         return self._around[node]
 
-    def _edges(self, node: str) -> Iterator[FailureEdge]:
+    def edges(self, node: str) -> Iterator[FailureEdge]:
         """A node lists no edge after one that matches everything. The sink of that edge has the outer ones."""
         seen = set()
         while node not in seen:
@@ -92,10 +92,10 @@ def _is_passed(node: Node) -> bool:
     return node.HasField("nop") or node.shielded
 
 
-def _is_finally(edge: FailureEdge) -> bool:
+def is_finally(edge: FailureEdge) -> bool:
     """The compiler names the first node of a `finally` clause like `3-finally-NOP`."""
     return not edge.classes and edge.sink_node_name.partition("-")[2].startswith("finally-")
 
 
 def _catches_abort(edge: FailureEdge) -> bool:
-    return (not edge.classes or "Aborted" in edge.classes) and not edge.only_if and not _is_finally(edge)
+    return (not edge.classes or "Aborted" in edge.classes) and not edge.only_if and not is_finally(edge)

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Final, NamedTuple
 
 from konik.api.pb.enums_pb2 import BOOL, DOUBLE, INT, RUNNING, STR
@@ -12,6 +13,7 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import TypeDefinition
 from konik.api.pb.wf_spec_pb2 import Edge, LegacyEdgeCondition, Node, ThreadSpec, ThreadVarDef, WfSpec
 from konik.statemachine import limits
+from konik.statemachine.plan.batches import Batch, batches_of
 from konik.statemachine.plan.checks.references import node_outputs_used
 from konik.statemachine.plan.programs import Programs
 
@@ -139,6 +141,14 @@ class Plan:
         for thread in self.threads.values():
             self.variables.update(thread.variables)
         self.has_conditions = any("wait_for_condition" in thread.kinds for thread in self.threads.values())
+        waits = (each.node.external_event for thread in self.threads.values() for each in thread.nodes.values())
+        self.events_since_start = sorted(
+            {each.external_event_def_id.name for each in waits if each.drops_earlier}
+            | {each.external_event_def_id.name for each in self.entrypoint.spec.interrupt_defs if each.drops_earlier}
+        )
+        """The events that a run drops if they were sent before its start."""
+        has_children = any("wait_for_child_wf" in thread.kinds for thread in self.threads.values())
+        self.needs_start_arrival = has_children or bool(self.events_since_start)
         self.has_blocks = any("acquire" in thread.kinds for thread in self.threads.values())
         """Whether it has blocks under a limit."""
         self.concurrent_handlers = frozenset(
@@ -154,6 +164,11 @@ class Plan:
         self.drops_history = bool(self.steps_kept) or self.restarts
         self.semantics = PYTHON if spec.module else LITTLEHORSE
         self.programs = Programs(spec)
+
+    @cached_property
+    def batches(self) -> dict[str, dict[str, Batch]]:
+        """By the names of the ThreadSpec and of a wait."""
+        return {name: batches_of(each.spec, self.programs.clauses[name]) for name, each in self.threads.items()}
 
 
 def _is_indexed_document(variable: ThreadVarDef) -> bool:

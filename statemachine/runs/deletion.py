@@ -14,7 +14,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.entry import KeyChanged
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import wf_runs
-from konik.statemachine.runs.events import correlation, guids
+from konik.statemachine.runs.events import correlation, guids, open_batches
 from konik.statemachine.runs.incidents import compensations, records
 from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.tasks import attempts
@@ -23,6 +23,7 @@ from konik.statemachine.runs.wf_runs import TERMINAL, Run, report_to_schedule, w
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import (
+    BATCHED_EVENTS,
     CLAIMS,
     INCIDENT_MEMBERSHIPS,
     NODE_RUNS,
@@ -191,6 +192,7 @@ def _wake_waiter(context: Context, key: bytes, node_run_id: NodeRunId) -> None:
 
 
 _CLEANUPS: dict[Table[Any], Callable[[Context, bytes, Any], None]] = {
+    BATCHED_EVENTS: open_batches.return_to_key,
     CLAIMS: claims.on_deleted,
     INCIDENT_MEMBERSHIPS: records.withdraw,
     NODE_RUNS: _stop_waiting,

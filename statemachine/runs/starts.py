@@ -11,6 +11,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.metrics import counters
 from konik.statemachine.plan.compiled import NodePlan, Plan, ThreadPlan
 from konik.statemachine.runs import ids, indexed_inputs, variables
+from konik.statemachine.runs.events import external_events
 from konik.statemachine.runs.wf_runs import Run, wake
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import set_timestamp
@@ -38,6 +39,10 @@ def start_wf_run(
     wf_run.status = RUNNING
     set_timestamp(wf_run.start_time, context.now_ms)
     run = Run(context, keys.wf_run(context.tenant, wf_run.id), wf_run, plan)
+    if plan.needs_start_arrival and version.EARLIER_EVENTS.is_in(wf_run.machine_version):
+        wf_run.start_arrival = context.next_arrival()
+        for name in plan.events_since_start:
+            external_events.drop_early(run, name)
     launch(run, new_thread(run, plan.entrypoint, ENTRYPOINT, None), inputs)
     if plan.spec.input_index.fields:
         indexed_inputs.update(run)

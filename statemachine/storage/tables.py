@@ -32,6 +32,7 @@ from konik.api.pb.ids_pb2 import (
 from konik.api.pb.incidents_pb2 import Incident
 from konik.api.pb.internal_pb2 import (
     AttemptRef,
+    BatchedEvent,
     BulkRepair,
     DeferredMessage,
     EventLoan,
@@ -113,6 +114,7 @@ QUEUED_EVENTS = Table(CorrelatedEvent)
 """The events of a queue after the earliest. They are not indexed."""
 EVENT_LOANS = Table(EventLoan)
 RUN_INPUTS = Table(RunInputs, keys.PART_INPUTS)
+BATCHED_EVENTS = Table(BatchedEvent, keys.PART_BATCHED_EVENT)
 KEPT_VALUES = Table(KeptValue, keys.PART_KEPT_VALUE)
 INACTIVE_THREAD_RUNS = Table(InactiveThreadRun, keys.PART_INACTIVE_THREAD_RUN)
 USER_TASK_RUNS = Table(UserTaskRun, keys.PART_USER_TASK_RUN)

@@ -54,7 +54,14 @@ CALLEES = {
     ),
     "Rate": Callee(r"\bRate", {"count": ("3", "9"), "per": ("{duration}",), "burst": ("2", "4"), "strict": ("True",)}),
     "Event": Callee(
-        "= Event", {"name": ('"other"',), "content": ("str | int",), "queue": ("1", "9"), "expires": ("{duration}",)}
+        "= Event",
+        {
+            "name": ('"other"',),
+            "content": ("str | int",),
+            "queue": ("1", "9"),
+            "expires": ("{duration}",),
+            "before_run": ("False",),
+        },
     ),
     "Event.wait": Callee(r"\.wait", {"key": _KEYS, "timeout": _TIME}),
     "Event.collect": Callee(

@@ -22,7 +22,8 @@ def _listed(reasons):
 IGNORED = _listed(
     {
         "they count log entries, and a move is one": "META SESSION SESSION_RESULT NodeRun.sequence NodeRun.turn "
-        "PendingInterrupt.turn CorrelatedEvent.arrival ExternalEventNodeRun.offered_arrival AttemptRef.place",
+        "PendingInterrupt.turn CorrelatedEvent.arrival ExternalEventNodeRun.offered_arrival AttemptRef.place "
+        "WfRun.start_arrival ExternalEventNodeRun.earliest_arrival",
         "they belong to the test's worker": "TICKET TICKET_PLACE",
         "they derive from the compared records, and name the versions of past steps": "INDEX COUNT METRIC_COUNT",
         "they point to timers, which are compared": "PART_TIMER",

@@ -1,7 +1,7 @@
 """`event.collect(…)`: a loop of waits on the event's queue.
 
-A batch is never interrupted. Once it has its first event, a deadline or an abort only ends it, and is raised at the
-next step. The code therefore gets every event that the run has taken.
+The engine recognises this shape (`statemachine/plan/batches.py`). If a failure cuts the batch short, it either ends the
+loop with a timeout, or returns the events to their queue.
 """
 
 import ast

@@ -153,6 +153,7 @@ def _interrupt(
             external_event_def_id={"name": event.name},
             handler_spec_name=thread.name,
             replies=replies,
+            drops_earlier=not event.before_run,
             concurrent=not pauses,
         )
     )

@@ -131,6 +131,8 @@ def _declaration(event: Event[Any]) -> str:
         parts.append(f"queue={event.queue}")
     if event.expires is not None:
         parts.append(f"expires={event.expires!r}")
+    if not event.before_run:
+        parts.append("before_run=False")
     return f"Event({', '.join(parts)})"
 
 
@@ -152,6 +154,7 @@ def take_event(
     define(event, node, to)
     waiting = Node()
     waiting.external_event.external_event_def_id.name = event.name
+    waiting.external_event.drops_earlier = not event.before_run
     step = to.step(event.name, waiting, node)
     to.argument(step, waiting.external_event.correlation_key, ir.call("str", to.code(key, node)), "str", maskable=True)
     _limit(step, timeout, node, to)

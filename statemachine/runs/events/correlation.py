@@ -59,6 +59,9 @@ def stop_waiting(context: Context, node_run: NodeRun) -> None:
 def _on_wait(context: Context, request: CorrelationWait) -> None:
     id = CorrelatedEventId(key=request.key, external_event_def_id=ExternalEventDefId(name=request.external_event_def))
     waiter = broadcasts.new_waiter(context, id, request.node_run_id)
+    waiter.earliest_arrival = earliest = request.earliest_arrival
+    if earliest and not routing.owns(context.txn, slots.of_wf_run(context.tenant, request.node_run_id.wf_run_id)):
+        waiter.earliest_arrival = keys.long(external_events.time_of(earliest))  # Two logs share only the time.
     context.txn.put(_waiter_key(context, request), waiter.SerializeToString(deterministic=True))
     event = _find(context, id)
     if event is None:

@@ -6,11 +6,11 @@ An event can be large and a run can have many, so each is changed in a transacti
 from collections.abc import Sequence
 
 from konik.api.pb.enums_pb2 import COMPLETED
-from konik.api.pb.external_event_pb2 import ExternalEvent
-from konik.api.pb.ids_pb2 import ExternalEventId
+from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent
+from konik.api.pb.ids_pb2 import ExternalEventId, NodeRunId
 from konik.statemachine import messages
 from konik.statemachine.context import Context, Reader
-from konik.statemachine.runs import dispatch
+from konik.statemachine.runs import dispatch, wf_runs
 from konik.statemachine.runs.events import external_events
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS, WF_RUNS, external_event_key, wf_run_key, wf_spec_key
@@ -27,6 +27,20 @@ def _on_drop(context: Context, dropped: ExternalEvent) -> None:
     if (event := context.load(EXTERNAL_EVENTS, key)) is not None and event.claimed:
         event.dropped_reason = dropped.dropped_reason
         context.save(EXTERNAL_EVENTS, key, event)
+
+
+def record_early(context: Context, event: CorrelatedEvent, waiter: NodeRunId) -> None:
+    """Shows in the waiter's run that its key has dropped an event from before that run."""
+    copy = external_events.addressed_copy(context, event, waiter)
+    copy.created_at.CopyFrom(event.created_at)
+    copy.claimed, copy.dropped_reason = True, external_events.TOO_EARLY
+    context.send(_on_early, copy)
+
+
+@messages.on("RecordEarlyEvent", ExternalEvent)
+def _on_early(context: Context, event: ExternalEvent) -> None:
+    if wf_runs.find(context, event.id.wf_run_id) is not None:
+        context.create(EXTERNAL_EVENTS, external_event_key(context.tenant, event.id), event)
 
 
 def give_back(context: Context, id: ExternalEventId) -> None:

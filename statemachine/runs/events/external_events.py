@@ -22,6 +22,8 @@ from konik.statemachine.storage.tables import (
 )
 from konik.statemachine.timing import timers
 
+TOO_EARLY = "it was sent before the run started"
+
 _SEQUENCE_BYTES = 20
 """The length of the key suffix that sorts unclaimed events by arrival (`Context.next_arrival`)."""
 _TIME_BYTES = 8
@@ -34,7 +36,10 @@ def wait_request(node_run: NodeRun) -> CorrelationWait:
     """Returns how a NodeRun identifies its wait to the correlation key."""
     waiting = node_run.external_event
     return CorrelationWait(
-        external_event_def=waiting.external_event_def_id.name, key=waiting.correlation_key, node_run_id=node_run.id
+        external_event_def=waiting.external_event_def_id.name,
+        key=waiting.correlation_key,
+        node_run_id=node_run.id,
+        earliest_arrival=waiting.earliest_arrival,
     )
 
 
@@ -61,16 +66,19 @@ def copies_for(context: Context, event: CorrelatedEvent, waiters: list[tuple[byt
     return copies
 
 
-def store(context: Context, event: ExternalEvent, *, expires: bool = True) -> None:
-    """Stores a new event. It stays until its retention expires or its WfRun is deleted, and can be claimed once."""
-    set_timestamp(event.created_at, context.now_ms)
+def store(context: Context, event: ExternalEvent, *, expires: bool = True, arrival: bytes = b"") -> None:
+    """Stores a new event. It stays until its retention expires or its WfRun is deleted, and can be claimed once.
+
+    An event that returns from a batch keeps its `arrival`.
+    """
+    set_timestamp(event.created_at, created_ms := time_of(arrival) if arrival else context.now_ms)
     event_key = external_event_key(context.tenant, event.id)
     context.create(EXTERNAL_EVENTS, event_key, event)
-    context.txn.put(_list_of(context, event) + context.next_arrival(), event.id.guid.encode())
+    context.txn.put(_list_of(context, event) + (arrival or context.next_arrival()), event.id.guid.encode())
     event_def = _def(context, event.id.external_event_def_id.name)
     if expires and event_def is not None and event_def.retention_policy.HasField("seconds_after_put"):
         due = context.now_ms + event_def.retention_policy.seconds_after_put * 1000
-        timers.start(context, due, event_key, Timer(event_retention=event.id, subject_created_ms=context.now_ms))
+        timers.start(context, due, event_key, Timer(event_retention=event.id, subject_created_ms=created_ms))
 
 
 class Unclaimed(NamedTuple):
@@ -162,6 +170,15 @@ def claim_as_interrupt(context: Context, event: ExternalEvent) -> None:
     _remove_from_list(context, event)
     event.claimed = True
     context.save(EXTERNAL_EVENTS, external_event_key(context.tenant, event.id), event)
+
+
+def drop_early(run: Run, name: str) -> None:
+    """Drops the events of this name that were sent to the id of a run that is just starting."""
+    unclaimed = _list_prefix(run.prefix, name, None, None)
+    for place, guid in list(run.context.txn.scan(unclaimed, keys.after(unclaimed))):
+        event = Unclaimed(b"", place, name, guid.decode()).load(run)
+        event.dropped_reason = TOO_EARLY
+        claim_as_interrupt(run.context, event)
 
 
 def unclaim(context: Context, event: ExternalEvent) -> None:

@@ -29,12 +29,12 @@ from typing import Final
 
 from konik.api.pb.external_event_pb2 import CorrelatedEvent
 from konik.api.pb.ids_pb2 import CorrelatedEventId, NodeRunId, WfRunId
-from konik.api.pb.internal_pb2 import EventOffer, EventOfferAnswer, EventQueue, Timer
+from konik.api.pb.internal_pb2 import BatchedEvent, CorrelationWaiter, EventOffer, EventOfferAnswer, EventQueue, Timer
 from konik.statemachine import messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.runs import deliveries
-from konik.statemachine.runs.events import broadcasts, external_events, guids, loans, offer_records, offers
+from konik.statemachine.runs.events import broadcasts, drops, external_events, guids, loans, offer_records, offers
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import (
@@ -47,6 +47,9 @@ from konik.statemachine.storage.tables import (
     event_queue_key,
 )
 from konik.statemachine.timing import timers
+
+ADVANCE: Final = messages.MessageKind("AdvanceEventQueue", CorrelatedEventId)
+RETURN: Final = messages.MessageKind("ReturnBatchedEvent", BatchedEvent)
 
 _FIRST_NUMBER: Final = 2**32
 """Leaves numbers for the events that return from the loans of an earlier queue of the key."""
@@ -130,6 +133,9 @@ def advance(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
     elif may_offer and (waiter := relative or context.txn.first(waiters, keys.after(waiters))) is not None:
         if broadcasts.applies(context, config):
             start_broadcast(context, head, queue)
+        elif _arrival(head) < CorrelationWaiter.FromString(waiter[1]).earliest_arrival:
+            drops.record_early(context, head, NodeRunId.FromString(waiter[1]))
+            pop(context, id, queue)
         else:
             context.txn.delete(waiter[0])
             _offer(context, queue, head, NodeRunId.FromString(waiter[1]))
@@ -139,6 +145,11 @@ def advance(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
             timers.start(context, expiry_ms, head_key, Timer(correlated_event_expiry=id, subject_created_ms=created_ms))
         queue.expiry_ms = expiry_ms
         context.save(EVENT_QUEUES, event_queue_key(context.tenant, id), queue)
+
+
+def _arrival(event: CorrelatedEvent) -> bytes:
+    """An event of version 2 has only its time."""
+    return event.arrival or keys.long(milliseconds(event.created_at))
 
 
 def adopt(context: Context, event: CorrelatedEvent) -> None:
@@ -218,7 +229,7 @@ def _remove_head(context: Context, id: CorrelatedEventId, queue: EventQueue) -> 
         context.save(CORRELATED_EVENTS, head_key, _event(context, id, queue, queue.first + 1))
         context.remove(*_place(context, id, queue, queue.first + 1))
         context.save(EVENT_QUEUES, queue_key, queue)
-        context.send(_on_advance, id)
+        context.send(ADVANCE, id)
     queue.first += 1
 
 
@@ -232,7 +243,7 @@ def start_broadcast(context: Context, head: CorrelatedEvent, queue: EventQueue) 
     _remove_head(context, head.id, queue)
     broadcasts.begin(context, head, queue)
     if queue.broadcast.next_waiter:
-        context.send(_on_advance, head.id)
+        context.send(ADVANCE, head.id)
 
 
 def _advance_broadcast(context: Context, id: CorrelatedEventId, queue: EventQueue) -> bool:
@@ -240,7 +251,7 @@ def _advance_broadcast(context: Context, id: CorrelatedEventId, queue: EventQueu
     if queue.broadcast.next_waiter:
         broadcasts.offer_batch(context, id, queue)
         if queue.broadcast.next_waiter:
-            context.send(_on_advance, id)
+            context.send(ADVANCE, id)
     if not broadcasts.is_decided(queue):
         return False
     offer, is_taken, holders = queue.broadcast.id, queue.broadcast.taken, queue.broadcast.holders
@@ -272,16 +283,26 @@ def _put_back(context: Context, event: CorrelatedEvent, queue: EventQueue) -> No
 
 
 def _on_loan_answer(context: Context, answer: EventOfferAnswer) -> None:
-    id, event = answer.id, loans.on_answer(context, answer)
-    if event is None:
-        return
+    if (event := loans.on_answer(context, answer)) is not None:
+        advance(context, answer.id, _take_back(context, event))
+
+
+@RETURN.on_receipt()
+def _on_return(context: Context, batched: BatchedEvent) -> None:
+    guids.retain(context, batched.event.id, batched.event.guid)
+    _take_back(context, batched.event)
+
+
+def _take_back(context: Context, event: CorrelatedEvent) -> EventQueue:
+    """The event was acknowledged, so it returns even to a full queue."""
+    id = event.id
     if (queue := find(context, id)) is not None and queue.offered_guid:
         _lend_head(context, id, queue)  # The returning event can then go before it.
     queue = _found_or_new(context, id)
     with broadcasts.set_aside(context, id, queue):
         _put_back(context, event, queue)
     context.save(EVENT_QUEUES, event_queue_key(context.tenant, id), queue)
-    advance(context, id, queue)
+    return queue
 
 
 @broadcasts.ANSWER.on_receipt()
@@ -315,7 +336,7 @@ def _offer(context: Context, queue: EventQueue, head: CorrelatedEvent, to: NodeR
     context.send(offers.OFFER, offer)
 
 
-@messages.on("AdvanceEventQueue", CorrelatedEventId)
+@ADVANCE.on_receipt()
 def _on_advance(context: Context, id: CorrelatedEventId) -> None:
     if (queue := find(context, id)) is not None:
         advance(context, id, queue)

@@ -15,6 +15,7 @@ TREATMENTS = {
     "Keys and claims repeat their permits (runs/permits/sweeps.py).": "AcquirePermit GrantPermit UpdatePermit",
     "Their jobs fail (commands/reviews/jobs.py).": """
         RunBatchOfBulkJob RecordBatchOfBulkJob RecordOutcomeOfIncidentAction""",
+    "Nothing waits for it. It is lost like an event from a client.": "ReturnBatchedEvent RecordEarlyEvent",
     "The attempt ends by its timeout.": "TryLostAttemptAgain",
     "Nothing waits for it. The key keeps taking that id for a repetition.": "ReleaseEventGuid",
     "Nothing waits for it. It is lost like the command that has sent it.": "StartMigration ReopenLimitKey",

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Protocol
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
-from konik.api.pb.node_run_pb2 import Failure, LogLine
+from konik.api.pb.node_run_pb2 import Failure, LogLine, NodeRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import FailureEdge
 from konik.statemachine.plan.clauses import Clauses
@@ -73,6 +73,12 @@ def is_caught(plan: Plan, thread_spec: str, node: str, failure: Failure) -> bool
 def gives_way(step: NodePlan) -> bool:
     """Returns whether the step's failure only ends a batch of events, so that `clause_for` applies after it too."""
     return step.node.external_event.gives_way
+
+
+def failed_step(plan: Plan, thread_spec: str, step: NodePlan, node_run: NodeRun) -> NodePlan:
+    """Returns the step at which a failure is caught or rescued. For a batch that has returned, it is the first wait."""
+    batch = plan.batches[thread_spec].get(step.name) if node_run.external_event.returned_batch else None
+    return step if batch is None else plan.threads[thread_spec].nodes[batch.first]
 
 
 def clause_for(clauses: Clauses, step: NodePlan, failure: Failure, *, is_cleanup: bool) -> str | None:

@@ -12,7 +12,7 @@ from functools import partial
 from konik.api.pb.node_run_pb2 import Continuation, LogLine, NodeRun, Repair
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python.live import blocks, kept, node_runs, transitions
+from konik.statemachine.engines.python.live import batches, blocks, kept, node_runs, transitions
 from konik.statemachine.engines.python.live.evaluation import WARNING
 from konik.statemachine.engines.python.live.recomputation import Recomputation
 from konik.statemachine.engines.python.live.steps import task
@@ -37,6 +37,7 @@ def follow(at: At) -> None:
 def repeat(at: At) -> None:
     """Starts a failed step again. A task stays the same call, unless a variable was set that changes its inputs."""
     run, thread, computed_at = at.run, at.thread, at.node_run.sequence
+    at.plan = batches.failed_step(at)
     with suppress(*failures.NODE_ERRORS):  # The step itself will fail.
         if not blocks.may_start(run, thread, at.plan):
             waiting = Continuation(node_name=at.plan.name, computed_at=computed_at, awaits_permits=True, repeats=True)

@@ -54,7 +54,7 @@ def may_move(at: At) -> bool:
     handler has made true goes before its own timeout, which is later than the handler's turn.
     """
     is_urgent = abort.due_at(at) is not None or (at.plan.kind == "wait_for_condition" and _beats_timeout(at))
-    is_racing = at.plan.kind == "external_event" or races.is_overdue_sleep(at) or races.overdue_limit_ms(at)
+    is_racing = at.plan.kind == "external_event" or races.takes_turn(at) or races.overdue_limit_ms(at)
     if not is_urgent and is_racing and races.is_undecided(at):
         turns.record(at, at.node_run.turn)
         offers.hold(at.run, at.node_run)

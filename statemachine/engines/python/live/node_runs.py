@@ -6,6 +6,7 @@ from konik.api.pb.node_run_pb2 import Failure, NodeRun
 from konik.statemachine import limits
 from konik.statemachine.engines.python.live import external_events
 from konik.statemachine.runs import failures
+from konik.statemachine.runs.events import open_batches
 from konik.statemachine.runs.incidents import compensations
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
@@ -63,9 +64,20 @@ def _end(at: At, failure: Failure | None) -> None:
     if (due := due_ms(at.node_run)) is not None:
         timers.stop(at.run.context, max(due, 0), timer_owner(at))
     if at.plan.kind == "external_event":
+        if at.plan.node.external_event.gives_way and at.node_run.status != COMPLETED:
+            _end_batch(at, failure)
         external_events.stop_waiting(at)
     if at.plan.node.compensates:
         _record_compensation(at, failure)
+
+
+def _end_batch(at: At, failure: Failure | None) -> None:
+    """Without a failure, a repair has ended the wait, and decides what the code has."""
+    if failure is None or at.run.wf_run.HasField("rewind"):
+        open_batches.close(at)
+    elif open_batches.size(at):
+        open_batches.give_back(at)
+        at.node_run.external_event.returned_batch = True
 
 
 def _record_compensation(at: At, failure: Failure | None) -> None:

@@ -5,7 +5,7 @@ other waits have offered theirs. A key in another partition takes longer, so it 
 keep their order, so its offer comes before the confirmation.
 
 A switch can start a race as of an earlier time. Its sleeps and time limits that are already over take turns too, by
-their due times.
+their due times. So does a sleep of no time.
 
 A handler does not hold a child workflow. But if it holds a thread that has already beaten the child, the child's waits
 take no events until that thread has moved.
@@ -23,6 +23,7 @@ from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.events import external_events, remote_waits
 from konik.statemachine.runs.node_type import At, at_node, current_node
 from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 
 _MAY_TAKE_EVENTS = frozenset(("external_event", "start_multiple_threads", "wait_for_child_wf"))
@@ -37,7 +38,26 @@ def has_rivals(at: At, arrival: bytes) -> bool:
     return has_any and version.ORDERED_TURNS.is_active(at.run.context.txn)
 
 
-def is_overdue_sleep(at: At) -> bool:
+def takes_turn(at: At) -> bool:
+    """Returns whether the node is a sleep that was over when it began, and so must let earlier events go first."""
+    if _is_overdue_sleep(at):
+        return True
+    if at.plan.kind != "sleep" or milliseconds(at.node_run.sleep.maturation_time) > milliseconds(
+        at.node_run.arrival_time
+    ):
+        return False
+    return any(_takers(at.run, race) for race in _races_of(at)) and version.POLLING_RACES.is_active(at.run.context.txn)
+
+
+def turn_of_sleep(at: At) -> bytes:
+    """A sleep of no time is last in its millisecond, because the arrivals of two partitions have no finer order."""
+    due_ms = milliseconds(at.node_run.sleep.maturation_time)
+    if _is_overdue_sleep(at):
+        return turns.at_time(at.run, due_ms)
+    return keys.long(due_ms) + b"\xff" + at.run.context.next_arrival()
+
+
+def _is_overdue_sleep(at: At) -> bool:
     """Returns whether a switch has started this branch after the end of its sleep."""
     began_ms, due_ms = milliseconds(at.node_run.arrival_time), milliseconds(at.node_run.sleep.maturation_time)
     return bool(at.run.wf_run.switch_position) and began_ms < due_ms <= milliseconds(at.thread.start_time)
@@ -68,7 +88,7 @@ def on_wait_began(at: At) -> None:
     """Asks a key in another partition to confirm the wait, if another branch may take an event or be overdue."""
     run = at.run
     races = _races_of(at) if remote_waits.is_open(run.context, at.node_run) else []
-    is_contested = any(at.waited_ms or _takers(run, race) > 1 for race in races)
+    is_contested = any(at.waited_ms or _takers(run, race) > 1 or _may_poll(run, race) for race in races)
     if is_contested and version.ORDERED_TURNS.is_active(run.context.txn):
         wakeups.add(run, _of(wakeups.UNCONFIRMED, races[-1]), at.thread.number)
         run.context.send(remote_waits.CONFIRM, external_events.wait_request(at.node_run))
@@ -162,6 +182,13 @@ def _group(run: Run, node_run: NodeRun) -> ThreadGroup:
 
 def _may_take_events(run: Run, thread_spec: str) -> bool:
     return not _MAY_TAKE_EVENTS.isdisjoint(run.plan.threads[thread_spec].kinds)
+
+
+def _may_poll(run: Run, race: NodeRun) -> bool:
+    """Returns whether a branch has a sleep that can be over at once."""
+    nodes = (node for each in _group(run, race).branches for node in run.plan.threads[each].nodes.values())
+    has_any = any(each.kind == "sleep" and each.node.sleep.raw_seconds.literal_value.int <= 0 for each in nodes)
+    return has_any and version.POLLING_RACES.is_active(run.context.txn)
 
 
 def _takers(run: Run, race: NodeRun) -> int:

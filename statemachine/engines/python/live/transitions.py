@@ -11,6 +11,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.live import (
     backlog,
+    batches,
     blocks,
     kept,
     migration,
@@ -48,6 +49,8 @@ def leave(at: At, output: VariableValue | None) -> None:
         clause = _clause_for_pending(at)
     waited_ms = _time_before_switch(at) if at.plan.kind == "entrypoint" else 0
     _continue_at(at.run, at.thread, at.plan.edges[0].sink, output, None, clause, waited_ms)
+    if at.plan.kind == "external_event":
+        batches.on_left(at)
 
 
 def _time_before_switch(at: At) -> int:
@@ -76,7 +79,7 @@ def _clause_for_pending(at: At) -> str | None:
 def recover(at: At) -> bool:
     """Continues after a node that has failed. Returns False if no failure edge matches."""
     failure = at.node_run.failures[-1]
-    sink = _failure_sink(at.run, at.thread, at.plan, failure)
+    sink = _failure_sink(at.run, at.thread, batches.failed_step(at), failure)
     if sink is None:
         return False
     catch(at, sink)
@@ -110,12 +113,14 @@ def catch(at: At, sink: str) -> None:
     if at.thread.number == 0 and at.run.wf_run.aborted_handlers:
         at.run.wf_run.ClearField("aborted_handlers")
         at.run.save()
-    ends_batch = flow.gives_way(at.plan) and handler_failures.is_pending(at.run, at.thread)
+    ends_batch = flow.gives_way(batches.failed_step(at)) and handler_failures.is_pending(at.run, at.thread)
     _continue_at(at.run, at.thread, sink, None, caught, _clause_for_pending(at) if ends_batch else None)
 
 
 def fail(at: At, failure: Failure) -> None:
     """Records the node's failure. If it is the thread's pending failure, that has now been raised."""
+    if flow.gives_way(at.plan):
+        failure = batches.outcome(at, failure)
     was_pending = failure == at.thread.pending_failure
     node_runs.fail(at, failure)
     if was_pending:

@@ -263,6 +263,8 @@ class Tracer:
     def _leave(self, record: PastStep, cursor: TraceCursor, turn: Turn) -> tuple[str, int] | None:
         """Moves the cursor to what follows its step. Returns the clause that is to catch a handler's failure."""
         step, node = history.record(self.run, record.thread, cursor.position), self.node(cursor)
+        node = flow.failed_step(self.plan, cursor.thread_spec, node, step.node_run)
+        cursor.node = node.name
         self.host.has_result = node.kind in ("task", "wait_for_child_wf")
         cursor.state = BEFORE_STEP
         clause = None

@@ -130,12 +130,12 @@ def due_at(at: At) -> Failure | None:
     A thread or child workflow that reaches its EXIT has done its work. Its parent gets the result and can compensate
     it, so the parent's abort is not raised there. `discarding.py` has the exceptions. A restart has no result.
 
-    A wait inside a batch of events times out instead, so that the code gets the events that were already taken.
+    A wait inside a batch of events times out instead, and `batches.py` decides what becomes of the batch.
     """
     thread = at.thread
     if not thread.HasField("pending_failure") or at.plan.kind == "entrypoint" or is_cleanup(at):
         return None
-    if at.plan.node.external_event.gives_way:
+    if at.plan.node.external_event.gives_way and not at.node_run.external_event.returned_batch:
         return failures.not_in_time(at.plan.node)
     if at.plan.kind == "exit" and thread.aborted_by_parent and _is_abort(thread.pending_failure):
         return thread.pending_failure if at.plan.node.exit.HasField("restart") else None

@@ -6,12 +6,12 @@ from konik.api.pb.enums_pb2 import HALTED, TASK_RUNNING
 from konik.api.pb.user_task_pb2 import CANCELLED, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, messages, version
-from konik.statemachine.engines.python.live import external_events, node_runs, races, turns, wakeups
+from konik.statemachine.engines.python.live import batches, external_events, node_runs, races, turns, wakeups
 from konik.statemachine.engines.python.live.control import abort
 from konik.statemachine.engines.python.live.evaluation import evaluator
 from konik.statemachine.engines.python.live.steps.step import StepType
 from konik.statemachine.programs.codec import times
-from konik.statemachine.runs import user_tasks
+from konik.statemachine.runs import user_tasks, wf_runs
 from konik.statemachine.runs.events import external_events as events
 from konik.statemachine.runs.events import remote_waits
 from konik.statemachine.runs.node_type import At
@@ -22,6 +22,7 @@ from konik.statemachine.runs.nodes.user_task import USER_TASK_NODE
 from konik.statemachine.runs.tasks import attempts, task_runs
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import TERMINAL
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.expressions.evaluate import condition
@@ -60,16 +61,27 @@ def _has_slept(at: At) -> bool:
     sleep = at.node_run.sleep
     if _is_overruled(at) or milliseconds(sleep.maturation_time) > min(at.run.now_ms, _cutoff_ms(at)):
         return False
-    if not sleep.matured and races.is_overdue_sleep(at):
+    if not sleep.matured and races.takes_turn(at):
         sleep.matured = True  # So it asks for its turn only once.
-        turns.record(at, turns.at_time(at.run, milliseconds(sleep.maturation_time)))
+        turns.record(at, races.turn_of_sleep(at))
         turns.request(at)
         return False
     sleep.matured = True
     return True
 
 
+def _earliest_arrival(at: At) -> bytes:
+    """An awaited child workflow is part of its parent's run, as an inlined function is."""
+    if not at.plan.node.external_event.drops_earlier:
+        return b""
+    run = at.run
+    while (parent := wf_runs.awaiting_parent(run)) is not None:
+        run = parent
+    return run.wf_run.start_arrival or keys.long(milliseconds(run.wf_run.start_time))
+
+
 def _expect_event(at: At) -> None:
+    at.node_run.external_event.earliest_arrival = _earliest_arrival(at)
     try:
         EXTERNAL_EVENT_NODE.arrive(at)
     finally:
@@ -122,7 +134,9 @@ def _claim_event(at: At) -> bool:
         turns.record(at, found.arrival)
         turns.request(at)
         return False
+    batches.require_time(at)
     at.work = events.claim(at.run, at.node_run, found)
+    batches.on_taken(at, found.arrival)
     return True
 
 

@@ -1,0 +1,116 @@
+"""The calls of `Event.collect` in a thread, and whether the code after one can process its batch despite a failure.
+
+The compiler writes a first wait, and then a loop around a wait that `gives_way`. In doubt the answer is no: the batch
+then returns to its queue, which loses nothing.
+"""
+
+from collections.abc import Callable, Collection, Iterator
+from functools import cached_property
+from itertools import takewhile
+from typing import Any
+
+from konik.api.pb.wf_spec_pb2 import FailureEdge, ThreadSpec
+from konik.statemachine.plan.clauses import Clauses, is_finally
+from konik.statemachine.plan.dataflow import Dataflow, lists_in, names_in, programs_of
+
+
+class Batch:
+    """One call of `collect`. `first` and `later` are the names of its two waits."""
+
+    def __init__(self, thread: ThreadSpec, clauses: Clauses, first: str, later: str) -> None:
+        self._nodes, self._clauses, self.first, self.later = thread.nodes, clauses, first, later
+
+    @cached_property
+    def _following(self) -> list[str]:
+        return sorted(self._clauses.following(self._nodes[self.later].failure_edges[0].sink_node_name))
+
+    @cached_property
+    def next_steps(self) -> list[str]:
+        """The steps at which a failure that is pending after the batch can be raised."""
+        nodes = self._nodes
+        return [each for each in self._following if not nodes[each].HasField("nop") and not nodes[each].shielded]
+
+    @cached_property
+    def _holders(self) -> set[str]:
+        """The names that have all events of the batch by then."""
+        found = set(names_in(self._code(self._nodes[self.later].outgoing_edges[0].sink_node_name)))
+        statements, count = list(lists_in([self._code(each) for each in self._following])), 0
+        while count < len(found):
+            count = len(found)
+            for statement in statements:
+                match statement:
+                    case ["assign", target, value] | ["method", target, "append" | "extend", [value], _]:
+                        if _is_whole(value, found):
+                            found.update(names_in([target[:2]]))
+        return found
+
+    def time_limits(self) -> Iterator[tuple[str, Any]]:
+        """Yields the clause of each enclosing `timeout`, innermost first, and the test on which it re-raises."""
+        for edge in self._clauses.around(self.first):
+            if edge.classes == ["DeadlineReached"]:
+                tests = (each[1] for each in self._code(edge.sink_node_name) if each[0] == "if")
+                yield edge.sink_node_name, next(tests, None)
+
+    def is_read_in_finally(self) -> bool:
+        """Returns whether a `finally` clause around the call reads the batch."""
+        return any(self._is_read_in(each) for each in self._clauses.edges(self.first) if is_finally(each))
+
+    def is_read_after(self, node: str, classes: Collection[str], dataflow: Callable[[], Dataflow | None]) -> bool:
+        """Returns whether the batch is read after the node has failed with these classes."""
+        for edge in self._clauses.edges(node):
+            if is_finally(edge):
+                if self._is_read_in(edge):
+                    return True
+            elif not edge.only_if and (not edge.classes or any(each in classes for each in edge.classes)):
+                return (flow := dataflow()) is not None and not self._holders.isdisjoint(flow.live(edge.sink_node_name))
+        return False
+
+    def _is_read_in(self, clause: FailureEdge) -> bool:
+        """The liveness of a `finally` clause would include the code after it, which a failure does not reach."""
+        pending, seen = [clause.sink_node_name], set[str]()
+        while pending:
+            node = self._nodes[name := pending.pop()]
+            if name not in seen and (node.HasField("nop") or node.shielded):
+                seen.add(name)
+                inside = list(takewhile(lambda each: not _ends_finally(each), code := self._code(name)))
+                if not self._holders.isdisjoint(names_in(inside)):
+                    return True
+                if len(inside) == len(code):
+                    pending += (edge.sink_node_name for edge in node.outgoing_edges)
+        return False
+
+    def _code(self, name: str) -> list[Any]:
+        """Returns the statements of a program, or the arguments of a step."""
+        programs = list(programs_of(self._nodes[name]))
+        return programs[0] if self._nodes[name].nop.program else programs
+
+
+def batches_of(thread: ThreadSpec, clauses: Clauses) -> dict[str, Batch]:
+    """Returns the thread's batches by the names of both their waits."""
+    waits = {name: node for name, node in sorted(thread.nodes.items()) if node.HasField("external_event")}
+    later = {name for name, node in waits.items() if node.external_event.gives_way and node.failure_edges}
+    found = {}
+    for first in sorted(waits.keys() - later) if later else ():
+        name = first
+        for _ in range(3):  # The program that starts the list, the head of the loop, and its wait.
+            name = next((edge.sink_node_name for edge in thread.nodes[name].outgoing_edges), name)
+        if name in later:
+            found[first] = found[name] = Batch(thread, clauses, first, name)
+    return found
+
+
+def _is_whole(value: Any, holders: set[str]) -> bool:
+    """Returns whether the value has everything that one of the names has."""
+    match value:
+        case ["var", name]:
+            return name in holders
+        case ["inplace" | "binary", "+", *parts] | ["call", "list" | "sorted" | "tuple", parts, _]:
+            return any(_is_whole(each, holders) for each in parts)
+    return False
+
+
+def _ends_finally(statement: Any) -> bool:
+    match statement:
+        case ["if", ["compare", "==", _, -1], [*_, ["raise", ["var", _]]], []]:
+            return True
+    return False

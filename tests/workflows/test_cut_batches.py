@@ -1,0 +1,179 @@
+"""A batch that is cut short reaches code that can process it, or returns to its queue in order."""
+
+from contextlib import suppress
+from datetime import timedelta
+
+import pytest
+
+from konik.sdk import Aborted, Event, first, interrupt, parallel, sleep, task, timeout, workflow
+from konik.testing import Cluster
+from tests.samples import sample
+
+MINUTE, HOUR = timedelta(minutes=1), timedelta(hours=1)
+row, poke = Event("row", str, queue=100), Event("poke", int)
+
+
+@task
+def store(rows: list[str]) -> None: ...
+
+
+@workflow
+def drains() -> None:
+    store(row.collect("k", quiet=HOUR))
+
+
+@workflow
+def fetches() -> list[str]:
+    return row.collect("k", quiet=HOUR)
+
+
+@workflow
+def loses() -> None:
+    first(drains, lambda: sleep(MINUTE))
+
+
+@workflow
+def loses_result() -> None:
+    first(fetches, lambda: sleep(MINUTE))
+
+
+@workflow(keep_steps=10)
+def loops() -> None:
+    @interrupt(poke)
+    def fail(number: int) -> None:
+        row.wait("other", timeout=timedelta())
+
+    count = 0
+    while True:
+        try:
+            rows = row.collect("k", quiet=HOUR)
+        except TimeoutError:
+            continue
+        count += len(rows)
+        store(rows)
+
+
+@workflow
+def stores_inside() -> None:
+    with suppress(TimeoutError), timeout(MINUTE):
+        for each in row.collect("k", quiet=HOUR):
+            store([each])
+
+
+@workflow(deadline=MINUTE)
+def outer_deadline() -> None:
+    with timeout(2 * MINUTE):
+        rows = row.collect("k", quiet=HOUR)
+    store(rows)
+
+
+@workflow
+def branches() -> None:
+    with timeout(MINUTE), parallel():
+        store(row.collect("k", quiet=HOUR))
+        sleep(HOUR)
+
+
+@workflow
+def cleans_up() -> None:
+    try:
+        rows = row.collect("k", quiet=HOUR)
+    finally:
+        store([])
+    store(rows)
+
+
+@workflow(deadline=HOUR)
+def stores_after() -> None:
+    with timeout(MINUTE):
+        rows = row.collect("k", quiet=HOUR)
+    with timeout(MINUTE):
+        store(rows)
+
+
+@workflow
+def stores_in_except() -> None:
+    rows: list[str] = []
+    try:
+        with timeout(MINUTE):
+            rows += row.collect("k", quiet=HOUR)
+            sleep(HOUR)
+    except (Aborted, TimeoutError):
+        store(rows)
+
+
+def stored(cluster):
+    return [each for call in cluster.calls if call[0] == "store" for each in call[1]]
+
+
+def cut(cluster, run, how):
+    if how == "poke":
+        cluster.interrupt(run, poke, 0)
+    elif how != "time":
+        getattr(cluster, how)(run)
+    cluster.skip(2 * MINUTE)
+
+
+RETURNED = [(loses, "time"), (loops, "poke"), (drains, "abort"), (drains, "terminate"), (cleans_up, "abort")]
+RETURNED += [(each, "time") for each in (loses_result, stores_inside, outer_deadline, branches)]
+KEPT = [(stores_after, "time"), (stores_in_except, "time"), (stores_in_except, "abort")]
+
+
+@pytest.mark.parametrize(
+    ("flow", "how"), sample(RETURNED + KEPT, every=3), ids=lambda each: getattr(each, "name", each)
+)
+def test_each_event_is_stored_once_and_in_order(flow, how):
+    sent = list("abcdefghijklm")
+    cluster = Cluster(flow, drains)
+    run = cluster.start(flow)
+    for each in sent:
+        cluster.send(row, "k", each)
+    cut(cluster, run, how)
+    assert stored(cluster) == (sent if (flow, how) in KEPT else [])
+    cluster.send(row, "k", "z")
+    cluster.start(drains)
+    cluster.skip(2 * HOUR)
+    assert stored(cluster) == [*sent, "z"]
+
+
+def test_events_that_were_sent_to_the_run_return_to_it():
+    cluster = Cluster(loops)
+    run = cluster.start(loops.options(id="r").with_event(row, "a"))
+    cluster.interrupt(run, row, "b")
+    cluster.send(row, "k", "c")
+    for _ in range(2):
+        cut(cluster, run, "poke")
+    cluster.skip(HOUR)
+    assert stored(cluster) == ["a", "b", "c"]
+
+
+def test_a_batch_that_fills_during_a_pause_returns_if_its_time_is_over():
+    @workflow(deadline=MINUTE)
+    def pairs() -> None:
+        store(row.collect("k", up_to=2, quiet=HOUR))
+
+    cluster = Cluster(pairs)
+    run = cluster.start(pairs)
+    cluster.send(row, "k", "a")
+    cluster.pause(run)
+    cluster.send(row, "k", "b")
+    cluster.skip(HOUR)
+    cluster.start(pairs)
+    assert stored(cluster) == ["a", "b"]
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize(("count", "size"), [(1_500, 4), (15, 900_000)])
+def test_a_large_batch_returns(count, size):
+    @workflow
+    def counts() -> list[int]:
+        return [int(each[:4]) for each in row.collect("k", up_to=2_000, quiet=HOUR)]
+
+    cluster = Cluster(counts)
+    run = cluster.start(counts)
+    for number in range(count):
+        cluster.send(row, "k", str(number).ljust(size))
+    cluster.terminate(run)
+    run = cluster.start(counts)
+    cluster.skip(2 * HOUR)
+    assert run.result == list(range(count))

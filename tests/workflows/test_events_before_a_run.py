@@ -1,0 +1,108 @@
+"""With `before_run=False`, a run drops the events that were sent before it started."""
+
+from datetime import timedelta
+
+import pytest
+
+from konik.api.pb.queries_pb2 import ExternalEventList, ListExternalEventsRequest
+from konik.sdk import Event, WorkflowError, first, interrupt, restart, sleep, spawn, task, workflow
+from konik.testing import Cluster
+from tests.samples import sample
+
+DAY = timedelta(days=1)
+cancelled = Event("cancelled", str, queue=10, before_run=False)
+
+
+@task
+def note(text: str) -> None: ...
+
+
+@workflow
+def waits() -> None:
+    sleep(DAY)
+    note(cancelled.wait("ada", timeout=timedelta()))
+
+
+@workflow
+def collects() -> None:
+    sleep(DAY)
+    note("".join(cancelled.collect("ada")))
+
+
+@workflow
+def races() -> None:
+    sleep(DAY)
+    note(str(first(lambda: cancelled.wait("ada"), lambda: sleep(timedelta()))))
+
+
+@workflow
+def restarts(is_first: bool = True) -> None:
+    if is_first:
+        sleep(DAY)
+        restart(False)
+    note(cancelled.wait("ada"))
+
+
+@workflow
+def calls() -> None:
+    sleep(DAY)
+    waits()
+
+
+@workflow
+def spawns() -> None:
+    sleep(DAY)
+    spawn(waits)
+
+
+@workflow
+def handles() -> None:
+    @interrupt(cancelled)
+    def on_cancel(text: str) -> None:
+        note(text)
+
+    sleep(DAY)
+
+
+def dropped(cluster, run):
+    listed = cluster.engine.get("ListExternalEvents", ListExternalEventsRequest(wf_run_id=run.id), ExternalEventList)
+    return [each.content.str for each in listed.results if each.dropped_reason == "it was sent before the run started"]
+
+
+@pytest.mark.parametrize("flow", sample([races, waits, collects, restarts, calls], every=2), ids=lambda flow: flow.name)
+def test_only_an_event_since_the_start_counts(flow):
+    cluster = Cluster(flow)
+    for text in ("older", "old"):
+        cluster.send(cancelled, "ada", text)
+    run = cluster.start(flow)
+    cluster.send(cancelled, "ada", "new")
+    cluster.skip(3 * DAY)
+    assert cluster.calls == [("note", "new")]
+    assert sorted(dropped(cluster, run)) == ([] if flow is calls else ["old", "older"])
+
+
+def test_a_spawned_run_counts_from_its_own_start():
+    cluster = Cluster(spawns)
+    cluster.start(spawns)
+    for text in ("old", "new"):
+        cluster.send(cancelled, "ada", text)
+        cluster.skip(1.5 * DAY)
+    assert cluster.calls == [("note", "new")]
+
+
+@pytest.mark.parametrize("flow", [handles, waits])
+def test_an_event_for_the_id_counts_only_if_it_comes_with_the_start_or_later(flow):
+    @workflow
+    def sends() -> None:
+        cancelled.interrupt("ada", "old")
+
+    cluster = Cluster(flow, sends)
+    cluster.start(sends)
+    run = cluster.start(flow.options(id="ada").with_event(cancelled, "new"))
+    cluster.skip(2 * DAY)
+    assert (cluster.calls, dropped(cluster, run)) == ([("note", "new")], ["old"])
+
+
+def test_it_needs_a_queue():
+    with pytest.raises(WorkflowError, match="Add queue"):
+        Event("cancelled", str, before_run=False)
