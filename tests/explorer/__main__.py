@@ -9,7 +9,7 @@ python -m tests.explorer --replay "Script([Wait()], [Start(), Pause(), Send('a')
 import argparse
 import sys
 
-from tests.explorer import bounds, campaigns, clusters, failure_holds, permits, scripts, switches, variants
+from tests.explorer import bounds, campaigns, clusters, exchanges, failure_holds, permits, scripts, switches, variants
 
 CLUSTERS = {each.__name__: each for each in (clusters.OnePartition, clusters.TwoPartitions, clusters.SmallBatches)}
 CLUSTERS["Holding"] = failure_holds.Holding
@@ -30,6 +30,7 @@ def _arguments():
     parser.add_argument("--switches", action="store_true", help="in place of --repairs: also deploy from now on")
     parser.add_argument("--limits", action="store_true", help="with --size or --seeds: add locks and limited tasks")
     parser.add_argument("--variants", action="store_true", help="with --size or --seeds: add those of variants.py")
+    parser.add_argument("--exchanges", action="store_true", help="with --size or --seeds: add those of exchanges.py")
     parser.add_argument("--rule", default="", help="print only the violations of rules whose names contain this")
     parser.add_argument("--processes", type=int, default=2)
     return parser.parse_args()
@@ -50,6 +51,7 @@ def main():
         print(script.described())
         return bool(script.replay()[1])
     parts = [variants.Varied(each) if given.variants else each for each in _parts(given)]
+    parts = [exchanges.Exchanging(each) if given.exchanges else each for each in parts]
     parts = [permits.Limited(each) if given.limits else each for each in parts]
     parts = [campaigns.Repaired(each) if given.repairs else each for each in parts]
     parts = [switches.Switched(each) if given.switches else each for each in parts]

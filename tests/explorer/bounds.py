@@ -5,6 +5,7 @@ from math import ceil
 from tests.campaigns import FIRST_SEED, sized
 from tests.explorer.campaigns import Exhaustive, Repaired, Sampled
 from tests.explorer.clusters import SmallBatches, TwoPartitions
+from tests.explorer.exchanges import Exchanging
 from tests.explorer.failure_holds import Holding
 from tests.explorer.mixed import Mixed
 from tests.explorer.permits import Limited
@@ -36,6 +37,7 @@ GATE = (
     Repaired(Sampled(range(50, 52), walks=4)),
     Limited(Sampled(range(60, 62), walks=4)),
     Varied(Sampled(range(70, 72), walks=4)),
+    Exchanging(Sampled(range(90, 92), walks=4)),
     Mixed(range(2), Holding, size=4, length=14, walks=3),
     Switched(Sampled(range(80, 82), size=4, walks=3)),
 )
@@ -79,6 +81,11 @@ THOROUGH = (
     Varied(Sampled(_seeds(80, 100), Holding)),
     Repaired(Varied(Sampled(_seeds(100, 120)))),
     Limited(Varied(Sampled(_seeds(120, 135)))),
+    Exchanging(Sampled(_seeds(0, 80))),
+    Exchanging(Sampled(_seeds(80, 110), TwoPartitions)),
+    Exchanging(Sampled(_seeds(110, 130), SmallBatches)),
+    Exchanging(Sampled(_seeds(130, 150), Holding)),
+    Repaired(Exchanging(Sampled(_seeds(150, 170)))),
     Mixed(_seeds(0, 100), Holding, size=4, length=14, walks=6),
     Switched(_share(Exhaustive(size=1, depth=2), one_in=2)),
     Switched(Sampled(_seeds(900, 940), walks=6)),

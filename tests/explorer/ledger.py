@@ -3,6 +3,7 @@
 The laws see nothing else of a history. Two histories with equal ledgers and equal states therefore have equal futures.
 """
 
+from itertools import takewhile
 from typing import NamedTuple
 
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, HALTED
@@ -15,6 +16,7 @@ from konik.sdk import from_value
 from konik.sdk.language.task_context import TaskContext
 from tests.explorer.abandonment import Abandonment, Part
 from tests.explorer.constructs import Child, Deadline, OnInterrupt, Restart, RetriedTask, Timeout
+from tests.explorer.exchanges import Collect, Spawn
 from tests.explorer.library import BACKOFF_S
 from tests.explorer.programs import Program, Site
 
@@ -100,7 +102,7 @@ class Step(NamedTuple):
     started_ms: int
     outcome: Outcome | None
     work: bytes
-    """The id of its task or form, or the kind of answer to its event."""
+    """The id of its task or form, the kind of answer to its event, or the event that it has added to a batch."""
     was_held: bool = False
     held_until_ms: int | None = None
     """Set while its failure is held."""
@@ -250,6 +252,14 @@ class Ledger(NamedTuple):
         """An event for the run does not reach its children."""
         waits = [each for each in self.open_steps if each.kind == "external_event"]
         return [each for each in waits if each.site.construct.event == event and (event != "own" or not each.thread[0])]
+
+    def batch_before(self, step):
+        """The events that a `Collect` had taken when it began this wait."""
+        earlier = [
+            e for e in self.steps if (e.thread, e.site) == (step.thread, step.site) and e.position < step.position
+        ]
+        taken = takewhile(lambda each: each.outcome == OK and each.kind == "external_event", reversed(earlier))
+        return [each.work.decode() for each in taken]
 
     def attempts_of(self, call):
         return [each for each in self.attempts if each.call == call]
@@ -432,13 +442,16 @@ class _Reader:
             if kind == "exit" and not node.HasField("end_time"):
                 self.is_restarting |= self._program.site_of(node) in self._program.find(Restart)
             if node.run_child_wf.HasField("child_wf_run_id") and not failures:
-                self._read_child(node, cluster)
+                if not self._program.site_of(node).is_a(Spawn):
+                    self._read_child(node, cluster)
             elif kind in STEPS or failures:
                 site, thread = self._program.site_of(node), node.id.thread_run_number
                 if kind == "task" and "compensate" in node.node_name:
                     kind, site = "compensation", None  # All compensations of one task share a graph node.
                 work = node.user_task.user_task_run_id if kind == "user_task" else node.task.task_run_id
                 work = (node.send_event.WhichOneof("answer") or "").encode() or work.SerializeToString()
+                if kind == "external_event" and site.is_a(Collect) and node.status == COMPLETED:
+                    work = node.external_event.sent_guid.encode()
                 if node.send_event.WhichOneof("recipient"):
                     scope = _scope_of(run, cluster)
                     step = scope, run.incarnation, node.id.SerializeToString()

@@ -1,6 +1,6 @@
 """What every generated workflow imports: its tasks, its form, and the function that leaves a mark in its log.
 
-The explorer plays the worker, so the tasks have no bodies. The argument of a task names the call, as in `run1/3`: the
+The explorer plays the worker, so few tasks have a body. The argument of a task names the call, as in `run1/3`: the
 scope, which is one run or one call of a handler, and the number of the site in the source.
 """
 
@@ -9,7 +9,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from datetime import timedelta
 
-from konik.sdk import Event, Limit, task, workflow
+from konik.sdk import CompleteLater, Event, Limit, Rate, Stream, WorkflowEvent, task, task_context, workflow
 
 BACKOFF_S = 2
 NEVER = timedelta(days=30)
@@ -26,9 +26,11 @@ EVENTS = {
 a, b, queued, reply, own, mail = EVENTS.values()
 
 lock, slot = Limit("lock", concurrent=1), Limit("slot", concurrent=1)
-pool, room, toll = (Limit(name, concurrent=2) for name in ("pool", "room", "toll"))
+pool, room = Limit("pool", concurrent=2), Limit("room", concurrent=2)
+toll = Limit("toll", concurrent=2, rate=Rate(100, per=timedelta(seconds=1)))
 """Blocks nest as `pool`, `lock`, `room`. Tasks take `slot` and `toll`."""
 QUEUE = "side"
+news, pieces = WorkflowEvent("news", str), Stream("pieces", str)
 
 
 @dataclass
@@ -59,6 +61,19 @@ def compensate(call: str) -> str:
 @task(retries=0, timeout=NEVER)
 def remind(call: str) -> str:
     raise NotImplementedError
+
+
+@task(retries=1, backoff=timedelta(seconds=BACKOFF_S), timeout=NEVER)
+def deferred(call: str) -> str:
+    pieces.write(f"{call} {task_context().attempt_number}")
+    task_context().log(task_context().token)
+    raise CompleteLater(NEVER)
+
+
+@workflow
+def bystander(call: str) -> None:
+    """Is spawned, and waits until the end of the history."""
+    reply.wait("no key")
 
 
 def mark(site: int, scope: str, word: str, value: object = "") -> None:

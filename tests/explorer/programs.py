@@ -26,7 +26,8 @@ IMPORTS = """\
 import asyncio
 from datetime import timedelta
 from konik.sdk import Event, Request, ask, first, interrupt, parallel, reminder, sleep, timeout, undo, wait_until
-from konik.sdk import restart, workflow
+from konik.sdk import restart, run_id, spawn, workflow
+from tests.explorer.library import bystander, deferred, news
 from tests.explorer.library import Approval, a, b, compensate, mark, own, queued, remind, reply, retried, work
 from tests.explorer.library import QUEUE, pool, room, toll
 from tests.explorer.library import limited, lock, mail, slot
@@ -219,5 +220,6 @@ class Program:
         return {
             (each.request.name, node): self._lines[int(place.rpartition(" ")[2]) - first_line][1]
             for each in self.workflows
+            if each.request.name != "bystander"
             for node, place in each.places.items()
         }

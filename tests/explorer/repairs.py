@@ -8,6 +8,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import to_value
 from konik.testing.engine import Refused
 from tests.explorer.constructs import Child, Repairable, Switchable, Undo, Until
+from tests.explorer.exchanges import Collect
 from tests.explorer.ledger import MAIN, OK
 from tests.explorer.stimuli import Stimulus, stimulus
 
@@ -119,6 +120,8 @@ class Rewind(Stimulus):
 
     @staticmethod
     def _steps(ledger):
+        if ledger.program.find(Collect):
+            return []  # The ledger has no account of the events of a batch that a rewind discards in part.
         steps = [each for each in ledger.steps if each.thread == MAIN and each.site is not None]
         steps = [each for each in steps if each.position > max(ledger.first_position, ledger.repairs.switch_position)]
         return [each for each in steps if each.kind not in ("nop", "exit", "entrypoint", None)]

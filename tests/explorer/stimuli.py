@@ -26,10 +26,11 @@ from konik.api.pb.run_requests_pb2 import (
 )
 from konik.api.pb.runs_pb2 import AbortWfRunRequest, PutRequestRequest, TerminateWfRunRequest
 from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
-from konik.api.pb.user_task_pb2 import DONE, CompleteUserTaskRunRequest, UserTaskRun
+from konik.api.pb.user_task_pb2 import CANCELLED, CompleteUserTaskRunRequest, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import task_context
+from konik.sdk.client import completion
 from konik.sdk.worker import attempts
 from konik.testing.engine import Refused
 from konik.testing.worker import _Checkpoints
@@ -259,12 +260,38 @@ class Answer(Stimulus):
 
     def apply(self, ledger, cluster):
         step = self._forms(ledger)[self.index]
-        id, results = UserTaskRunId.FromString(step.work), {"text": VariableValue(str=step.call)}
-        request = CompleteUserTaskRunRequest(user_task_run_id=id, results=results, user_id="ada")
-        cluster.call("CompleteUserTaskRun", request, Empty)
-        if cluster.get("GetUserTaskRun", id, UserTaskRun).status != DONE:
+        if not _answer(step, cluster):
             return ledger  # A timeout has closed the form while its run was held.
         return ledger._replace(answered=ledger.answered | {step.call})
+
+
+class AnswerAgain(Stimulus):
+    """Repeats the answer to each form that has one, as a double click does."""
+
+    is_basic = False
+
+    @staticmethod
+    def is_possible(ledger):
+        return ledger.is_live and bool(ledger.answered)
+
+    def apply(self, ledger, cluster):
+        for step in ledger.steps:
+            if step.kind == "user_task" and step.call in ledger.answered and step.outcome in (None, OK):
+                _answer(step, cluster)
+        return ledger
+
+
+def _answer(step, cluster):
+    """Names the form as the clients do, and returns whether the answer was accepted."""
+    form = cluster.get("GetUserTaskRun", UserTaskRunId.FromString(step.work), UserTaskRun)
+    request = CompleteUserTaskRunRequest(user_task_run_id=form.id, scheduled_time=form.scheduled_time, user_id="ada")
+    request.results["text"].str = step.call
+    try:
+        cluster.call("CompleteUserTaskRun", request, Empty)
+    except Refused:
+        assert form.status == CANCELLED
+        return False
+    return True
 
 
 class Time(Stimulus):
@@ -301,11 +328,16 @@ class Report(Stimulus, is_abstract=True):
         scheduled = ScheduledTask.FromString(attempt.scheduled)
         if attempt.task == library.retried.name:
             report = _with_checkpoints(scheduled, cluster, self.succeeds, parts)
+        elif attempt.task == library.deferred.name:
+            report = deferring_report(attempt)
         else:
             report = _plain_report(scheduled, attempt.call, self.succeeds)
         with suppress(Refused):  # A worker logs that, and continues.
             cluster.call("ReportTask", report, Empty)
-        ended = attempt._replace(has_succeeded=report.status == TASK_SUCCESS, ended_ms=cluster.now_ms)
+        has_succeeded = report.status == TASK_SUCCESS
+        if attempt.task == library.deferred.name:
+            has_succeeded = _call_back(attempt, self.succeeds, cluster) and self.succeeds
+        ended = attempt._replace(has_succeeded=has_succeeded, ended_ms=cluster.now_ms)
         return ledger._replace(
             attempts=tuple(ended if each is attempt else each for each in ledger.attempts),
             parts=tuple(sorted((*ledger.parts, *parts))),
@@ -358,6 +390,45 @@ class ReportLate(Stimulus):
         return ledger._replace(attempts=tuple(each._replace(is_late=False) for each in ledger.attempts))
 
 
+class CallBackAgain(Stimulus):
+    """Repeats every callback. That of an attempt which has timed out comes late, and is a failure."""
+
+    is_basic = False
+    weight = 2.0
+
+    @staticmethod
+    def _attempts(ledger):
+        return [e for e in ledger.attempts if e.task == library.deferred.name and e.has_succeeded is not None]
+
+    @classmethod
+    def is_possible(cls, ledger):
+        return bool(cls._attempts(ledger))
+
+    def apply(self, ledger, cluster):
+        for each in self._attempts(ledger):
+            _call_back(each, each.has_succeeded, cluster)
+        return ledger
+
+
+def deferring_report(attempt, sink=None):
+    """Runs an attempt of `library.deferred` with the SDK's own code."""
+    scheduled = ScheduledTask.FromString(attempt.scheduled)
+    report = _loop().run_until_complete(attempts.run(library.deferred, scheduled, sink=sink))
+    report.ClearField("time")
+    return report
+
+
+def _call_back(attempt, succeeds, cluster):
+    """Returns whether the cluster has accepted the result."""
+    token = deferring_report(attempt).log_output.str
+    result = checkpointed_result(attempt.call) if succeeds else ConnectionError(attempt.call)
+    try:
+        cluster.call("CompleteTask", completion.request(token, result, library.deferred), Empty)
+    except Refused:
+        return False
+    return True
+
+
 def _plain_report(scheduled, call, succeeds):
     report = ReportTaskRun(task_run_id=scheduled.task_run_id, attempt_number=scheduled.attempt_number)
     if succeeds:
@@ -383,6 +454,7 @@ def _with_checkpoints(scheduled, cluster, succeeds, parts):
         return name
 
     async def function(call):
+        task_context().heartbeat()
         save = task_context().checkpoint
         both = save(part, f"{call}:slow", 2), save(part, f"{call}:quick", 0)
         results = await asyncio.gather(*both, return_exceptions=True)

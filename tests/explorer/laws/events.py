@@ -41,6 +41,7 @@ def _reply_code(site, sent, cluster):
 
 def _unreceived(ledger):
     received = {each.value for each in ledger.receipts}
+    received.update(*map(ledger.batch_before, ledger.open_steps))
     return [
         each
         for each in ledger.sent

@@ -3,6 +3,7 @@ A paused run starts no attempt and sends no reminder."""
 
 from tests.explorer import stimuli
 from tests.explorer.constructs import Deadline, OnRequest
+from tests.explorer.exchanges import Collect
 from tests.explorer.laws.rules import history_rule, rule
 from tests.explorer.ledger import CANCELLATIONS, LEAVES, OK
 from tests.explorer.stimuli import Answer, Interrupt, Pause, Report, Resume, Send, Time
@@ -70,9 +71,11 @@ def hold_changes_only_timing(space, history):
 
 def _late_sites(before, held, twin):
     """The steps that the twin has entered or passed in time, and that the held run has reached after their deadline."""
-    known = {each.id for each in before.steps}
+    # A batch returns to its queue if the step after it would be late.
+    known = {each.id for each in before.steps if each.site is None or not each.site.is_a(Collect)}
     ended = [each for each in held.steps if each.id not in known and each.site is not None and each.outcome is not None]
     entered = {each.site for each in twin.steps if each.kind not in LEAVES or each.outcome is not None}
+    entered |= {each.site for each in twin.marks if each.word in ("published", "spawned")}  # They never wait.
     return entered & {each.site for each in ended if each.outcome.exception == "DeadlineReached"}
 
 

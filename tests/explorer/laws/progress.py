@@ -2,6 +2,7 @@
 
 from konik.api.pb.incidents_pb2 import Incident
 from tests.explorer.constructs import Deadline, LimitedTask, OnInterrupt, Release
+from tests.explorer.exchanges import Yield
 from tests.explorer.laws.rules import rule
 from tests.explorer.ledger import LEAVES, observed
 from tests.explorer.library import BACKOFF_S, remind
@@ -15,6 +16,8 @@ def step_ends_when_its_wait_is_over(t):
     """Law 1 has the same rule for events."""
     after = t.after
     for step in after.free_steps:
+        if step.kind == "sleep" and step.site.is_a(Yield) and not after.is_connected:
+            continue  # Like a timeout, it cannot end before its rival's key has answered.
         if step.kind in ("sleep", "external_event") and _is_due(step, after):
             yield f"{step.site} waits beyond its time"
         elif step.kind == "user_task" and step.call in after.answered:

@@ -1,0 +1,95 @@
+"""Batches, polls, callbacks, published events and spawned runs, and the campaign that adds them."""
+
+from random import Random
+
+from tests.explorer.constructs import Child, Compound, Construct, First, Form, RetriedTask, Sleep, Task, Wait, construct
+from tests.explorer.variants import Varied
+
+
+@construct
+class Collect(Wait):
+    """A batch of up to three events. All its waits have the same timeout."""
+
+    event: str = "queued"
+    has_timeout: bool = True
+
+    def write(self, site, to):
+        time = f"timedelta(seconds={self.timers_s(site)[0]})"
+        batch = f"{self.event}.collect(key, up_to=3, quiet={time}, timeout={time})"
+        with to.indented(f"for item_{site.number} in {batch}:", site):
+            to.mark(site, "received", f"item_{site.number}")
+
+
+@construct
+class Poll(Wait):
+    """A wait with a timeout of zero."""
+
+    def timers_s(self, site):
+        return (0,)
+
+
+@construct
+class Yield(Sleep):
+    """A sleep of no time."""
+
+    def timers_s(self, site):
+        return (0,)
+
+
+@construct
+class CalledBack(RetriedTask):
+    """Its attempts write to a stream, and are finished with their tokens (`stimuli.py`)."""
+
+    def write(self, site, to):
+        to.mark(site, "returned", f"deferred({site.call})")
+
+
+@construct
+class Publish(Construct):
+    def write(self, site, to):
+        to.mark(site, "published", f'news.throw({site.call} + " " + run_id())')
+
+
+@construct
+class Spawn(Construct):
+    def write(self, site, to):
+        to.line(f"spawn(bystander, {site.call})", site)
+        to.mark(site, "spawned")
+
+
+class Exchanging(Varied):
+    """Another campaign, in whose workflows most waits and tasks are those of this module."""
+
+    @property
+    def name(self):
+        return f"exchanges-{self.plain.name}"
+
+    def __str__(self):
+        return f"{self.plain}, with exchanges"
+
+    def workflow(self, job):
+        return _exchanged(self.plain.workflow(job), Random(f"exchanges {job}"), is_racing=False)
+
+
+def _exchanged(block, random, is_racing):
+    found = []
+    for each in block:
+        if isinstance(each, Compound):
+            races = isinstance(each, First) or (is_racing and not isinstance(each, Child))
+            found.append(type(each)(*(_exchanged(inner, random, races) for inner in each.blocks)))
+        else:
+            found += random.choice(_replacements(each, is_racing))
+    return tuple(found)
+
+
+def _replacements(statement, is_racing):
+    if isinstance(statement, Wait):
+        polls = [[Poll(statement.event)], [First([statement], [Yield()])], [First([Yield()], [statement])]]
+        batches = [[Collect()], [Collect(), Task()]] * 3
+        # The compiler refuses a `collect` directly in a branch of `first`.
+        return [[statement], *polls, *([Child(each)] if is_racing else each for each in batches)]
+    if isinstance(statement, Task | RetriedTask):
+        return [[statement], [CalledBack()], [CalledBack()]]
+    if isinstance(statement, Form | Sleep):
+        return [[statement, statement], [statement, Publish()], [statement, Spawn()]]
+    return [[statement]]

@@ -1,0 +1,95 @@
+"""What the laws ask of the constructs of `exchanges.py`, and of repeated answers."""
+
+import json
+
+from konik.api.pb.enums_pb2 import RUNNING
+from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
+from konik.api.pb.streams_pb2 import ReadStreamRequest
+from konik.api.pb.task_requests_pb2 import ScheduledTask
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.api.pb.workflow_event_pb2 import WorkflowEvent
+from konik.sdk import wf_run_id_text
+from konik.testing.streams import Streams
+from tests.explorer import library
+from tests.explorer.constructs import Child, Wait
+from tests.explorer.exchanges import Collect, Poll, Yield
+from tests.explorer.laws.rules import rule
+from tests.explorer.ledger import CANCELLATIONS, OK
+from tests.explorer.stimuli import AnswerAgain, CallBackAgain, deferring_report
+
+
+@rule
+def batch_is_not_given_to_code_that_must_stop(t):
+    """Law 1. No clean-up reads the batch, so it would be lost if the step after it raised without starting."""
+    stops = {each.outcome for each in t.after.handlers} - {OK}
+    for wait in (each for each in t.ended_steps if each.kind == "external_event"):
+        if wait.outcome.exception == "NotInTime" and wait.site.is_a(Collect) and (batch := t.after.batch_before(wait)):
+            later = [e for e in t.ended_steps if e.thread == wait.thread and e.position > wait.position]
+            for step in later[:1]:
+                is_stopped = step.outcome.exception in CANCELLATIONS or step.outcome in stops
+                if is_stopped and step.kind == "task" and not step.work and not wait.is_cleanup:
+                    yield f"{wait.site} has returned {batch}, and {step.site} has raised {step.outcome.exception}"
+
+
+def _queued_for(site, t):
+    """The events that were there before the wait began, and that no other wait could have been offered."""
+    name, after = site.construct.event, t.after
+    has_rivals = sum(each.construct.event == name for each in after.program.find(Wait)) > 1
+    if has_rivals or t.before.waiting_for(name) or after.generation > 1:
+        return []
+    received = {each.value for each in after.receipts}
+    return [
+        e.content
+        for e in t.before.sent
+        if e.name == name and e.content not in received and not (e.scope and site.inside(Child))
+    ]
+
+
+@rule
+def poll_finds_the_queued_event(t):
+    """Law 4: the event has arrived before the time was over."""
+    for step in t.ended_steps:
+        if step.kind == "external_event" and step.outcome.exception == "NotInTime" and step.site.is_a(Poll):
+            for content in _queued_for(step.site, t):
+                yield f"{step.site} has timed out, although {content} was there"
+    for mark in (each for each in t.new_marks if each.word == "won"):
+        winner, loser = mark.site.blocks[int(mark.value)][0], mark.site.blocks[1 - int(mark.value)][0]
+        for content in _queued_for(loser, t) if winner.is_a(Yield) and loser.is_a(Wait) else ():
+            yield f"the sleep has won {mark.site}, although {content} was there"
+
+
+@rule
+def repeated_answer_changes_nothing(t):
+    """Laws 2 and 12: a callback uses up no further retry, and an answer reaches no further form."""
+    if isinstance(t.stimulus, AnswerAgain | CallBackAgain) and t.after != t.before:
+        changed = [name for name in t.after._fields if getattr(t.before, name) != getattr(t.after, name)]
+        yield f"the repetition has changed {changed}"
+
+
+@rule
+def stream_shows_the_latest_attempt(t):
+    """Streams are not part of the state, so the call's attempts write to a new one."""
+    for new in (each for each in t.new_attempts if each.task == library.deferred.name):
+        streams, shown = Streams(), {}
+        for attempt in t.after.attempts_of(new.call):
+            deferring_report(attempt, streams.sink(ScheduledTask.FromString(attempt.scheduled), WfRun))
+        for item in streams.read(WfRun(), ReadStreamRequest(name=library.pieces.name)).items:
+            shown[item.task_guid] = [] if item.is_reset else [*shown.get(item.task_guid, ()), json.loads(item.json)]
+        if list(shown.values()) != [[f"{new.call} {new.number}"]]:
+            yield f"after attempt {new.number} of {new.call}, a reader has {list(shown.values())}"
+
+
+@rule
+def step_publishes_or_spawns_once(t):
+    """A spawned run continues, whatever becomes of its parent. A rewind repeats such a step."""
+    after, get = t.after, t.cluster.get
+    for mark in () if after.repairs.rewinds else after.marked("published") + after.marked("spawned"):
+        id, found = WfRunId.FromString(after.run_of(mark.site).id), []
+        for node in get("ListNodeRuns", ListNodeRunsRequest(wf_run_id=id), NodeRunList).results:
+            if node.throw_event.HasField("workflow_event_id") and after.program.site_of(node) is mark.site:
+                found.append(get("GetWorkflowEvent", node.throw_event.workflow_event_id, WorkflowEvent).content.str)
+            elif node.run_child_wf.HasField("child_wf_run_id") and after.program.site_of(node) is mark.site:
+                found.append(get("GetWfRun", node.run_child_wf.child_wf_run_id, WfRun).status)
+        if found != [RUNNING if mark.word == "spawned" else f"{mark.call} {wf_run_id_text(id)}"]:
+            yield f"{mark.site} has {mark.word} {found}"

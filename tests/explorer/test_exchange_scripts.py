@@ -1,0 +1,33 @@
+"""Histories of batches, polls and callbacks that a random search rarely reaches."""
+
+import pytest
+
+from tests.explorer.scripts import parse
+from tests.samples import sample
+
+TWO = "Start(), Send('queued'), Send('queued')"
+SCRIPTS = [
+    f"[OnInterrupt('raises'), Catch([Collect(), Task()]), Collect()], [{TWO}, Interrupt('raises'), Time()]",
+    f"[OnInterrupt('calls'), Repairable(), Collect(), Task()], [{TWO}, Interrupt('calls'), Fail(0), Migrate(), "
+    "Rescue(), Succeed(0), Migrate(), Time()]",
+    f"[Repairable(), Parallel([Collect(), Task()], [Task()])], [{TWO}, Fail(0), Rescue(), Migrate(), Time()]",
+    f"[Repairable(), Catch([Timeout([Sleep(), Sleep(), Collect(), Task()])]), Collect()], [{TWO}, Time(), Time(), "
+    "Time(), Migrate(), Time()]",
+    f"[Repairable(), Swallow([Collect(), Task()]), Collect()], [{TWO}, Pause(), Send('queued'), Abort(), Migrate()]",
+    f"[Collect(), Task()], [{TWO}, Pause(), Time(), Abort()]",
+    "[Deadline([Collect(), Wait()])], [Start(), Send('queued'), Pause(), Time(), Time()]",
+    f"[Collect()], [{TWO}, DeleteAndStart(), Time()]",
+    f"[Collect()], [{TWO}, Disconnect(), Send('queued'), Replace(), Reconnect()]",
+    "[First([Wait('queued')], [Yield()])], [Send('queued'), Start()]",
+    "[First([Yield()], [Wait()])], [Send('a'), Disconnect(), Start()]",
+    "[Poll()], [Send('a'), Disconnect(), Start(), Pause()]",
+    "[CalledBack()], [Start(), Fail(0), CallBackAgain(), Time(), CallBackAgain(), Fail(0), Rescue(), CallBackAgain()]",
+    "[Form(), Form()], [Start(), Answer(0), AnswerAgain()]",
+]
+CLUSTERS = ("OnePartition", "TwoPartitions", "SmallBatches", "Holding")
+
+
+@pytest.mark.parametrize("text", sample([f"{each}, {cluster}" for each in SCRIPTS for cluster in CLUSTERS], every=11))
+def test_the_laws_hold(text):
+    script = parse(f"Script({text})")
+    assert not script.replay()[1], script.described()
