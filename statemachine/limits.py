@@ -431,6 +431,10 @@ RATE_PERIOD_MS_MAX = RETRY_AFTER_MS_MAX = 366 * 24 * 3_600_000
 GRANTED_PER_TRANSACTION_MAX = 100
 SWEPT_PER_TRANSACTION_MAX = 100
 
+ABANDONED_LOCK_MS = 7 * 24 * 3_600_000
+"""How long a key remembers that its last holder has failed in the middle of its block."""
+LOCKED_STEPS_SEARCHED_MAX = 50
+"""The NodeRuns that are read to show that a block has done nothing yet."""
 PERMITS_LISTED_MAX = 100
 """The holders, and the waiters, that a query returns for one key."""
 WAITERS_COUNTED_MAX = 10_000

@@ -676,12 +676,10 @@ class Timer(_message.Message):
     def __init__(self, tenant: _Optional[str] = ..., sleep: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., event_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., task_timeout: _Optional[_Union[AttemptRef, _Mapping]] = ..., task_retry: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., event_retention: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., correlated_event_expiry: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., wf_run_retention: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., user_task_action: _Optional[_Union[UserTaskAction, _Mapping]] = ..., scheduled_start: _Optional[_Union[ScheduledStart, _Mapping]] = ..., task_worker_silence: _Optional[_Union[TaskWorkerRef, _Mapping]] = ..., bulk_work: _Optional[_Union[BulkWork, _Mapping]] = ..., index_filling: _Optional[_Union[IndexFilling, _Mapping]] = ..., metric_minute: _Optional[int] = ..., metric_retention: _Optional[int] = ..., client_ids: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., ended_process: _Optional[_Union[ForgetNode, _Mapping]] = ..., deleted_wf_spec: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., migration_work: _Optional[_Union[MigrationWork, _Mapping]] = ..., node_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., rest_is_over: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., incident_filling: _Optional[_Union[IncidentFilling, _Mapping]] = ..., wf_run_deadline: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., failure_hold: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., limit_key: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., permit_review: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., batch: _Optional[_Union[DeferredMessage, _Mapping]] = ..., delivery_retention: _Optional[bytes] = ..., subject_created_ms: _Optional[int] = ..., batch_attempt: _Optional[int] = ...) -> None: ...
 
 class PermitGrant(_message.Message):
-    __slots__ = ("permit", "is_unused")
+    __slots__ = ("permit",)
     PERMIT_FIELD_NUMBER: _ClassVar[int]
-    IS_UNUSED_FIELD_NUMBER: _ClassVar[int]
     permit: _permits_pb2.Permit
-    is_unused: bool
-    def __init__(self, permit: _Optional[_Union[_permits_pb2.Permit, _Mapping]] = ..., is_unused: bool = ...) -> None: ...
+    def __init__(self, permit: _Optional[_Union[_permits_pb2.Permit, _Mapping]] = ...) -> None: ...
 
 class PermitUpdate(_message.Message):
     __slots__ = ("limit", "id", "has_started", "is_release", "closes_until_ms", "is_abandoned")

@@ -2,7 +2,7 @@
 
 from collections.abc import AsyncIterator, Callable, Generator, Iterable, Mapping
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -11,7 +11,7 @@ from konik.api.pb.bulk_job_pb2 import BULK_JOB_RUNNING, BulkJob
 from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk.client import jobs, migrations, repairs
+from konik.sdk.client import jobs, lock_waiters, migrations, repairs
 from konik.sdk.client.deployment.specs import latest_version, version_text, versions
 from konik.sdk.client.machine_version import REPAIRS, require_version
 from konik.sdk.client.searches import every_page, pages
@@ -24,6 +24,8 @@ if TYPE_CHECKING:
     from konik.sdk.language.workflows import WorkflowFunction
 
 log = logger(__name__)
+
+_LOCK_HOLDERS_READ = 10
 
 _STATES: dict[int, Literal["retrying", "stuck", "held"]] = {
     pb.Incident.RETRYING: "retrying",
@@ -41,6 +43,7 @@ class Incident:
     `runs` counts the runs, and `rescuable` those of them that have failed at a step that can be retried.
     `held_until` is when the oldest of them fails if nobody acts. It is None unless the state is "held".
     `is_business_error` means that the runs have "failed" as their workflow intends, so that nothing is broken.
+    `blocked_runs` has the next runs that wait for the locks of its ten oldest runs, unless the key is masked.
     """
 
     id: str
@@ -57,6 +60,7 @@ class Incident:
     latest_run: str
     held_until: datetime | None = None
     is_business_error: bool = False
+    blocked_runs: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,7 +114,16 @@ async def list_incidents(client: ApiClient, workflow: "WorkflowFunction[..., Any
         raise _unknown(name)
     if is_incomplete:
         log.warning("The cluster is still adding the runs from before its upgrade, so some incidents may be missing.")
+    if any(each.state != "failed" for each in found) and (locks := await lock_waiters.contended_locks(client)):
+        found = [each if each.state == "failed" else await _with_blocked_runs(client, each, locks) for each in found]
     return sorted(found, key=lambda each: (-each.runs, each.workflow, each.id))
+
+
+async def _with_blocked_runs(client: ApiClient, incident: Incident, locks: set[str]) -> Incident:
+    request = pb.ListIncidentRunsRequest(wf_spec_name=incident.workflow, id=incident.id, limit=_LOCK_HOLDERS_READ)
+    oldest = await client.call("ListIncidentRuns", request, pb.IncidentRunList)
+    blocked = [id for each in oldest.results for id in await lock_waiters.behind(client, each.wf_run_id, locks)]
+    return replace(incident, blocked_runs=tuple(dict.fromkeys(blocked)))
 
 
 def _incident(found: pb.Incident) -> Incident:

@@ -41,6 +41,7 @@ _CONSENTS: Final = (
     "discard",
     "overwrite",
     "reset",
+    "stale",
 )
 _UNCHECKED: Final = "unchecked"
 

@@ -120,6 +120,8 @@ class Context:
     """The earliest deadline of the enclosing `timeout` blocks."""
     blocks: tuple[tuple[ir.Permit, ...], ...] = ()
     """The permits of the enclosing `with limit:` blocks of this thread, outermost first."""
+    outer_blocks: tuple[tuple[ir.Permit, ...], ...] = ()
+    """Those of the threads that wait for this one."""
     is_racing: bool = False
     """Whether it is inside an option of `first`."""
     is_shielded: bool = False

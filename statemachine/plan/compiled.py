@@ -151,6 +151,8 @@ class Plan:
         self.needs_start_arrival = has_children or bool(self.events_since_start)
         self.has_blocks = any("acquire" in thread.kinds for thread in self.threads.values())
         """Whether it has blocks under a limit."""
+        self.has_limits = any(limits_of(x.node) for thread in self.threads.values() for x in thread.nodes.values())
+        self.handlers_may_need_permits = self.has_blocks and _handlers_may_need_permits(spec)
         self.concurrent_handlers = frozenset(
             each.handler_spec_name for each in self.entrypoint.spec.interrupt_defs if each.concurrent
         )
@@ -244,3 +246,21 @@ def _outputs_used(plan: NodePlan) -> set[str]:
     if not plan.node.failure_handlers:
         on_edges.discard(plan.name)
     return node_outputs_used(work) | on_edges
+
+
+def limits_of(node: Node) -> set[str]:
+    """Returns the limits for which the step itself waits."""
+    return {each.limit for each in (*node.acquire.permits, *node.task.permits)}
+
+
+def _handlers_may_need_permits(spec: WfSpec) -> bool:
+    pending = {each.handler_spec_name for each in spec.thread_specs[spec.entrypoint_thread_name].interrupt_defs}
+    unseen = set(spec.thread_specs)
+    while pending := pending & unseen:
+        unseen -= pending
+        nodes = [node for name in pending for node in spec.thread_specs[name].nodes.values()]
+        if any(limits_of(each) or each.HasField("wait_for_child_wf") for each in nodes):
+            return True
+        starts = [each.start_multiple_threads for each in nodes]
+        pending = {name for each in starts for name in (each.thread_spec_name, *each.group.branches)}
+    return False

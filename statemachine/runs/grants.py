@@ -53,7 +53,7 @@ def _on_granted_to_thread(run: Run, id: NodeRunId, claim: Claim, permit: Permit)
         claims.withdraw(context, claim)
     elif claims.require(context, id, claim.permits):
         wf_runs.wake_thread(context, id)
-        if run.wf_run.repairs_made:
+        if run.may_lack_permits:
             context.send(_on_wake_dependents, id)
 
 

@@ -187,7 +187,12 @@ class Run:
     @property
     def may_have_blocks(self) -> bool:
         """Whether a thread can hold or need the permits of a block. Those of a repaired run can be its parent's."""
-        return self.plan.has_blocks or bool(self.wf_run.repairs_made)
+        return self.plan.has_blocks or self.may_lack_permits
+
+    @property
+    def may_lack_permits(self) -> bool:
+        """Whether a thread can stand inside a block, of this run or of one above it, that does not have its permits."""
+        return bool(self.wf_run.repairs_made) or self.wf_run.has_been_idle
 
     def id_of(self, thread: ThreadRun) -> NodeRunId:
         """Returns an id that names the thread, and no position."""

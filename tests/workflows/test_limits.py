@@ -429,7 +429,7 @@ def test_a_rescue_acquires_again(hold, is_in_child):
     desk.begin(guarded, "b")
     desk.replace(note, fail_on(""))
     desk.rescue_incident((desk.incidents(child) if is_in_child else desk.incidents())[0])
-    if hold and is_in_child:  # The parent is still inside its block, where it waits for the child.
+    if hold:  # A held run keeps its lock.
         assert desk.texts == ["fails", "fails", "b"]
     else:
         assert desk.texts == ["fails", "b"]
@@ -442,7 +442,7 @@ def test_a_rewind_into_a_block_acquires_again():
     desk = Desk(guarded)
     run, _ = desk.begin(guarded, "a", "b")
     desk.send(go, "a", "")
-    run.rewind(to=note)
+    run.rewind(to=note, accept=["stale:lock"])
     assert desk.texts == ["a", "a leaves", "b"]
     desk.abort("b")
     assert desk.texts[3:] == ["a leaves"]

@@ -311,7 +311,10 @@ def _incident_table(found: list[Incident]) -> RenderableType:
             state = Text("business\nerror")
         if each.held_until is not None:
             state.append(f" until\n{_moment(each.held_until)}")
-        texts = map(Text, (each.workflow, f"{each.step} ({each.place})" if each.place else each.step, each.error))
+        error = each.error
+        if blocked := each.blocked_runs:
+            error += f"\nwaiting for its locks: {', '.join(blocked[:3])}{' and more' if blocked[3:] else ''}"
+        texts = map(Text, (each.workflow, f"{each.step} ({each.place})" if each.place else each.step, error))
         table.add_row(each.id, f"{each.runs:,}", state, *texts, _moment(each.first_time))
     return table
 

@@ -1,16 +1,18 @@
 """`undo`: compensations are data on a stack, and a loop at the end of the thread unwinds it.
 
-An entry is a tuple of the task's key, its retries and timeout, its arguments, and its other computed options. The
-graph therefore has one node for each task that compensates, however often `undo` is called.
+An entry is a tuple of the task's key, its retries and timeout, its arguments, its other computed options, and the
+computed keys of the locks around the `undo`. The graph therefore has one node for each task that compensates, however
+often `undo` is called. That node lists the locks as its blocks.
 
 A concurrent branch has a stack of its own. If it fails or is aborted, it unwinds that stack. If it completes, it hands
 the entries to its parent.
 """
 
 import ast
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from copy import copy
 from dataclasses import dataclass, replace
-from itertools import count, repeat
+from itertools import chain, count, repeat
 
 from konik.api.pb.expressions_pb2 import TaskNode
 from konik.api.pb.wf_spec_pb2 import Node
@@ -24,12 +26,15 @@ from konik.sdk.language.primitives import Callee
 
 _FIRST_ARGUMENT = 3
 
+_Blocks = tuple[tuple[ir.Permit, ...], ...]
+
 
 @dataclass(frozen=True)
 class _Compensation:
     call: tasks.TaskCall
     node: ast.AST
     place: ir.Place | None
+    locks: _Blocks
 
     @property
     def shape(self) -> object:
@@ -37,26 +42,29 @@ class _Compensation:
         configured, task = self.call.configured, self.call.configured.task
         timing = task.retry_policy, task.timeout, configured.retries is None, configured.timeout is None
         blank = _with_options(configured, repeat(()))
-        return task.name, timing, task.queue, task.permits, blank.queue, blank.permits
+        locks = [_with_codes(each, repeat(())) for each in self.locks]
+        return task.name, timing, task.queue, task.permits, blank.queue, blank.permits, locks
 
 
-def _computed_options(configured: tasks.Configured) -> list[Code]:
+def _computed_options(configured: tasks.Configured, locks: _Blocks) -> list[Code]:
     """Returns the queue and the options of permits, as far as they are not literals."""
-    codes = [configured.queue, *(code for each in configured.permits for _, code in each.options)]
+    asked = [*configured.permits, *(each for block in locks for each in block)]
+    codes = [configured.queue, *(code for each in asked for _, code in each.options)]
     return [code for code in codes if not ir.is_literal(code)]
 
 
 def _with_options(configured: tasks.Configured, codes: Iterator[Code]) -> tasks.Configured:
-    """Replaces the `_computed_options`."""
+    """Replaces the call's own `_computed_options`."""
+    queue = _replaced(configured.queue, codes)
+    return replace(configured, queue=queue, permits=_with_codes(configured.permits, codes))
 
-    def replaced(code: Code) -> Code:
-        return code if ir.is_literal(code) else next(codes)
 
-    queue = replaced(configured.queue)
-    permits = (
-        ir.Permit(x.limit, tuple((name, replaced(code)) for name, code in x.options)) for x in configured.permits
-    )
-    return replace(configured, queue=queue, permits=tuple(permits))
+def _with_codes(asked: Iterable[ir.Permit], codes: Iterator[Code]) -> tuple[ir.Permit, ...]:
+    return tuple(ir.Permit(x.limit, tuple((name, _replaced(code, codes)) for name, code in x.options)) for x in asked)
+
+
+def _replaced(code: Code, codes: Iterator[Code]) -> Code:
+    return code if ir.is_literal(code) else next(codes)
 
 
 def undo(node: ast.Call, to: Translator) -> Operand:
@@ -71,11 +79,49 @@ def undo(node: ast.Call, to: Translator) -> Operand:
     configured = call.configured
     if configured.task.is_async and not isinstance(to.context.calls[0].tree, ast.AsyncFunctionDef):
         raise to.refuse(node.args[0], f"{configured.task.name} is async. Write `async def` for the workflow")
-    key = _register(_Compensation(call, node, to.context.place), thread)
-    entry = ["tuple", key, configured.retries, configured.timeout, *call.arguments, *_computed_options(configured)]
+    configured, locks = _under_locks(configured, node, to)
+    key = _register(_Compensation(replace(call, configured=configured), node, to.context.place, locks), thread)
+    entry = [
+        "tuple",
+        key,
+        configured.retries,
+        configured.timeout,
+        *call.arguments,
+        *_computed_options(configured, locks),
+    ]
     to.masking.on_assignment(_stack(thread), entry)
     to.emit(["do", ir.method(_stack(thread), "append", entry)])
     return NONE
+
+
+def _locks(blocks: Iterable[Iterable[ir.Permit]], to: Translator) -> _Blocks:
+    """Returns the locks of the blocks that have any, with their keys and no other options."""
+    found = (
+        tuple(
+            ir.Permit(each.limit, tuple(option for option in each.options if option[0] == "key"))
+            for each in block
+            if to.definitions.limits[each.limit].settings.concurrent == 1
+        )
+        for block in blocks
+    )
+    return tuple(filter(None, found))
+
+
+def _under_locks(configured: tasks.Configured, node: ast.AST, to: Translator) -> tuple[tasks.Configured, _Blocks]:
+    """Returns the call and its blocks. If it has the limit of an enclosing block, it takes that in the block's place.
+
+    It would otherwise wait for a lock that it holds, or for an outer limit inside a lock.
+    """
+    blocks = list(_locks(to.context.outer_blocks, to))
+    if not _locks(to.context.blocks, to):
+        return configured, tuple(blocks)
+    asked, task = tasks.asked_permits(configured, node, to), copy(configured.task)
+    for block in to.context.blocks:
+        names = {each.limit for each in block}
+        blocks.append((*(each for each in asked if each.limit in names), *chain(*_locks([block], to))))
+        asked = [each for each in asked if each.limit not in names]
+    task.permits = ()
+    return replace(configured, task=task, permits=tuple(asked)), tuple(filter(None, blocks))
 
 
 def _owner(thread: Thread) -> Thread:
@@ -125,6 +171,8 @@ def _unwinding(thread: Thread, stack: Variable, to: Translator) -> ir.While:
     entry = to.bind(Variable(f"%compensation-{thread.name}", thread), stack)
     calls: ir.Block = []
     *_, last = thread.compensations
+    # The context is that of the group, whose locks the threads above hold while this one compensates.
+    inherited = len(_locks((*to.context.outer_blocks, *to.context.blocks), to))
     for key, each in thread.compensations.items():
         given = each.call.configured
         retries, timeout = (
@@ -132,9 +180,10 @@ def _unwinding(thread: Thread, stack: Variable, to: Translator) -> ir.While:
         )
         items = (["item", entry, at] for at in count(_FIRST_ARGUMENT))
         arguments = [next(items) for _ in each.call.arguments]
-        with to.collecting(thread=thread, is_shielded=True, deadline=None, blocks=()) as block:
+        call = tasks.TaskCall(_with_options(replace(given, retries=retries, timeout=timeout), items), arguments)
+        locks = tuple(_with_codes(block, items) for block in each.locks)[inherited:]
+        with to.collecting(thread=thread, is_shielded=True, deadline=None, blocks=locks) as block:
             step = to.step(given.task.name, Node(task=TaskNode(), compensates=True), each.node)
-            call = tasks.TaskCall(_with_options(replace(given, retries=retries, timeout=timeout), items), arguments)
             tasks.fill(step, step.node.task, call, each.node, to)
             step.node.defaults = each.call.defaults
         is_this = ["compare", "==", ["item", entry, 0], key]

@@ -35,7 +35,8 @@ def new_thread(name: str, to: Translator, is_handler: bool = False) -> Generator
     thread = Thread(name, to.require_thread(), is_handler=is_handler)
     to.threads.append(thread)
     changes = {"can_return": False, "in_loop": False, "item": None, "deadline": None, "is_shielded": False}
-    with to.within(thread=thread, block=thread.body, is_conditional=True, cancellations=(), blocks=(), **changes):
+    blocks = {"blocks": (), "outer_blocks": () if is_handler else (*to.context.outer_blocks, *to.context.blocks)}
+    with to.within(thread=thread, block=thread.body, is_conditional=True, cancellations=(), **blocks, **changes):
         to.announce()
         yield thread
     exit = exit_step(to)

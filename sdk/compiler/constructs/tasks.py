@@ -141,12 +141,18 @@ def fill(step: ir.Step, node: TaskNode, call: TaskCall, at: ast.AST, to: Transla
         to.option(step, node.queue, ["choose", ["compare", "is", configured.queue, None], own, configured.queue], "str")
     elif task.queue is not None:
         to.option(step, node.queue, task.queue, "str")
-    replaced = {each.limit for each in configured.permits}
-    asked = [*(each for each in permits.read(task.permits, at, to) if each.limit not in replaced), *configured.permits]
+    asked = asked_permits(configured, at, to)
     permits.require_few(asked, at, to)
     to.request_permits(step, node.permits, asked)
     for code, annotation in zip(call.arguments, _annotations(task).values(), strict=True):
         _pass(step, node.variables.add(), code, annotation, at, to)
+
+
+def asked_permits(configured: Configured, at: ast.AST, to: Translator) -> list[ir.Permit]:
+    """Returns the permits of the task and of the call. One of the call replaces the task's for the same limit."""
+    replaced = {each.limit for each in configured.permits}
+    declared = permits.read(configured.task.permits, at, to)
+    return [*(each for each in declared if each.limit not in replaced), *configured.permits]
 
 
 def _pass(

@@ -15,6 +15,7 @@ from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT
 from konik.statemachine import limits
 from konik.statemachine.engines.python.live import (
     backlog,
+    blocks,
     continuations,
     external_events,
     first_waits,
@@ -48,7 +49,6 @@ from konik.statemachine.engines.python.retrace import rewinds
 from konik.statemachine.runs import failures, node_type
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import At
-from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.wf_runs import FAILED, TERMINAL, Run
 
 Next: TypeAlias = ThreadState | list[int]
@@ -78,6 +78,8 @@ def wake(run: Run, number: int) -> None:
             backlog.defer(run, number)
     if run.plan.has_conditions:
         stalls.watch(run)
+    if run.plan.has_limits:
+        stalls.watch_parents(run)
     backlog.rest_if_overspent(context)
 
 
@@ -139,6 +141,7 @@ def _waits_for_handlers(turn: ThreadTurn) -> bool:
     """Records what has arrived for the thread. Returns False if it has an abort that the handlers must not delay."""
     holds.on_held(at := node_type.current_node(turn.run, turn.thread))
     holds.pass_abort_on(at)
+    blocks.on_interrupted(at)
     return not abort.is_held_up(at)
 
 
@@ -158,7 +161,10 @@ def _on_migrating(turn: ThreadTurn) -> Next:
 def _on_at_step(turn: ThreadTurn) -> Next:
     """A group starts one member in each turn, so that members start in order and each pays for its own fuel."""
     at = turn.at
-    if (output := _outcome(at)) is not None:
+    output = _outcome(at)
+    if at.run.wf_run.has_been_idle and STEPS[at.plan.kind].has_children:
+        blocks.on_hold_changed(at)
+    if output is not None:
         node_runs.complete(at)
         if at.plan.kind == "exit":
             return _end(at) if at.work is None else _restart(at)
@@ -275,10 +281,12 @@ def _end(at: At) -> list[int]:
     """Ends the thread with the outcome of its NodeRun. Returns its parent, which may be waiting for that."""
     run, thread = at.run, at.thread
     if thread.number == 0 and run.wf_run.concurrent_handlers:
-        if run.may_have_blocks:
-            claims.release(run.context, run.id_of(thread))  # The handlers' clean-up may need them.
+        if run.may_have_blocks and at.node_run.failures and blocks.may_block_handlers(run):
+            blocks.on_failed(at)
         return _stop_handlers(run, run.wf_run.concurrent_handlers, "the workflow has failed")
     failure = at.node_run.failures[-1] if at.node_run.failures else None
+    if failure is not None and run.may_have_blocks:
+        blocks.on_failed(at)
     threads.end(run, thread, failure, rescuable=failure is not None and rescue.is_possible(at))
     if thread.number == 0:
         return []

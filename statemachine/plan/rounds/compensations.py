@@ -8,7 +8,8 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable
 from typing import Final
 
-from konik.api.pb.expressions_pb2 import TaskNode
+from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
+from konik.api.pb.wf_spec_pb2 import Node
 from konik.statemachine.plan.rounds.carry import Remark
 from konik.statemachine.plan.rounds.code import Code, forms_in, shape
 from konik.statemachine.plan.rounds.graph import Point, expressions_in, with_branches
@@ -28,8 +29,8 @@ class Compensations:
         self._new, self._pushed = new, _entries(new.version, new.version.points)
         self._olds, self._news = _calls(old.version), _calls(new.version)
         owed, conversions = _entries(old.version, old.past), {}
-        for key, task in self._olds.items():
-            found = self._converted(key, task)
+        for key, node in self._olds.items():
+            found = self._converted(key, node)
             if type(found) is str:
                 if key in owed:
                     self.obstacles.append(Remark(found, owed[key][0][0]))
@@ -53,25 +54,33 @@ class Compensations:
         if new.version.stack in new.version.names - old.version.names:
             self.statements.append(("assign", stack, ("list",)))
 
-    def _converted(self, key: str, old: TaskNode) -> Code:
+    def _converted(self, key: str, node: Node) -> Code:
         """Returns the expression for the new entry, or a string with the obstacle."""
         self._new.version.budget.spend(100 + 10 * len(self._news))
+        old, locks = node.task, _locks(node)
         name, count = old.task_def_id.name, len(old.variables)
         owes = f"a run may owe the compensation {name}"
-        keys = [each for each, task in self._news.items() if task.task_def_id.name == name]
+        keys = [each for each, other in self._news.items() if other.task.task_def_id.name == name]
         if not keys:
             advice = "Keep one until these runs have finished, if need be under a condition that no input meets"
             return f"{owes}, and the new code has no `undo` with that task. {advice}"
-        heir = max(keys, key=lambda each: (_policy(self._news[each]) == _policy(old), each == key))
-        new = self._news[heir]
+        if not (keys := [each for each in keys if _locks(self._news[each]) == locks]):
+            return f"{owes}, and the new code registers it under other locks. Keep an `undo` under the old ones"
+        heir = max(keys, key=lambda each: (_policy(self._news[each].task) == _policy(old), each == key))
+        new = self._news[heir].task
         added = [list(entry[_FIRST_ARGUMENT:][count : len(new.variables)]) for _, entry in self._pushed[heir]] or [[]]
         is_filled = count + len(added[0]) == len(new.variables) and len(set(map(shape, added))) == 1
         types = zip(expressions_in(*new.variables), expressions_in(*old.variables), strict=False)
         if not is_filled or any(forms_in(added)) or not all(includes(a[2], b[2]) for a, b in types):
             return f"{owes}, whose parameters have changed. Keep them, and give the changed task another name"
-        if _computed_options(new) not in (_computed_options(old), _computed_options(TaskNode())):
+        # The new code may ignore all computed options, unless the keys of locks follow them.
+        if _computed_options(new) != _computed_options(old) and (_computed_options(new) or locks):
             return f"{owes}, whose computed queue or limit has changed. Keep an `undo` with the old options"
-        if any(a.masked and not b.masked for a, b in zip(old.variables, new.variables, strict=False)):
+        values = [
+            *zip(old.variables, new.variables, strict=False),
+            *zip(_keys(node), _keys(self._news[heir]), strict=True),
+        ]
+        if any(a.masked and not b.masked for a, b in values):
             return f"{owes} with a masked argument, and the new code would show it. Keep the mask"
         if added[0]:
             text = f"an owed compensation {name} gets its new argument from this `undo`"
@@ -85,7 +94,7 @@ class Compensations:
     def _note_additions(self, old: Loop) -> None:
         known = undos_in(old.version, old.approach)
         for key, entries in _entries(self._new.version, self._new.approach).items():
-            name = self._news.get(key, TaskNode()).task_def_id.name
+            name = self._news.get(key, Node()).task.task_def_id.name
             known[name] -= len(entries)
             if known[name] < 0:
                 text = f"the `undo` with {name} is new before the loop, so a run that switches does not owe it"
@@ -96,7 +105,7 @@ def undos_in(version: Version, points: Iterable[Point]) -> Counter[str]:
     """Counts the `undo` statements among the points, by their tasks."""
     found = _entries(version, points)
     calls = _calls(version) if found else {}
-    return Counter(calls.get(key, TaskNode()).task_def_id.name for key in found for _ in found[key])
+    return Counter(calls.get(key, Node()).task.task_def_id.name for key in found for _ in found[key])
 
 
 def _entries(version: Version, points: Iterable[Point]) -> dict[str, list[tuple[str, list[Code]]]]:
@@ -111,7 +120,7 @@ def _entries(version: Version, points: Iterable[Point]) -> dict[str, list[tuple[
     return found
 
 
-def _calls(version: Version) -> dict[str, TaskNode]:
+def _calls(version: Version) -> dict[str, Node]:
     """The code that unwinds the stack tests for each key but the last."""
     found, pushed = {}, _entries(version, version.points)
     steps = [each for each in version.graph.points if each.kind == "step" and each.node.node.compensates]
@@ -125,7 +134,19 @@ def _calls(version: Version) -> dict[str, TaskNode]:
     for step in steps:
         if step not in found.values():
             found[min(pushed.keys() - found.keys(), default=step.node.name)] = step
-    return {key: step.node.node.task for key, step in found.items()}
+    return {key: step.node.node for key, step in found.items()}
+
+
+def _locks(node: Node) -> list[tuple[str, object]]:
+    """Returns the limits and the options of the blocks. The entry has the value of an option that is no literal."""
+    asked = (each for block in node.blocks for each in block.permits)
+    return [
+        (field.name, getattr(value, "literal_value", value)) for each in asked for field, value in each.ListFields()
+    ]
+
+
+def _keys(node: Node) -> list[VariableAssignment]:
+    return [each.key for block in node.blocks for each in block.permits]
 
 
 def _policy(task: TaskNode) -> TaskNode:

@@ -9,17 +9,19 @@ and no such incident.
 from itertools import islice
 from typing import Final
 
-from konik.api.pb.enums_pb2 import COMPLETED, TASK_SUCCESS
+from konik.api.pb.enums_pb2 import COMPLETED, HALTED, TASK_SUCCESS
 from konik.api.pb.ids_pb2 import NodeRunId, TaskRunId
 from konik.api.pb.incidents_pb2 import Incident, IncidentRun, ResolveIncidentRequest, Step
 from konik.api.pb.internal_pb2 import IncidentAction
 from konik.api.pb.node_run_pb2 import Failure, Repair
+from konik.api.pb.task_run_pb2 import TaskRun
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import repairs, wf_runs
 from konik.statemachine.runs.incidents import patterns, records, steps
 from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.tasks import attempts, task_runs
 from konik.statemachine.runs.tasks.task_runs import OPEN, Task
 from konik.statemachine.runs.wf_runs import Run
@@ -152,11 +154,21 @@ def _on_retry(context: Context, id: TaskRunId) -> None:
     run, task = wf_runs.find(context, id.wf_run_id), task_runs.find(context, id)
     if run is not None and task is not None and task.task_run.is_failed_compensation and _has_failed(task):
         records.leave(context, run.prefix, _CAUSE + keys.rare_text(id.task_guid))
+        _take_locks(run, task.task_run)
         attempts.reopen(task)
         task.save()
         task_runs.review_incident(context, id)
         if (node_run := run.find_node_run(task.node_run_id.thread_run_number, task.node_run_id.position)) is not None:
             repairs.record(run, node_run, Repair(kind=Repair.RESCUE))
+
+
+def _take_locks(run: Run, task_run: TaskRun) -> None:
+    """The retry needs no lock that the paused run holds: a rewind pauses inside its block to wait for this retry."""
+    claim = claims.find(run.context, run.id_of(run.threads[0])) if run.wf_run.status == HALTED else None
+    lent = [] if claim is None else [each.limit for each in claim.permits if each.is_granted]
+    own = [each for each in task_run.permits if each not in task_run.locks]
+    task_run.ClearField("permits")
+    task_run.permits.extend([*(each for each in task_run.locks if each.limit not in lent), *own])
 
 
 @messages.on("DismissFailedCompensation", TaskRunId)

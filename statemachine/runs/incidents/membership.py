@@ -84,12 +84,17 @@ def _on_given_up(context: Context, id: WfRunId) -> None:
         dismiss_child(context, steps.failed(context, run.wf_run))
 
 
-def on_stall(run: Run, condition: NodeRun, reason: str) -> None:
-    """Records that the run is stuck at this condition."""
+def lost_lock(thread: int) -> bytes:
+    """Returns the cause of a thread whose lock others may have held in the middle of its block."""
+    return b"\7" + keys.number(thread)
+
+
+def on_stall(run: Run, step: NodeRun, reason: str, cause: bytes = STALL) -> None:
+    """Records that the run is stuck at this step."""
     member = IncidentRun(wf_run_id=run.wf_run.id, error=reason)
     set_timestamp(member.time, run.now_ms)
-    incident = _incident(run, Incident.STUCK, steps.describe(run.context, condition), reason, "")
-    records.join(run.context, STALL, incident, member)
+    incident = _incident(run, Incident.STUCK, steps.describe(run.context, step), reason, "")
+    records.join(run.context, cause, incident, member)
 
 
 def _incident(run: Run, state: Incident.State, step: Step, error: str, error_class: str) -> Incident:

@@ -85,6 +85,7 @@ def on_granted(context: Context, owner: Owner, claim: Claim, permit: Permit, gra
     if len(claim.permits) > 1:
         _join(context, owner, claim)  # It may have asked before an upgrade, or before a move added a permit.
     permit.is_granted, permit.is_metered, permit.is_strict = True, granted.is_metered, granted.is_strict
+    permit.is_regained = granted.is_regained
     context.save(CLAIMS, key_of(context, owner), claim)
 
 
@@ -153,10 +154,11 @@ def release(context: Context, owner: Owner) -> None:
     require(context, owner, ())
 
 
-def give_back(context: Context, permit: Permit) -> None:
+def give_back(context: Context, permit: Permit, *, is_abandoned: bool = False) -> None:
     """Releases one permit, or withdraws the request for it. The caller saves or deletes its claim."""
     if permit.id:
         update = PermitUpdate(limit=permit.limit, id=permit.id, has_started=permit.has_started, is_release=True)
+        update.is_abandoned, permit.is_regained = is_abandoned, False
         context.send(protocol.UPDATE, update)
         permit.id = ""
         permit.is_granted = permit.is_metered = permit.is_strict = permit.has_started = False

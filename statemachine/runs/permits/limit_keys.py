@@ -154,6 +154,9 @@ class Key:
         if update.is_release:
             txn.delete(row)
             state.holders -= 1
+            if update.is_abandoned and not state.holders:
+                state.abandoned_by.CopyFrom(permit.thread)
+                state.abandoned_until_ms = self._now_ms + limits.ABANDONED_LOCK_MS
             state.reserved -= permit.cost if permit.is_metered and not permit.has_started else 0
         else:
             txn.put(row, permit.SerializeToString(deterministic=True))
@@ -168,6 +171,8 @@ class Key:
         if not is_used and (state.spent or state.HasField("closed_until") or state.HasField("window")):
             idle_ms = self._refilled_ms(0) or 0, milliseconds(state.closed_until), windows.empty_ms(state.window)
             due_ms = max(idle_ms) or None
+        if not is_used and state.abandoned_until_ms > self._now_ms:
+            due_ms = max(due_ms or 0, state.abandoned_until_ms)
         is_stored = bool(is_used) or due_ms is not None
         self._set_timer(due_ms, keeps_earlier=is_stored)
         self._context.save(LIMIT_KEYS, self._key, state if is_stored else None)
@@ -271,6 +276,11 @@ class Key:
         permit.is_metered = self._settings.HasField("rate") and not permit.is_granted
         permit.is_strict = permit.is_metered and self._settings.rate.strict
         permit.is_granted, permit.has_started = True, False
+        if self.state.abandoned_until_ms:
+            permit.is_regained = permit.thread == self.state.abandoned_by
+            if not permit.is_regained:
+                self.state.ClearField("abandoned_by")
+                self.state.abandoned_until_ms = 0
         set_timestamp(permit.since, self._now_ms)
         self._context.txn.put(self._holder(permit.id), permit.SerializeToString(deterministic=True))
         self.state.holders += 1

@@ -13,6 +13,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live import totals, wakeups
 from konik.statemachine.runs import failures, variables
 from konik.statemachine.runs.events import drops
+from konik.statemachine.runs.incidents import membership, records
 from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.starts import new_node_run
 from konik.statemachine.runs.wf_runs import Run
@@ -73,6 +74,8 @@ def end(run: Run, thread: ThreadRun, failure: Failure | None, *, rescuable: bool
     thread.ClearField("halt_reasons")
     if run.may_have_blocks:
         claims.release(run.context, run.id_of(thread))
+        if thread.abandoned_locks:
+            records.leave(run.context, run.prefix, membership.lost_lock(thread.number))
     if failure is not None:
         thread.error_message = failure.message
         thread.failure.CopyFrom(failure)

@@ -26,6 +26,8 @@ def compare(record: PastStep, own: Tracer, new: Tracer, progress: RetracingProgr
         old, request = (requests.whole(each.node(each.cursors[number]), each.evaluator(number)) for each in (own, new))
     except NodeFailed as error:
         raise findings.would_fail(error.failure) from None
+    if old.blocks != request.blocks:
+        raise Untraceable("a failed compensation would have other locks; retry or dismiss it first")
     if not set(requests.changes(old, request)).isdisjoint(open_steps.OPTIONS):
         if len(progress.compensations) >= limits.THREADS_RETRACED_MAX:
             raise Untraceable("it has too many failed compensations; retry or dismiss them first")

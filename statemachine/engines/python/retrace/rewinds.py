@@ -19,7 +19,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import PendingSwitch, ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.engines.python.kernel import flow, requests
-from konik.statemachine.engines.python.live import kept, threads, timeouts, transitions, wakeups
+from konik.statemachine.engines.python.live import kept, locks, threads, timeouts, transitions, wakeups
 from konik.statemachine.engines.python.live.control import (
     abort,
     deadline,
@@ -84,6 +84,15 @@ class _Rewinding(Pass):
             self._changed()
         if self._is_past_step and not record.node_run.HasField("abandoned"):
             _add(progress.findings, losses.of(record))
+        if was_past_step and record.thread.number == 0 and record.plan.kind not in ("nop", "entrypoint"):
+            _add(progress.findings, self._released_locks(record))
+
+    def _released_locks(self, later: PastStep) -> Iterator[Finding]:
+        run, step = self.run, self.earlier.node(self.earlier.cursors[0])
+        for name in sorted(locks.around(run, step) - locks.around(run, later.plan)):
+            if locks.has_relied_on(run, later.thread, name, self.progress.target - 1):
+                text = f"it has released the lock {name} since, so what it read earlier in that block may be stale"
+                yield Finding(text=text, consent=f"stale:{name}")
 
     def on_repair(self, repair: KeptRepair) -> None:
         with self._outside_change() if self._is_past_step else nullcontext():
@@ -331,7 +340,7 @@ def _begin(rewinding: _Rewinding, kept_count: int, *, has_owed: bool) -> None:
     main.pending_failure.CopyFrom(failures.rewound())
     if failure_holds.is_held(last):
         failure_holds.lift(last)
-    elif not last.plan.node.compensates:
+    elif not abort.is_compensating(last):
         timeouts.cancel(last, main.pending_failure)
 
 
@@ -347,7 +356,7 @@ def _stops_at_once(last: PastStep) -> bool:
     if last.plan.kind == "task":
         task_run = task.task_of(last).task_run
         return task_run.status in OPEN and task_run.status != TASK_RUNNING and not last.plan.node.compensates
-    return last.plan.kind in alignment.WAITS or last.plan.kind == "entrypoint"
+    return last.plan.kind in alignment.WAITS or (last.plan.kind == "entrypoint" and not abort.is_compensating(last))
 
 
 def takes_over(at: At) -> bool:

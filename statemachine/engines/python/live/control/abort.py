@@ -145,7 +145,7 @@ def due_at(at: At) -> Failure | None:
 def is_cleanup(at: At) -> bool:
     """Returns whether the step is a compensation, in `finally`, or in an `except` clause that caught a cancellation."""
     node, programs = at.plan.node, at.run.plan.programs
-    if node.shielded:
+    if node.shielded or (at.plan.kind == "entrypoint" and is_compensating(at)):
         return True
     if node.HasField("shielded_if"):
         try:
@@ -156,6 +156,14 @@ def is_cleanup(at: At) -> bool:
     if at.thread.aborted_again and not version.MARKED_CLEANUP.is_in(programs.module.definitions.language):
         return at.plan.name in programs.clauses[at.thread.thread_spec_name].after_abort
     return False
+
+
+def is_compensating(at: At) -> bool:
+    """Returns whether the step is a compensation, or the thread waits for the permits of one."""
+    waiting = at.node_run.continuation
+    if at.plan.kind == "entrypoint" and waiting.awaits_permits and version.KEPT_LOCKS.is_active(at.run.context.txn):
+        return at.run.thread_plan(at.thread).nodes[waiting.node_name].node.compensates
+    return at.plan.node.compensates
 
 
 def is_new_for_children(at: At) -> bool:

@@ -21,13 +21,12 @@ from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.kernel import flow, task_groups
-from konik.statemachine.engines.python.live import node_runs, threads, turns, wakeups
+from konik.statemachine.engines.python.live import blocks, node_runs, threads, turns, wakeups
 from konik.statemachine.engines.python.live.control import abort, deadline, handler_failures, interrupts
 from konik.statemachine.plan.compiled import PYTHON, NodePlan, Plan
 from konik.statemachine.runs import failures, wf_runs
 from konik.statemachine.runs.incidents import holds, steps
 from konik.statemachine.runs.node_type import At, at_node, current_node
-from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import node_run_part
@@ -165,8 +164,7 @@ def begin(at: At, *, rescuable: bool, since_ms: int = 0) -> None:
     run.save()
     timers.start(run.context, until_ms, _timer_owner(at), Timer(failure_hold=at.node_run.id))
     holds.join(at, rescuable=rescuable)
-    if run.may_have_blocks:
-        claims.release(run.context, run.id_of(at.thread))
+    blocks.on_hold_changed(at)
 
 
 def _until_ms(at: At, since_ms: int) -> int:
@@ -254,6 +252,8 @@ def _close(at: At, outcome: FailureHold.Outcome) -> None:
     run.save_node_run(at.node_run)
     run.wf_run.threads_held -= 1
     run.save()
+    if at.thread.is_idle:
+        blocks.on_hold_changed(at)
 
 
 def _timer_owner(at: At) -> bytes:

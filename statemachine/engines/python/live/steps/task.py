@@ -14,6 +14,7 @@ from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
+from konik.statemachine.engines.python.live import blocks
 from konik.statemachine.engines.python.live.steps.step import StepType, optional_int
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed
@@ -61,6 +62,7 @@ def adapt(at: At, task: Task, *, with_call: bool = False) -> None:
     wanted, node, scope = _with_policy(at), at.plan.node.task, Scope(at.run, at.thread)
     if with_call:
         creation.fill_call(at.run, wanted, node, scope)
+    wanted.permits.extend(each for each in task.task_run.permits if each in task.task_run.locks)
     creation.fill_route(at.run, wanted, node, scope)
     task.task_run.source.wf_spec_id.CopyFrom(at.node_run.wf_spec_id)
     changes.apply(task, wanted)
@@ -134,6 +136,9 @@ def _proceed(at: At) -> bool:
         return True
     if task.task_run.status in OPEN or task.task_run.cancelled:
         return False
+    if at.plan.node.compensates and not task.task_run.locks and version.KEPT_LOCKS.is_active(at.run.context.txn):
+        task.task_run.locks.extend(blocks.locks_of_compensation(at))
+        task.save()
     raise NodeFailed(_failure(at, task))
 
 

@@ -1,0 +1,113 @@
+"""Locks: the limits declared with `concurrent=1`. A lock has one holder from the start of its block to the end.
+
+A thread that ends with a failure must release its locks, although a repair can resume it with the values that it has
+read under them. It *abandons* them, and each key remembers that until it has another holder. If the thread does not get
+a lock back unused, its run pauses in an incident, and an operator decides.
+"""
+
+from collections.abc import Iterable, Iterator
+from itertools import islice
+
+from konik.api.pb.enums_pb2 import COMPLETED
+from konik.api.pb.node_run_pb2 import NodeRun
+from konik.api.pb.permits_pb2 import Permit
+from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.statemachine import limits, version
+from konik.statemachine.engines.python.live import threads
+from konik.statemachine.engines.python.live.control import pause
+from konik.statemachine.plan.compiled import NodePlan
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.incidents import membership, records
+from konik.statemachine.runs.permits import claims
+from konik.statemachine.runs.tasks import task_runs
+from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage.tables import LIMIT_DEFS, limit_def_key
+
+
+def is_lock(run: Run, name: str) -> bool:
+    found = run.context.definition(LIMIT_DEFS, limit_def_key(run.context.tenant, name))
+    return found is not None and found.declared.concurrent == 1 and version.KEPT_LOCKS.is_active(run.context.txn)
+
+
+def around(run: Run, step: NodePlan) -> set[str]:
+    """Returns the names of the locks that the step's own thread holds for it."""
+    return {each.limit for block in step.node.blocks for each in block.permits if is_lock(run, each.limit)}
+
+
+def abandon(run: Run, thread: ThreadRun, permits: Iterable[Permit]) -> None:
+    """Releases those locks among a failed thread's permits that it has relied on. The caller shortens the claim."""
+    lost = _lost(run, thread)
+    for permit in permits:
+        name = permit.limit.name
+        if permit.is_granted and is_lock(run, name) and has_relied_on(run, thread, name, thread.current_node_position):
+            claims.give_back(run.context, permit, is_abandoned=name not in lost)
+            thread.abandoned_locks[:] = sorted({*thread.abandoned_locks, name})
+            threads.save(run, thread)
+
+
+def may_resume(run: Run, thread: ThreadRun, step: NodePlan) -> bool:
+    """Returns whether a thread that has its permits again may take the step. If not, its run is now paused."""
+    if not thread.abandoned_locks or step.node.compensates:
+        return True
+    if pause.refresh(run, thread):
+        return False
+    cause = membership.lost_lock(thread.number)
+    is_decided = thread.aborted or records.incident_of(run.context, run.prefix, cause) is not None
+    for name in () if is_decided else sorted(around(run, step) & _lost(run, thread)):
+        if has_relied_on(run, thread, name, thread.current_node_position):
+            reason = (
+                f"others may have held the lock {name} since the run failed, so what it has read may be stale. "
+                "It is paused: rewind it to the start of the block if that matters, and resume it"
+            )
+            membership.on_stall(run, run.node_run(thread), reason, cause)
+            pause.pause(run, run.threads[0])
+            pause.refresh(run, thread)
+            return False
+    records.leave(run.context, run.prefix, cause)
+    thread.ClearField("abandoned_locks")
+    threads.save(run, thread)
+    return True
+
+
+def _lost(run: Run, thread: ThreadRun) -> set[str]:
+    """Returns the abandoned locks in the thread's claim that others may have had since."""
+    claim = claims.find(run.context, run.id_of(thread))
+    names = {each.limit.name for each in (() if claim is None else claim.permits) if not each.is_regained}
+    return names.intersection(thread.abandoned_locks)
+
+
+def has_relied_on(run: Run, thread: ThreadRun, name: str, position: int) -> bool:
+    """Returns whether a step of the lock's block, up to that position, may have had an outcome that was used."""
+    steps = islice(_steps_of_block(run, thread, name, position), limits.LOCKED_STEPS_SEARCHED_MAX)
+    for count, step in enumerate(steps, 1):
+        run.context.fuel += limits.FUEL_PER_WAKEUP
+        if step is None or count == limits.LOCKED_STEPS_SEARCHED_MAX or _has_outcome(run, step):
+            return True
+    return False
+
+
+def _has_outcome(run: Run, step: NodeRun) -> bool:
+    if step.WhichOneof("node_type") in ("entrypoint", "acquire", "run_child_wf"):
+        return False
+    if step.status == COMPLETED or any(each.was_properly_handled for each in step.failures):
+        return True
+    task = task_runs.find(run.context, step.task.task_run_id) if step.task.HasField("task_run_id") else None
+    return step.keeps_result or (task is not None and task.task_run.total_checkpoints > 0)
+
+
+def _steps_of_block(run: Run, thread: ThreadRun | None, name: str, position: int = -1) -> Iterator[NodeRun | None]:
+    """Yields the steps back to the lock's ACQUIRE, with those of branches and children. None is a deleted one."""
+    if thread is None:
+        yield None
+        return
+    position = thread.current_node_position if position < 0 else position
+    while position >= 0:
+        yield (step := run.find_node_run(thread.number, position))
+        if step is None or name in step.acquire.limits:
+            return
+        for number in step.start_multiple_threads.child_thread_ids:
+            yield from _steps_of_block(run, run.active_thread(number), name)
+        if step.wait_for_child_wf.HasField("child_wf_run_id"):
+            child = wf_runs.find(run.context, step.wait_for_child_wf.child_wf_run_id)
+            yield from [None] if child is None else _steps_of_block(child, child.threads[0], name)
+        position = min(position, step.continuation.replaces_from or position) - 1
