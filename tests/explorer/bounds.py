@@ -8,7 +8,7 @@ from tests.explorer.clusters import SmallBatches, TwoPartitions
 from tests.explorer.exchanges import Exchanging
 from tests.explorer.failure_holds import Holding
 from tests.explorer.mixed import Mixed
-from tests.explorer.permits import Limited
+from tests.explorer.permits import Limited, Locking
 from tests.explorer.restarts import Restarting
 from tests.explorer.switches import Switched
 from tests.explorer.variants import Varied
@@ -75,6 +75,9 @@ THOROUGH = (
     Limited(Sampled(_seeds(750, 770), SmallBatches)),
     Limited(Sampled(_seeds(770, 800), Holding)),
     Repaired(Limited(Sampled(_seeds(800, 850)))),
+    Locking(_seeds(0, 40), length=12, walks=5),
+    Locking(_seeds(40, 100), Holding, length=12, walks=5),
+    Locking(_seeds(100, 110), TwoPartitions, length=12, walks=5),
     Varied(Sampled(_seeds(0, 40))),
     Varied(Sampled(_seeds(40, 60), TwoPartitions)),
     Varied(Sampled(_seeds(60, 80), SmallBatches)),

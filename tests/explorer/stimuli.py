@@ -35,7 +35,7 @@ from konik.sdk.worker import attempts
 from konik.testing.engine import Refused
 from konik.testing.worker import _Checkpoints
 from tests.explorer import library
-from tests.explorer.constructs import LimitedTask, Locked, OnRequest, Wait
+from tests.explorer.constructs import Block, LimitedTask, OnRequest, Wait
 from tests.explorer.ledger import OK, Ledger, Sent
 from tests.explorer.variants import Emit
 
@@ -315,6 +315,7 @@ class Report(Stimulus, is_abstract=True):
 
     index: int
     succeeds = True
+    backs_off = False
 
     @classmethod
     def choices(cls, ledger):
@@ -332,12 +333,14 @@ class Report(Stimulus, is_abstract=True):
             report = deferring_report(attempt)
         else:
             report = _plain_report(scheduled, attempt.call, self.succeeds)
+        if self.backs_off:
+            report.retry_after.delay_ms, report.retry_after.closes_limit = library.BACKOFF_S * 1000, "slot"
         with suppress(Refused):  # A worker logs that, and continues.
             cluster.call("ReportTask", report, Empty)
         has_succeeded = report.status == TASK_SUCCESS
         if attempt.task == library.deferred.name:
             has_succeeded = _call_back(attempt, self.succeeds, cluster) and self.succeeds
-        ended = attempt._replace(has_succeeded=has_succeeded, ended_ms=cluster.now_ms)
+        ended = attempt._replace(has_succeeded=has_succeeded, ended_ms=cluster.now_ms, backs_off=self.backs_off)
         return ledger._replace(
             attempts=tuple(ended if each is attempt else each for each in ledger.attempts),
             parts=tuple(sorted((*ledger.parts, *parts))),
@@ -351,6 +354,16 @@ class Succeed(Report):
 class Fail(Report):
     succeeds = False
     weight = 0.6
+
+
+class BackOff(Fail):
+    """A task with a limit raises RetryAfter."""
+
+    backs_off = True
+
+    @classmethod
+    def choices(cls, ledger):
+        return [cls(index) for index, each in enumerate(ledger.open_attempts) if each.task == library.limited.name]
 
 
 class TimeOut(Stimulus):
@@ -506,7 +519,7 @@ class StartWorker(Stimulus):
 class Disconnect(Stimulus):
     @staticmethod
     def is_possible(ledger):
-        has_messages = ledger.program.find(Wait | Locked | LimitedTask | Emit)
+        has_messages = ledger.program.find(Wait | Block | LimitedTask | Emit)
         return ledger.partitions > 1 and ledger.is_connected and ledger.outcome is None and has_messages
 
     def apply(self, ledger, cluster):

@@ -8,7 +8,7 @@ Law 2 checks that no compensation becomes two calls.
 from itertools import takewhile
 
 from konik.api.pb.incidents_pb2 import Incident
-from tests.explorer.constructs import Child, Group, OnInterrupt, Restart
+from tests.explorer.constructs import Child, Group, Locked, OnInterrupt, Restart
 from tests.explorer.laws.rules import rule
 from tests.explorer.ledger import OK
 from tests.explorer.library import compensate
@@ -63,7 +63,10 @@ def kept_result_is_not_compensated(t):
 
 
 def _failed(ledger):
-    calls = [each.call for each in _settled(ledger)] if ledger.outcome is not None else []
+    """Leaves out those whose retry would be waiting for a lock."""
+    is_locked_out = ledger.is_closed or not ledger.is_connected
+    marks = _settled(ledger) if ledger.outcome is not None else []
+    calls = [each.call for each in marks if not (is_locked_out and each.site.inside(Locked))]
     return [call for call in calls if [each.has_succeeded for each in ledger.attempts_of(call)[-1:]] == [False]]
 
 

@@ -1,26 +1,44 @@
 """Limits are exact: no grant beyond a limit, no permit without its work, and no waiter beside a free permit.
 
-Both limits of `library.py` allow one holder.
+Law 13: a lock has one holder from the start of its block to the end, and its compensations run under it.
 """
 
-from konik.api.pb.limits_pb2 import GetLimitKeyRequest, LimitKeyDetails
 from tests.explorer import library
-from tests.explorer.constructs import LimitedTask, Locked
+from tests.explorer.constructs import Block, LimitedTask, Locked, OnInterrupt, Undo
 from tests.explorer.laws.rules import rule
-from tests.explorer.ledger import LEAVES
+from tests.explorer.ledger import LEAVES, OK, STEPS
 
-
-def _key(limit, cluster):
-    request = GetLimitKeyRequest(id={"name": limit, "key": cluster.key})
-    return cluster.engines[0].get("GetLimitKey", request, LimitKeyDetails).key
+OF_TASKS = ("slot", "toll")
 
 
 def _attempts(ledger):
     return [each for each in ledger.open_attempts if each.task == library.limited.name]
 
 
-def _inside_lock(steps):
-    return [each for each in steps if each.site is not None and each.site.inside(Locked)]
+def _inside(limit, steps):
+    """Returns the blocks of that limit around the steps."""
+    blocks = (block for each in steps if each.site is not None for block in each.site.inside(Block))
+    return {each for each in blocks if limit in each.construct.limits}
+
+
+def _working(ledger):
+    return [each for each in ledger.open_steps if each.kind in LEAVES]
+
+
+def _protected(ledger):
+    """The locked blocks in which a step is open or held."""
+    return _inside("lock", [*_working(ledger), *(each for each in ledger.held_steps if each.kind == "task")])
+
+
+def _locked_undos(ledger):
+    return [each for each in ledger.program.find(Undo) if each.inside(Locked)]
+
+
+def _compensating(ledger):
+    """The locked blocks whose compensations the worker has. The attempt of a stopped run no longer counts."""
+    marks = () if ledger.is_terminated else ledger.marked("registered")
+    calls = {each.call for each in ledger.open_attempts}
+    return {block for each in marks if each.call in calls for block in each.site.inside(Locked)}
 
 
 @rule
@@ -30,17 +48,48 @@ def no_grant_beyond_the_limit(t):
     running = [each.call for each in _attempts(after) if each.call.startswith(f"{after.scope}/")]
     if len(running) > 1:
         yield f"{running} run at once"
-    blocks = {each.site.inside(Locked)[0] for each in _inside_lock(after.open_steps) if each.kind in LEAVES}
-    if len(blocks) > 1:
+    if len(blocks := _protected(after) | _compensating(after)) > 1:
         yield f"the run is inside {sorted(map(str, blocks))} at once"
 
 
 @rule
 def work_has_its_permit(t):
+    for limit in t.after.program.limits:
+        if len(_inside(limit, _working(t.after))) > t.cluster.limit(limit).key.holders:
+            yield f"a step is open inside a block that does not hold {limit}"
+
+
+@rule
+def lock_has_one_holder_throughout_its_block(t):
+    """A failure leads to the block's compensations without a gap, unless clean-up comes between or a handler waits."""
+    before, after = t.before, t.after
+    if not t.is_same_run or before.repairs.rewinds != after.repairs.rewinds or before.repairs.is_rewinding:
+        return
+    blocks = _protected(after)
+    if not after.marked("finally") and not after.handlers and {each.thread[1] for each in after.steps} == {0}:
+        blocks |= _compensating(after)
+    is_another_call = before.handlers != after.handlers
+    for block in _protected(before) & blocks:
+        if before.lock_holders != after.lock_holders and not (is_another_call and block.inside(OnInterrupt)):
+            yield f"{block} has released its lock before its end"
+
+
+@rule
+def compensation_has_its_lock(t):
+    if _compensating(t.after) and not t.after.lock_holders:
+        yield "a compensation runs without the lock under which it was registered"
+
+
+@rule
+def held_run_keeps_only_what_a_lock_needs(t):
     after = t.after
-    is_inside = any(each.kind in LEAVES for each in _inside_lock(after.open_steps))
-    if is_inside and not _key("lock", t.cluster).holders:
-        yield "a step is open inside a lock that nobody holds"
+    is_working = any(each.kind in (*LEAVES, "compensation") for each in after.open_steps)
+    if after.held_steps and not (
+        is_working or after.is_held or after.open_handlers or after.orphans or after.is_closed
+    ):
+        for limit in {"pool", "room"}.intersection(after.program.limits):
+            if t.cluster.limit(limit).holders and not after.lock_holders:
+                yield f"held failures stop all branches, and the run keeps {limit}"
 
 
 @rule
@@ -50,16 +99,28 @@ def no_permit_without_its_work(t):
     if not after.is_connected or after.orphans:
         return
     is_entering = any(each.site.construct.pauses for each in after.open_handlers)  # Its turn can come meanwhile.
-    is_at_rewound_step = after.is_paused and after.repairs.rewinds and _inside_lock(after.repairs.abandoned_steps)
-    in_use = {
-        "lock": _inside_lock(after.open_steps) or is_entering or is_at_rewound_step or after.repairs.is_rewinding,
-        "slot": _attempts(after) or (after.is_live and not after.has_worker),
-    }
-    for limit in after.program.limits:
-        key = _key(limit, t.cluster)
-        if key.holders and not in_use[limit]:
+    # A pause delays what an operator has decided about a held step.
+    held = [each for each in after.steps if each.was_held] if after.is_paused else after.held_steps
+    steps = [*after.open_steps, *held, *(after.repairs.abandoned_steps if after.is_paused else ())]
+    is_in_code = any(each.kind not in STEPS for each in held)  # Code that has failed can keep its last step's lock.
+    is_compensating = any(each.task == library.compensate.name for each in after.open_attempts) or any(
+        each.kind == "compensation" and each.outcome is None for each in (*steps, *after.repairs.abandoned_steps)
+    )
+    keys = {limit: t.cluster.limit(limit).key for limit in after.program.limits}
+    for limit, key in keys.items():
+        if limit in OF_TASKS:
+            is_used = _attempts(after) or (after.is_live and not after.has_worker)
+        else:
+            is_used = _inside(limit, steps) or is_entering or is_in_code or after.repairs.is_rewinding
+            is_used = is_used or (limit == "lock" and is_compensating and _locked_undos(after))
+        # A claim can have its first permits while it waits for the next one.
+        if key.holders and not is_used and not any(each.waiters for each in keys.values() if each is not key):
             yield f"{limit} is held for nothing"
-        if key.waiters and all(each.outcome is not None for each in after.runs):
+        is_retried = limit == "lock" and any(
+            each.kind == "compensation" and each.outcome != OK
+            for each in (*after.steps, *after.repairs.abandoned_steps)
+        )
+        if key.waiters and not is_retried and all(each.outcome is not None for each in after.runs):
             yield f"all runs have ended, and {limit} has a waiter"
 
 
@@ -68,11 +129,14 @@ def no_waiter_beside_a_free_permit(t):
     after = t.after
     if not after.is_connected or after.is_closed:
         return
-    waiting = {
-        "lock": any(each.kind == "acquire" for each in after.free_steps),
-        "slot": any(each.site is not None and each.site.is_a(LimitedTask) for each in after.free_steps),
-    }
-    for limit in after.program.limits:
-        key = _key(limit, t.cluster)
-        if (key.waiters or waiting[limit]) and not key.holders:
-            yield f"{limit} is free, and a step waits for it"
+    keys = {limit: t.cluster.limit(limit).key for limit in after.program.limits}
+    free = {limit for limit, key in keys.items() if key.holders < getattr(library, limit).concurrent}
+    free -= {"slot"} if after.closures_ms() else set()
+    for limit in free:
+        if keys[limit].waiters:
+            yield f"{limit} is free, and has a waiter"
+    for step in after.free_steps:
+        if step.kind == "acquire" and free.issuperset(step.site.construct.limits):
+            yield f"{step.site} waits for free limits"
+        elif step.kind == "task" and step.site.is_a(LimitedTask) and "slot" in free:
+            yield f"slot is free, and {step.site} waits for it"
