@@ -70,6 +70,7 @@ _FIELDS_BY_LIMIT: Final = {
         TimeZone.name TimeZone.version RunWfRequest.trace_parent
         RegisterTaskWorkerRequest.task_worker_id PollTaskRequest.client_id PollTaskRequest.task_worker_version
         RepairAction.Assign.variables[] RepairAction.Assign.typed[]
+        AcquireTaskPermitRequest.limit AcquireTaskPermitRequest.key AcquireTaskPermitRequest.share
         PutLimitRequest.name OverrideLimitRequest.name OverrideLimitRequest.key DeleteLimitRequest.name
         ListLimitsRequest.name ListLimitKeysRequest.name LimitId.name LimitId.key PermitRequest.limit
         Header.name CompleteTaskRequest.signature StreamChunk.name ReadStreamRequest.name
@@ -162,7 +163,7 @@ _FIELDS_BY_LIMIT: Final = {
         SearchWfRunRequest.variable_filters SearchWfRunRequest.input_filters SearchWfRunRequest.statuses
         ListThreadRunsRequest.statuses RepairAction.Migrate.accept RepairAction.Assign.variables
         RepairAction.Rewind.accept SwitchRule.accept PreviewMigrationRequest.child_candidates
-        RepairAction.Assign.typed TaskNode.permits AcquireNode.permits Node.blocks
+        RepairAction.Assign.typed TaskNode.permits AcquireNode.permits Node.blocks AcquireTaskPermitRequest.within
         PutSubscriptionRequest.kinds LHTaskError.causes LHTaskException.causes ReportedCause.classes
     """,
     LIST_ITEMS_MAX: """

@@ -419,6 +419,8 @@ DROPPED_PER_TRANSACTION_MAX = 100
 PERMITS_PER_REQUEST_MAX = 8
 """The limits of one task, or of one block."""
 BLOCKS_NESTED_MAX = 8
+BLOCKS_PER_ATTEMPT_MAX = 1_000
+"""The permits that the body of a task holds and awaits at once."""
 
 PERMIT_TEXT_BYTES_MAX = 500
 """The key of a limit, a share, or the name of a queue."""
@@ -430,6 +432,8 @@ RATE_PERIOD_MS_MAX = RETRY_AFTER_MS_MAX = 366 * 24 * 3_600_000
 
 GRANTED_PER_TRANSACTION_MAX = 100
 SWEPT_PER_TRANSACTION_MAX = 100
+HOLDERS_SEARCHED_MAX = 10_000
+"""The holders among which a key looks for reserved tokens that it can take back."""
 
 ABANDONED_LOCK_MS = 7 * 24 * 3_600_000
 """How long a key remembers that its last holder has failed in the middle of its block."""

@@ -257,6 +257,8 @@ RETRACED_FAILURES: Final = Change(4)
 """Retracing follows a failure that was caught just before an error of the code, and a handler's failure at an EXIT."""
 NAMED_FORMS: Final = Change(4)
 """An answer that names its form's time is refused by a later form with that id, and by one that has ended otherwise."""
+TASK_PERMITS: Final = Change(4)
+"""A running attempt can take and return permits."""
 SWITCHES: Final = Change(4)
 """A WfSpec can have a rule by which its live runs take a later version at the start of a round of a loop."""
 JOINT_PERMITS: Final = Change(4)

@@ -40,7 +40,7 @@ from konik.statemachine.registry import METHODS, Kind
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.testing.engine import Endless, Engine, Refused
-from konik.testing.worker import ENDLESS, InProcessWorker, client_errors, outside_event_loop
+from konik.testing.worker import ENDLESS, TIMERS_MAX, InProcessWorker, client_errors, outside_event_loop
 
 Response = TypeVar("Response", bound=Message)
 T = TypeVar("T")
@@ -53,8 +53,6 @@ LOOP_TURNS = 100
 POLL_S = 0.005
 """The real time between two looks of a call that only another caller can answer."""
 IDLE_POLLS_MAX = 2_000
-TIMERS_MAX = 10_000
-"""A call without a timeout gives up after this many timers. A schedule would otherwise keep it busy for ever."""
 
 
 class EngineClient(Client):
@@ -137,7 +135,7 @@ class EngineClock:
     def skip(self, time: timedelta) -> None:
         """Advances the time, and does the work that becomes due. Each timer fires at its own time."""
         until_ms = self._engine.now_ms + int(time.total_seconds() * 1000)
-        while (due_ms := self._engine.next_due_ms()) is not None and due_ms <= until_ms:
+        while (due_ms := self._worker.next_due_ms()) is not None and due_ms <= until_ms:
             self._engine.wait_until(due_ms)
             if not self._worker.work():
                 break
@@ -243,7 +241,7 @@ class ApplicationClient(EngineClient):
 
     def _next_stop_ms(self) -> float:
         """The time of the next timer or deadline, or infinity."""
-        due_ms = self._engine.next_due_ms()
+        due_ms = self._worker.next_due_ms()
         deadlines_ms = [each for each in self._deadlines_ms.copy() if each > self._engine.now_ms]
         return min([math.inf if due_ms is None else due_ms, *deadlines_ms])
 

@@ -1,14 +1,11 @@
 """The test kit's worker. It runs each task in the test's process, as soon as the engine delivers it."""
 
-import asyncio
 import copy
 import functools
 import inspect
 import warnings
 from collections.abc import Callable, Coroutine, Generator
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
-from contextvars import copy_context
 from typing import Any, TypeVar, cast
 
 import grpc
@@ -20,23 +17,29 @@ from konik.api.pb.task_requests_pb2 import (
     ReportTaskRun,
     ScheduledTask,
 )
-from konik.api.pb.task_run_pb2 import Checkpoint, TaskRun
+from konik.api.pb.task_run_pb2 import Checkpoint
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import Interceptor, Task, TaskContext, WorkerError, task_context
+from konik.sdk.language import task_loop
+from konik.sdk.language.named_limits import named_limits
 from konik.sdk.transport.statuses import from_status
 from konik.sdk.worker import attempts
-from konik.sdk.worker.attempts import Cancellation
 from konik.sdk.worker.executors import run_blocking
 from konik.statemachine.limits import TASK_DEF_REVISIONS_MAX
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import TASK_QUEUE, TASK_RUNS, task_run_key
-from konik.testing.engine import Engine, Refused
+from konik.testing.attempts import Attempt, in_thread
+from konik.testing.engine import Endless, Engine, Refused
 from konik.testing.releases import Releases
 
 T = TypeVar("T")
 
 RESTED_MS_MAX = 15_000
 """Limits a workflow's computation between two tasks, measured by the throttling that a cluster would impose for it."""
+TIMERS_MAX = 10_000
+"""A call without a timeout gives up after this many timers. A schedule would otherwise keep it busy for ever."""
+LOOKS_MAX = 500
+"""Attempts run one after the other, unless one is unfinished after this many looks, which take about a second."""
 ENDLESS = "a workflow keeps computing without waiting for anything, so its run is left RUNNING; is a loop endless?"
 
 
@@ -47,7 +50,7 @@ class InProcessWorker:
         """`on_call` gets the task's name and its arguments before each call of its function."""
         self.tasks: dict[str, Task[Any]] = {}
         """The served tasks by name."""
-        self.on_delivery: Callable[[ScheduledTask], None] = self._take
+        self.on_delivery: Callable[[ScheduledTask], Attempt | None] = self._take
         """Handles a delivered attempt."""
         self.interceptors: tuple[Interceptor, ...] = ()
         self._engine, self._on_call = engine, on_call
@@ -59,8 +62,14 @@ class InProcessWorker:
         self._done = 0
         self._working = 0
         """The number of unfinished calls of `work`."""
-        self._running: dict[Cancellation, ScheduledTask] = {}
-        """The tasks whose functions are being called. There are several if one of them calls the cluster."""
+        self._running: list[Attempt] = []
+        """The attempts that have not been reported."""
+        self._parked: list[Attempt] = []
+        """Those of them that wait for permits. No call of `work` watches them."""
+        self._limited: dict[int, tuple[object, bool]] = {}
+        """Each function by its id, and whether it names limits. A mock need not be hashable."""
+        self._has_waited = False
+        """Whether a task has waited for a permit that `named_limits` has not foreseen."""
 
     def serve(self, task: Task[Any]) -> None:
         """Serves the task from now on. A replacement stays unless the task has a new function."""
@@ -83,6 +92,8 @@ class InProcessWorker:
 
     def work(self) -> bool:
         """Runs deferred work and scheduled tasks until none is left. Returns False if the work never ends."""
+        if task_loop.is_current():
+            return outside_event_loop(self.work)
         with self._engine.lock:
             self._working += 1
         try:
@@ -97,15 +108,65 @@ class InProcessWorker:
             engine.offer(*sorted(self.tasks.keys() - self._polled), revision=TASK_DEF_REVISIONS_MAX)
             self._polled |= self.tasks.keys()
             is_settled = self._settle()
-            self._pass_on_cancellations()
-        while (scheduled := self._next_delivery()) is not None:
-            queue = engine.deliveries[self._done - 1].task_run.queue
-            self.on_delivery(scheduled)
+            for attempt in self._running.copy():
+                attempt.beat()
+                attempt.pass_on_cancellation()
+        slow = list[Attempt]()
+        while True:
+            if (woken := self._next_woken()) is not None:
+                slow += [] if self._watch(woken) else [woken]
+            elif (scheduled := self._next_delivery()) is not None:
+                slow += filter(None, [self._deliver(scheduled)])
+            elif slow:
+                slow = [each for each in slow if not self._watch(each, looks=1)]
+            else:
+                return is_settled
             with engine.lock:
-                if not queue:
-                    engine.offer(scheduled.task_def_id.name, revision=TASK_DEF_REVISIONS_MAX)
                 is_settled = is_settled and self._settle()
-        return is_settled
+                for each in slow:
+                    each.pass_on_cancellation()
+
+    def _deliver(self, scheduled: ScheduledTask) -> Attempt | None:
+        """Starts the attempt, and polls for the next one. Returns it if it is slow."""
+        queue = self._engine.deliveries[self._done - 1].task_run.queue
+        attempt = self.on_delivery(scheduled)
+        is_slow = attempt is not None and not self._watch(attempt)
+        with self._engine.lock:
+            if not queue:
+                self._engine.offer(scheduled.task_def_id.name, revision=TASK_DEF_REVISIONS_MAX)
+        return attempt if is_slow else None
+
+    def _next_woken(self) -> Attempt | None:
+        """Returns the first parked attempt that can continue."""
+        with self._engine.lock:
+            for attempt in self._parked:
+                if attempt.can_continue():
+                    self._parked.remove(attempt)
+                    return attempt
+        return None
+
+    def _watch(self, attempt: Attempt, looks: int = LOOKS_MAX) -> bool:
+        """Waits until the attempt has finished or waits for a permit, and reports or parks it.
+
+        Returns False if it is slow. It may then be waiting for a task that has not started, as through a queue.
+        """
+        if not any(attempt.has_stopped(others_wait=bool(self._parked)) for _ in range(looks)):
+            return False
+        if not attempt.report.done():
+            self._parked.append(attempt)
+            return True
+        self._running.remove(attempt)
+        attempt.close()
+        report = attempt.report.result()
+        self._releases.merge(report.exception.origins)
+        self._releases.merge(report.error.origins)
+        self._engine.call("ReportTask", report)
+        return True
+
+    def next_due_ms(self) -> int | None:
+        """Returns the time of the engine's next timer, or of the next heartbeat of a waiting attempt."""
+        times = [self._engine.next_due_ms(), *(each.heartbeat_ms for each in self._running.copy())]
+        return min((each for each in times if each is not None), default=None)
 
     def _next_delivery(self) -> ScheduledTask | None:
         with self._engine.lock:
@@ -135,33 +196,59 @@ class InProcessWorker:
             rested_ms += max(1, self._engine.end_rests())
         return True
 
-    def _take(self, scheduled: ScheduledTask) -> None:
-        """Runs a delivered attempt immediately, and reports it."""
-        cancellation = Cancellation()
-        self._running[cancellation] = scheduled
-        try:
-            self._pass_on_cancellations()
-            report = self._run_attempt(scheduled, cancellation)
-        finally:
-            del self._running[cancellation]
-        self._engine.call("ReportTask", report)
+    def _take(self, scheduled: ScheduledTask) -> Attempt:
+        """Starts a delivered attempt.
 
-    def _pass_on_cancellations(self) -> None:
-        for cancellation, scheduled in self._running.copy().items():
-            with suppress(Refused):  # its run was deleted
-                if self._engine.get("GetTaskRun", scheduled.task_run_id, TaskRun).cancelled:
-                    cancellation.request()
-
-    def _run_attempt(self, scheduled: ScheduledTask, cancellation: Cancellation) -> ReportTaskRun:
+        A plain task stays in the test's thread, because objects such as a sqlite3 connection belong to the thread that
+        made them. One that may wait for a permit needs a thread of its own.
+        """
         task = self.tasks[scheduled.task_def_id.name]
         sink = self._engine.streams.sink(scheduled, functools.cache(lambda: self._run_of(scheduled)))
-        attempt = attempts.run(
-            _Recorded(task, self._on_call), scheduled, self._checkpoints, cancellation, self.interceptors, sink
+        self._running.append(attempt := Attempt(self._engine, scheduled, self._on_wait))
+        attempt.pass_on_cancellation()
+        recorded, cancellation = _Recorded(task, self._on_call), attempt.cancellation
+        run = attempts.run(recorded, scheduled, self._checkpoints, cancellation, self.interceptors, sink, attempt)
+        if task.is_async:
+            attempt.start_in_loop(run)
+        elif self._has_waited or self._names_limits(task.function):
+            attempt.report = in_thread(lambda: run_blocking(run))
+        else:
+            attempt.blocks_test = True
+            with task_loop.hidden_event_loop():
+                attempt.report.set_result(run_blocking(run))
+            if attempt.driver is not None:
+                attempt.driver.result()
+        return attempt
+
+    def _names_limits(self, function: object) -> bool:
+        if id(function) not in self._limited:
+            self._limited[id(function)] = function, bool(named_limits(function))
+        return self._limited[id(function)][1]
+
+    def _on_wait(self, attempt: Attempt) -> None:
+        if attempt.blocks_test and attempt.driver is None:
+            self._has_waited = True
+            self._engine.offer(attempt.scheduled.task_def_id.name, revision=TASK_DEF_REVISIONS_MAX)
+            attempt.driver = in_thread(lambda: self._drive(attempt))
+
+    def _drive(self, attempt: Attempt) -> None:
+        """Lets time pass for an attempt that waits in the test's thread, because the test cannot."""
+        try:
+            while not attempt.report.done():
+                if attempt.has_stopped(others_wait=False):
+                    self._skip_to_grant(attempt)
+        finally:
+            attempt.close()
+
+    def _skip_to_grant(self, attempt: Attempt) -> None:
+        for _ in range(TIMERS_MAX):
+            if attempt.report.done() or not self.work() or attempt.wake():
+                return
+            self._engine.wait_until(self.next_due_ms() or 0)
+        raise Endless(
+            f"{attempt.scheduled.task_def_id.name} still waits for a permit after {TIMERS_MAX:,} timers. Name the "
+            "limit in the task's function, so that the test can continue while the task waits"
         )
-        report = _await_report(attempt, task.is_async)
-        self._releases.merge(report.exception.origins)
-        self._releases.merge(report.error.origins)
-        return report
 
     def _run_of(self, scheduled: ScheduledTask) -> WfRun | None:
         with suppress(Refused):
@@ -220,42 +307,9 @@ def client_errors(method: str) -> Generator[None]:
         raise from_status(method, grpc.StatusCode[refusal.code.name], refusal.message) from None
 
 
-def _await_report(attempt: Coroutine[Any, Any, ReportTaskRun], is_async: bool) -> ReportTaskRun:
-    """Runs an attempt. An async one gets its own thread, because the test may already be running an event loop."""
-    if is_async:
-        with ThreadPoolExecutor(1) as thread:
-            return thread.submit(asyncio.run, attempt).result()
-    with _hidden_event_loop():
-        return run_blocking(attempt)
-
-
-@contextmanager
-def _hidden_event_loop() -> Generator[None]:
-    """Lets a plain task call `asyncio.run`, as on a worker.
-
-    It stays in the test's thread, because objects such as a sqlite3 connection belong to the thread that made them.
-    """
-    loop = asyncio._get_running_loop()
-    current = None if loop is None else asyncio.current_task(loop)
-    if loop is None or current is None:
-        yield
-        return
-    asyncio._leave_task(loop, current)
-    asyncio._set_running_loop(None)
-    try:
-        yield
-    finally:
-        asyncio._set_running_loop(loop)
-        asyncio._enter_task(loop, current)
-
-
 def outside_event_loop(function: Callable[[], T]) -> T:
     """Calls a function where no event loop runs, as a worker calls a plain task, and blocks until it returns."""
-    try:
-        asyncio.get_running_loop()
-    except RuntimeError:
-        pass
-    else:
-        with ThreadPoolExecutor(1) as thread:
-            return thread.submit(copy_context().run, function).result()
-    return function()
+    if task_loop.running_loop() is None:
+        return function()
+    done = in_thread(function)
+    return task_loop.result_of(done) if task_loop.is_current() else done.result()

@@ -209,3 +209,53 @@ class ClaimList(_message.Message):
     results: _containers.RepeatedCompositeFieldContainer[Claim]
     bookmark: bytes
     def __init__(self, results: _Optional[_Iterable[_Union[Claim, _Mapping]]] = ..., bookmark: _Optional[bytes] = ...) -> None: ...
+
+class TaskBlockId(_message.Message):
+    __slots__ = ("task_run_id", "attempt_number", "number")
+    TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    ATTEMPT_NUMBER_FIELD_NUMBER: _ClassVar[int]
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    task_run_id: _ids_pb2.TaskRunId
+    attempt_number: int
+    number: int
+    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., attempt_number: _Optional[int] = ..., number: _Optional[int] = ...) -> None: ...
+
+class AcquireTaskPermitRequest(_message.Message):
+    __slots__ = ("id", "limit", "key", "cost", "priority", "share", "weight", "within")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    COST_FIELD_NUMBER: _ClassVar[int]
+    PRIORITY_FIELD_NUMBER: _ClassVar[int]
+    SHARE_FIELD_NUMBER: _ClassVar[int]
+    WEIGHT_FIELD_NUMBER: _ClassVar[int]
+    WITHIN_FIELD_NUMBER: _ClassVar[int]
+    id: TaskBlockId
+    limit: str
+    key: str
+    cost: int
+    priority: int
+    share: str
+    weight: int
+    within: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, id: _Optional[_Union[TaskBlockId, _Mapping]] = ..., limit: _Optional[str] = ..., key: _Optional[str] = ..., cost: _Optional[int] = ..., priority: _Optional[int] = ..., share: _Optional[str] = ..., weight: _Optional[int] = ..., within: _Optional[_Iterable[int]] = ...) -> None: ...
+
+class AcquireTaskPermitResponse(_message.Message):
+    __slots__ = ("outer_limits",)
+    OUTER_LIMITS_FIELD_NUMBER: _ClassVar[int]
+    outer_limits: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, outer_limits: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class AwaitTaskPermitResponse(_message.Message):
+    __slots__ = ("is_cancelled",)
+    IS_CANCELLED_FIELD_NUMBER: _ClassVar[int]
+    is_cancelled: bool
+    def __init__(self, is_cancelled: bool = ...) -> None: ...
+
+class ReleaseTaskPermitRequest(_message.Message):
+    __slots__ = ("id", "closes_for_ms")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    CLOSES_FOR_MS_FIELD_NUMBER: _ClassVar[int]
+    id: TaskBlockId
+    closes_for_ms: int
+    def __init__(self, id: _Optional[_Union[TaskBlockId, _Mapping]] = ..., closes_for_ms: _Optional[int] = ...) -> None: ...

@@ -20,7 +20,7 @@ class LimitId(_message.Message):
     def __init__(self, name: _Optional[str] = ..., key: _Optional[str] = ...) -> None: ...
 
 class Permit(_message.Message):
-    __slots__ = ("limit", "cost", "priority", "share", "weight", "masked", "id", "task", "thread", "since", "is_granted", "is_metered", "has_started", "joint", "lane", "is_placeholder", "is_strict", "is_regained")
+    __slots__ = ("limit", "cost", "priority", "share", "weight", "masked", "id", "task", "thread", "since", "is_granted", "is_metered", "has_started", "block", "is_borrowed", "joint", "lane", "is_placeholder", "is_strict", "is_regained")
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     COST_FIELD_NUMBER: _ClassVar[int]
     PRIORITY_FIELD_NUMBER: _ClassVar[int]
@@ -34,6 +34,8 @@ class Permit(_message.Message):
     IS_GRANTED_FIELD_NUMBER: _ClassVar[int]
     IS_METERED_FIELD_NUMBER: _ClassVar[int]
     HAS_STARTED_FIELD_NUMBER: _ClassVar[int]
+    BLOCK_FIELD_NUMBER: _ClassVar[int]
+    IS_BORROWED_FIELD_NUMBER: _ClassVar[int]
     JOINT_FIELD_NUMBER: _ClassVar[int]
     LANE_FIELD_NUMBER: _ClassVar[int]
     IS_PLACEHOLDER_FIELD_NUMBER: _ClassVar[int]
@@ -52,12 +54,14 @@ class Permit(_message.Message):
     is_granted: bool
     is_metered: bool
     has_started: bool
+    block: int
+    is_borrowed: bool
     joint: JointRequest
     lane: bytes
     is_placeholder: bool
     is_strict: bool
     is_regained: bool
-    def __init__(self, limit: _Optional[_Union[LimitId, _Mapping]] = ..., cost: _Optional[int] = ..., priority: _Optional[int] = ..., share: _Optional[str] = ..., weight: _Optional[int] = ..., masked: bool = ..., id: _Optional[str] = ..., task: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., thread: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., is_granted: bool = ..., is_metered: bool = ..., has_started: bool = ..., joint: _Optional[_Union[JointRequest, _Mapping]] = ..., lane: _Optional[bytes] = ..., is_placeholder: bool = ..., is_strict: bool = ..., is_regained: bool = ...) -> None: ...
+    def __init__(self, limit: _Optional[_Union[LimitId, _Mapping]] = ..., cost: _Optional[int] = ..., priority: _Optional[int] = ..., share: _Optional[str] = ..., weight: _Optional[int] = ..., masked: bool = ..., id: _Optional[str] = ..., task: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., thread: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., is_granted: bool = ..., is_metered: bool = ..., has_started: bool = ..., block: _Optional[int] = ..., is_borrowed: bool = ..., joint: _Optional[_Union[JointRequest, _Mapping]] = ..., lane: _Optional[bytes] = ..., is_placeholder: bool = ..., is_strict: bool = ..., is_regained: bool = ...) -> None: ...
 
 class JointRequest(_message.Message):
     __slots__ = ("ticket", "terms", "priority", "lost_turns", "wait")
@@ -82,3 +86,21 @@ class JointRequest(_message.Message):
     lost_turns: int
     wait: JointRequest.Wait
     def __init__(self, ticket: _Optional[bytes] = ..., terms: _Optional[_Iterable[bytes]] = ..., priority: _Optional[int] = ..., lost_turns: _Optional[int] = ..., wait: _Optional[_Union[JointRequest.Wait, str]] = ...) -> None: ...
+
+class TaskBlocks(_message.Message):
+    __slots__ = ("last", "unseen", "waiting", "held", "borrowing", "spent", "recent")
+    LAST_FIELD_NUMBER: _ClassVar[int]
+    UNSEEN_FIELD_NUMBER: _ClassVar[int]
+    WAITING_FIELD_NUMBER: _ClassVar[int]
+    HELD_FIELD_NUMBER: _ClassVar[int]
+    BORROWING_FIELD_NUMBER: _ClassVar[int]
+    SPENT_FIELD_NUMBER: _ClassVar[int]
+    RECENT_FIELD_NUMBER: _ClassVar[int]
+    last: int
+    unseen: _containers.RepeatedScalarFieldContainer[int]
+    waiting: _containers.RepeatedScalarFieldContainer[int]
+    held: _containers.RepeatedScalarFieldContainer[int]
+    borrowing: _containers.RepeatedScalarFieldContainer[int]
+    spent: _containers.RepeatedScalarFieldContainer[int]
+    recent: _containers.RepeatedCompositeFieldContainer[Permit]
+    def __init__(self, last: _Optional[int] = ..., unseen: _Optional[_Iterable[int]] = ..., waiting: _Optional[_Iterable[int]] = ..., held: _Optional[_Iterable[int]] = ..., borrowing: _Optional[_Iterable[int]] = ..., spent: _Optional[_Iterable[int]] = ..., recent: _Optional[_Iterable[_Union[Permit, _Mapping]]] = ...) -> None: ...

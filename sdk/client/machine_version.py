@@ -42,6 +42,9 @@ NAMED_FORMS: Final = 4
 STRICT_RATES: Final = 4
 """The first version of the state machine that has strict rates."""
 
+TASK_PERMITS: Final = 4
+"""The first version of the state machine that grants permits inside an attempt."""
+
 LANGUAGE: Final = 4
 """The newest language version. A language version has the number of the state machine that introduced it."""
 

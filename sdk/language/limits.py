@@ -10,6 +10,7 @@ from konik.api.pb.limits_pb2 import LimitRate, LimitSettings, PutLimitRequest
 from konik.sdk.errors import WorkflowError
 from konik.sdk.language import rehearsal
 from konik.sdk.language.retries import InvalidOption, is_within
+from konik.sdk.language.task_context import TaskBlocks
 from konik.sdk.names import is_a_name
 
 COUNT_MAX: Final = 10**9
@@ -65,25 +66,37 @@ def settings(concurrent: int | None, rate: Rate | None) -> LimitSettings:
 
 
 class _Block:
-    """A local run has no competitors, so its blocks start at once."""
+    """A block in a task waits for its permit. A local run or a direct call has no competitors, so it starts at once."""
 
     def __enter__(self) -> None:
-        rehearsal.refuse_in_task("`with` on a Limit", "Use @task(limit=…)", is_local=True)
+        if (blocks := _blocks_to_enter()) is not None:
+            blocks.enter(self)
 
-    def __exit__(self, *error: object) -> None:
-        return
+    def __exit__(self, *error: Any) -> None:
+        if (blocks := rehearsal.task_blocks()) is not None:
+            blocks.leave(self, error[1])
 
     async def __aenter__(self) -> None:
-        self.__enter__()
+        if (blocks := _blocks_to_enter()) is not None:
+            await blocks.enter_async(self)
 
-    async def __aexit__(self, *error: object) -> None:
-        return
+    async def __aexit__(self, *error: Any) -> None:
+        self.__exit__(*error)
+
+
+def _blocks_to_enter() -> TaskBlocks | None:
+    if rehearsal.is_in_thread_of_task():
+        raise WorkflowError(
+            "`with` on a Limit cannot tell which task this thread belongs to. Start the thread with asyncio.to_thread, "
+            "or pass the task's context: pool.submit(contextvars.copy_context().run, function)"
+        )
+    return rehearsal.task_blocks()
 
 
 class Limit(_Block):
     """A limit that holds across all workers and nodes: `crm = Limit("crm", concurrent=50)`.
 
-    `@task(limit=crm)` applies it to every attempt of a task, and `with crm:` to a block of a workflow. Calling it adds
+    `@task(limit=crm)` applies it to every attempt, and `with crm:` to a block of a workflow or a task. Calling it adds
     a key or other options: `with imports(customer.id):`. Each key has its own count and rate. `concurrent=1` is a lock.
     """
 

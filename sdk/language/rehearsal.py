@@ -12,9 +12,9 @@ import itertools
 import math
 import random
 from collections import deque
-from collections.abc import Awaitable, Callable, Generator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Generator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
-from contextvars import ContextVar, copy_context
+from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from typing import Any, Final, NamedTuple, NoReturn, TypeVar, cast
@@ -24,7 +24,7 @@ from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.sdk.errors import TaskException, TaskFailed, WorkflowError
 from konik.sdk.language.error_attributes import public_attributes
 from konik.sdk.language.retries import RetryAfter, RetryPolicy
-from konik.sdk.language.task_context import TaskContext, activate
+from konik.sdk.language.task_context import TaskBlocks, TaskContext, activate
 from konik.sdk.names import is_a_name
 
 R = TypeVar("R")
@@ -107,8 +107,11 @@ _run: ContextVar[_LocalRun | None] = ContextVar("run", default=None)
 _is_probing = ContextVar("is_probing", default=False)
 _is_in_task = ContextVar("is_in_task", default=False)
 """It stays set in a workflow that a task calls as plain Python, unless the task rehearses that workflow."""
-_running_tasks: set[object] = set()
+_running_tasks: dict[object, TaskBlocks | None] = {}
 """One token for each. A thread that a task starts inherits no context variables."""
+_blocks: ContextVar[TaskBlocks | None] = ContextVar("blocks", default=None)
+_uses_task_loop = ContextVar("uses_task_loop", default=False)
+"""Whether `async def` tasks run in the loop of `task_loop.py`, because the test has no event loop that lasts."""
 
 
 @contextmanager
@@ -117,8 +120,11 @@ def rehearse(events: Mapping[str, list[Any]] | None = None, *, retries: bool = F
 
     With `retries`, a failed task is retried as its options say. The delays take no real time.
     """
+    from konik.sdk.language import task_loop  # Most programs never need asyncio, and start faster without it.
+
+    has_loop = task_loop.running_loop() is not None
     started = Rehearsal({name: list(contents) for name, contents in (events or {}).items()}, retries=retries)
-    with _setting(_rehearsal, started), _setting(_is_in_task, False):
+    with _setting(_rehearsal, started), _setting(_is_in_task, False), _setting(_uses_task_loop, not has_loop):
         yield started
 
 
@@ -132,14 +138,27 @@ def _setting(variable: ContextVar[Any], value: object) -> Generator[None]:
 
 
 @contextmanager
-def running_task() -> Generator[None]:
+def running_task(blocks: TaskBlocks | None = None) -> Generator[None]:
     """Marks the code of a task, in which the primitives of workflows raise."""
-    _running_tasks.add(token := object())
+    _running_tasks[token := object()] = blocks
     try:
-        with _setting(_run, None), _setting(_is_in_task, True):
+        with _setting(_run, None), _setting(_is_in_task, True), _setting(_blocks, blocks or _blocks.get()):
             yield
     finally:
-        _running_tasks.discard(token)
+        del _running_tasks[token]
+
+
+def task_blocks() -> TaskBlocks | None:
+    """Returns the blocks of the attempt whose code is running, or None where a block needs no permit."""
+    return _blocks.get() if _run.get() is None else None
+
+
+def is_in_thread_of_task() -> bool:
+    """Whether the caller has no context of its own while a task runs, so that the task may have started its thread."""
+    if _run.get() is not None or _is_in_task.get() or _rehearsal.get() is not None:
+        return False
+    # An earlier test may have left an attempt that waits for ever.
+    return any(each is None or not each.is_waiting() for each in _running_tasks.copy().values())
 
 
 def refuse_in_task(primitive: str, instead: str, *, is_local: bool = False) -> None:
@@ -150,7 +169,7 @@ def refuse_in_task(primitive: str, instead: str, *, is_local: bool = False) -> N
     if _run.get() is not None:
         is_refused = _is_in_task.get() and not is_local
     else:
-        is_refused = _is_in_task.get() or (bool(_running_tasks) and _rehearsal.get() is None)
+        is_refused = _is_in_task.get() or is_in_thread_of_task()
     if is_refused:
         raise WorkflowError(f"{primitive} works only in a workflow, and a task has called it. {instead}")
 
@@ -262,14 +281,19 @@ def spawn(start: Callable[[], object], id: str | None = None) -> str:
 
 
 def _finish(result: object) -> object:
-    """Runs a coroutine to its end. An event loop may be running in this thread, so it gets a thread of its own."""
+    """Runs a coroutine to its end, in the event loop of the workflow's other tasks."""
     if inspect.iscoroutine(result):
-        import asyncio  # most programs never need these, and start faster without them
-        from concurrent.futures import ThreadPoolExecutor
+        from konik.sdk.language import task_loop
 
-        with ThreadPoolExecutor(1) as thread:
-            return thread.submit(copy_context().run, asyncio.run, result).result()
+        return task_loop.result_of(task_loop.start(result, task_loop.reentrant_loop()))
     return result
+
+
+async def _awaited(call: Coroutine[Any, Any, R]) -> R:
+    """Awaits the call of an `async def` task."""
+    from konik.sdk.language import task_loop
+
+    return await (task_loop.run(call) if _uses_task_loop.get() else call)
 
 
 def add_compensation(compensate: Callable[[], object]) -> None:
@@ -431,7 +455,7 @@ def as_step(name: str, function: Callable[..., Any], policy: RetryPolicy) -> Cal
         for number in itertools.count():
             given, named = copied(args, kwargs)
             with _attempt(name, number, policy, delayed):
-                return await function(*given, **named)
+                return await _awaited(function(*given, **named))
 
     return async_step if inspect.iscoroutinefunction(function) else step
 

@@ -7,7 +7,7 @@ from contextvars import ContextVar
 from datetime import UTC, datetime
 from functools import partial
 from types import MappingProxyType
-from typing import Any, ParamSpec, TypeVar, overload
+from typing import Any, ParamSpec, Protocol, TypeVar, overload
 
 from konik.api.pb.enums_pb2 import TaskStatus
 from konik.api.pb.ids_pb2 import NodeRunId, TaskRunId
@@ -24,6 +24,18 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 CANCELLED = "the workflow has cancelled the task"
+
+
+class TaskBlocks(Protocol):
+    """Takes and returns the permits of an attempt's `with` blocks. `manager` is a Limit or a Permit."""
+
+    def enter(self, manager: object) -> None: ...
+
+    async def enter_async(self, manager: object) -> None: ...
+
+    def leave(self, manager: object, error: BaseException | None) -> None: ...
+
+    def is_waiting(self) -> bool: ...
 
 
 class TaskContext:
@@ -178,13 +190,7 @@ class TaskContext:
         if self.is_cancelled and not self._is_async:
             raise WorkerError(CANCELLED)
         if self._checkpoints is not None:
-            self._checkpoints.beat(
-                ReportTaskRun(
-                    task_run_id=self.task_run_id,
-                    attempt_number=self.attempt_number,
-                    status=TaskStatus.TASK_RUNNING,
-                )
-            )
+            self._checkpoints.beat(heartbeat_of(self._scheduled))
 
     @property
     def is_limited(self) -> bool:
@@ -199,6 +205,11 @@ class TaskContext:
     def log_output(self) -> str:
         """The lines that were passed to `log`, joined by newlines."""
         return "\n".join(self._log)
+
+
+def heartbeat_of(scheduled: ScheduledTask) -> ReportTaskRun:
+    id, number = scheduled.task_run_id, scheduled.attempt_number
+    return ReportTaskRun(task_run_id=id, attempt_number=number, status=TaskStatus.TASK_RUNNING)
 
 
 def _is_sealed(scheduled: ScheduledTask, types: Sequence[Any]) -> bool:

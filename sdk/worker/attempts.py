@@ -27,7 +27,7 @@ from konik.sdk.language.pieces import Sink
 from konik.sdk.language.rehearsal import running_task
 from konik.sdk.language.reports import FUNCTION, INPUT, RESULT, Stage
 from konik.sdk.language.retries import RetryAfter
-from konik.sdk.language.task_context import CANCELLED, TaskContext, activate, is_sealed
+from konik.sdk.language.task_context import CANCELLED, TaskBlocks, TaskContext, activate, is_sealed
 from konik.sdk.logs import logger
 
 T = TypeVar("T")
@@ -102,6 +102,7 @@ async def run(
     cancellation: Cancellation | None = None,
     interceptors: Sequence[Interceptor] = (),
     sink: Sink | None = None,
+    blocks: TaskBlocks | None = None,
 ) -> ReportTaskRun:
     """Runs one attempt and returns its report. It never raises.
 
@@ -122,7 +123,7 @@ async def run(
         return converted_in(scheduled, checkpoints, convert)
 
     try:
-        with activate(context), running_task():
+        with activate(context), running_task(blocks):
             async with AsyncExitStack() as stack:
                 await enter_task(stack, interceptors, context)
                 stage = INPUT

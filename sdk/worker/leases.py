@@ -43,7 +43,8 @@ class Lease:
     def tenant(self) -> str:
         return tenant_of(self._client)
 
-    def _renew(self) -> None:
+    def renew(self) -> None:
+        """Call it when the cluster has restarted the attempt's timeout."""
         self.expires_at = self._loop.time() + self._timeout_s + TIMEOUT_MARGIN_S
         self.end()
         if self._running is not None and not self._running.done():
@@ -58,7 +59,7 @@ class Lease:
     def guard(self, running: asyncio.Future[Any]) -> None:
         """Cancels `running` when the lease expires."""
         self._running = running
-        self._renew()
+        self.renew()
 
     def end(self) -> None:
         """Stops the timer."""
@@ -68,7 +69,7 @@ class Lease:
     async def put(self, request: PutCheckpointRequest) -> PutCheckpointResponse:
         """Saves a checkpoint, and renews the lease."""
         answer = await self._client.call("PutCheckpoint", request, PutCheckpointResponse)
-        self._renew()
+        self.renew()
         return answer
 
     async def get(self, id: CheckpointId) -> Checkpoint:
@@ -94,7 +95,7 @@ class Lease:
         except KonikError as error:
             log.info("a heartbeat failed, and the next one will try again: %s", error)
         else:
-            self._renew()
+            self.renew()
 
     def wait_for(self, call: Coroutine[Any, Any, T]) -> T:
         """Runs a call in the worker's event loop, and blocks the task's thread until it completes."""

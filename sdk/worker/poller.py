@@ -32,8 +32,9 @@ from konik.sdk.worker.monitoring import TaskMetrics
 from konik.sdk.worker.outages import Outages
 from konik.sdk.worker.output_routes import OutputRoutes
 from konik.sdk.worker.outputs import Output
+from konik.sdk.worker.permits import Permits
 from konik.sdk.worker.routes import Routes
-from konik.sdk.worker.slots import Slots
+from konik.sdk.worker.slots import Slots, capacity
 from konik.sdk.worker.streams import WorkStream
 
 log = logger(__name__)
@@ -56,10 +57,14 @@ LAST_REPORTS_S = 5.0
 HANGING_MAX = 100
 """How many functions of one task may keep running after their attempts were abandoned. Further ones block slots."""
 
+SPARE_SLOTS_MAX = 100
+"""How many attempts of one task may start beyond its concurrency, because all others have stalled."""
+
 
 class _Attempt(NamedTuple):
     scheduled: ScheduledTask
     cancellation: Cancellation
+    permits: Permits
 
 
 class Poller:
@@ -92,6 +97,7 @@ class Poller:
         self._process = secrets.token_hex(8)
         self._slots = slots
         self._task_metrics = metrics
+        self._stalled, self._has_stalled = 0, False
         slots.join(self)
 
     @property
@@ -183,7 +189,7 @@ class Poller:
         if free <= 0:
             return
         usable = self._routes.usable
-        most = ceil(self._concurrency / max(1, len(usable)))
+        most = ceil(self._capacity / max(1, len(usable)))
         ready = [stream for stream in usable if stream.is_open and stream.load < most]
         for _ in range(free):
             if not ready:
@@ -193,6 +199,25 @@ class Poller:
             if stream.load == most:
                 ready.remove(stream)
 
+    @property
+    def _capacity(self) -> int:
+        return min(capacity(self._concurrency, self._stalled), self._concurrency + SPARE_SLOTS_MAX)
+
+    def _on_stall_change(self, change: int) -> None:
+        self._stalled, self._has_stalled = self._stalled + change, True
+        self._slots.on_stall_change(change)
+        if change < 0:
+            return
+        if self._stalled in (self._concurrency, self._concurrency + SPARE_SLOTS_MAX):
+            log.warning(
+                "all %d attempts of %s wait for permits, which queued calls may hold. The worker starts %s. "
+                "`konik limit show` lists the holders",
+                *(self._stalled, self.task.name),
+                "further ones beyond its concurrency" if self._stalled < self._capacity else "no more, so add workers",
+            )
+        self.share_slots()
+        self._slots.freed()
+
     def _free(self) -> int:
         """Returns the number of slots that are neither running an attempt nor polling.
 
@@ -200,25 +225,28 @@ class Poller:
         """
         reports = max(0, len(self._reporting) - REPORTS_PER_SLOT * self._concurrency)
         hanging = max(0, self._executor.busy - len(self._running_attempts) - HANGING_MAX)
-        return self._concurrency - self.polls - len(self._running_attempts) - reports - hanging
+        return self._capacity - self.polls - len(self._running_attempts) - reports - hanging
 
     def _on_task(self, scheduled: ScheduledTask, timeout_s: float, stream: WorkStream) -> None:
         """Starts a delivered attempt, or hands it back if the worker is stopping or has no free slot."""
         lease = Lease(self._client, timeout_s)
-        if self._draining or self._slots.are_taken:
+        # A poll for a spare slot can outlast the stall.
+        is_surplus = self._has_stalled and self.running >= self._capacity
+        if self._draining or self._slots.are_taken or is_surplus:
             self._report(attempts.not_started(scheduled), stream, lease.expires_at)
             return
         cancellation, output = Cancellation(), self._outputs.open(scheduled, stream)
-        attempt = attempts.run(self.task, scheduled, lease, cancellation, self._interceptors, output.write)
+        permits = Permits(self._client, scheduled, cancellation, lease, self._on_stall_change)
+        attempt = attempts.run(self.task, scheduled, lease, cancellation, self._interceptors, output.write, permits)
         running = self._executor.run(attempt)
-        self._running_attempts[running] = _Attempt(scheduled, cancellation)
+        self._running_attempts[running] = _Attempt(scheduled, cancellation, permits)
         stream.attempts += 1
         lease.guard(running)
         running.add_done_callback(partial(self._on_attempt_done, scheduled, stream, lease, output))
 
     def _on_cancelled(self, cancelled: Sequence[HeldAttempt]) -> None:
         named = {(task_run_id_text(each.task_run_id), each.attempt_number) for each in cancelled}
-        for scheduled, cancellation in self._running_attempts.values():
+        for scheduled, cancellation, _ in self._running_attempts.values():
             if (task_run_id_text(scheduled.task_run_id), scheduled.attempt_number) in named:
                 cancellation.request()
 
@@ -231,7 +259,7 @@ class Poller:
         running: asyncio.Future[ReportTaskRun],
     ) -> None:
         lease.end()
-        del self._running_attempts[running]
+        self._running_attempts.pop(running).permits.close()
         stream.attempts -= 1
         try:
             report = running.result()

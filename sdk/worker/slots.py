@@ -20,6 +20,14 @@ class SlotUser(Protocol):
         """Sends more polls if slots are free."""
 
 
+def capacity(slots: int, stalled: int) -> int:
+    """Returns how many attempts may run while some have stalled, waiting for permits.
+
+    Queued calls may hold those permits, and return them only when they have run. So one attempt can always run.
+    """
+    return max(slots, stalled + 1)
+
+
 class Slots:
     """The slots that a worker's tasks share. With `most=None` there is no limit.
 
@@ -31,6 +39,12 @@ class Slots:
         """The slots of one task, which its queues share, are also among the `outer` slots of the whole worker."""
         self._most, self._outer = most, outer
         self._users: list[SlotUser] = []
+        self._stalled = 0
+
+    def on_stall_change(self, change: int) -> None:
+        self._stalled += change
+        if self._outer is not None:
+            self._outer.on_stall_change(change)
 
     def join(self, user: SlotUser) -> None:
         """Adds a task that shares the slots."""
@@ -43,7 +57,9 @@ class Slots:
         """Whether every slot is running an attempt."""
         if self._outer is not None and self._outer.are_taken:
             return True
-        return self._most is not None and sum(each.running for each in self._users) >= self._most
+        if self._most is None:
+            return False
+        return sum(each.running for each in self._users) >= capacity(self._most, self._stalled)
 
     def room(self, own: SlotUser, wanted: int) -> int:
         """Returns how many of the `wanted` polls a task may send."""
@@ -53,7 +69,7 @@ class Slots:
             return wanted
         if self.are_taken:
             return 0
-        left = self._most - sum(each.running + each.polls for each in self._users)
+        left = capacity(self._most, self._stalled) - sum(each.running + each.polls for each in self._users)
         return min(wanted, max(left, 0 if own.running or own.polls else 1))
 
     def freed(self) -> None:

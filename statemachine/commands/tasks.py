@@ -124,7 +124,7 @@ def _back_off(task: Task, report: ReportTaskRun, status: TaskStatus) -> int | No
 def _on_heartbeat(task: Task | None, number: int) -> None:
     """Records a heartbeat. Rejects it if the attempt has finished, which tells the worker to stop."""
     if task is None or not task.is_running(number):
-        raise failed_precondition("the attempt is over: it has taken too long, or its run has ended")
+        raise failed_precondition(task_runs.ATTEMPT_IS_OVER)
     task.record_heartbeat()
 
 

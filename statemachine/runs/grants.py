@@ -2,6 +2,7 @@
 
 from itertools import islice
 
+from konik.api.pb.enums_pb2 import TASK_RUNNING
 from konik.api.pb.ids_pb2 import NodeRunId, TaskRunId
 from konik.api.pb.internal_pb2 import PermitGrant
 from konik.api.pb.limits_pb2 import Claim
@@ -11,7 +12,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.runs import dispatch, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.permits import claims, protocol
-from konik.statemachine.runs.tasks import attempts, task_runs
+from konik.statemachine.runs.tasks import attempts, blocks, queue, task_runs
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
 
@@ -24,6 +25,9 @@ def _on_failed(context: Context, grant: PermitGrant, reason: str) -> None:
 @protocol.GRANT.on_receipt(otherwise=_on_failed)
 def _on_grant(context: Context, grant: PermitGrant) -> None:
     """A grant of a permit that is not granted says how it waits, and asks whether the run still wants it."""
+    if grant.permit.block:
+        blocks.on_grant(context, grant.permit)
+        return
     owner = claims.owner_of(grant.permit)
     claim = claims.find(context, owner) or Claim()
     known = claim.placeholders if grant.permit.is_placeholder else claim.permits
@@ -41,6 +45,21 @@ def _on_grant(context: Context, grant: PermitGrant) -> None:
             _on_granted_to_thread(run, owner, claim, permit)
     elif not permit.is_granted and not permit.is_placeholder:
         claims.on_waiting(context, owner, claim, permit, grant.permit.joint.wait)
+
+
+@protocol.RECLAIM.on_receipt()
+def _on_reclaim(context: Context, grant: PermitGrant) -> None:
+    """An attempt that no worker has got gives its permits back, and asks for them again."""
+    id = grant.permit.task
+    task, claim = task_runs.find(context, id), claims.find(context, id) or Claim()
+    if task is None or task.task_run.status == TASK_RUNNING or wf_runs.find(context, id.wf_run_id) is None:
+        return
+    if any(each.id == grant.permit.id for each in claim.permits):
+        queue.remove(task)
+        task.release_permits()
+        task.attempt.ClearField("schedule_time")
+        attempts.schedule_unless_held(task)
+        task.save()
 
 
 def _on_granted_to_thread(run: Run, id: NodeRunId, claim: Claim, permit: Permit) -> None:

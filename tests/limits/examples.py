@@ -226,6 +226,8 @@ def world():
             {"report": {"task_run_id": tasks[1], "status": "TASK_SUCCESS"}, "signature": polled[1].signature},
         ),
         ("PutCheckpoint", {"task_run_id": tasks[1]}),
+        ("AcquireTaskPermit", {"id": {"task_run_id": tasks[1], "number": 1}, "limit": "unused"}),
+        ("ReleaseTaskPermit", {"id": {"task_run_id": tasks[1], "number": 1}}),
         ("RegisterTaskWorker", {"task_worker_id": "worker", "task_def_id": {"name": "work"}}),
         ("PutExternalEvent", {"wf_run_id": {"id": "waiter"}, **paid}),
         ("PutCorrelatedEvent", {"key": "key", **paid}),

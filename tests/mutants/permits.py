@@ -18,6 +18,27 @@ MUTANTS = (
         "engine/partitions/test_limits.py::test_no_permit_is_granted_beyond_its_limit_or_left_behind[0]",
     ),
     Mutant(
+        "permits: the end of an attempt ends the blocks inside it",
+        "konik.statemachine.runs.tasks.task_runs",
+        "block_claims.remove_all(self.context, self.task_run)",
+        "pass",
+        "engine/partitions/test_task_permits.py::test_every_block_is_served_within_its_limit[0]",
+    ),
+    Mutant(
+        "permits: a block inside an attempt does not wait for the permit of its own call",
+        f"{PERMITS}.limit_keys",
+        "not permit.is_borrowed or not settings.concurrent",
+        "True",
+        "workflows/test_task_permits.py::test_blocks_wait_beyond_the_timeout_without_a_replay[in_turn-limited]",
+    ),
+    Mutant(
+        "permits: a running attempt gets the tokens of calls that wait for its worker",
+        f"{PERMITS}.limit_keys",
+        "self._reclaim()",
+        "pass",
+        "workflows/test_task_permits.py::test_calls_that_wait_for_a_worker_leave_their_tokens_to_a_running_one",
+    ),
+    Mutant(
         "permits: a release advances the waiters",
         f"{PERMITS}.limit_keys",
         "while state.waiters:",

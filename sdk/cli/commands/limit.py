@@ -160,7 +160,7 @@ def _details(details: pb.LimitKeyDetails, keys: pb.LimitKeyList) -> Group:
 def _permits(permits: list[Permit]) -> Table:
     table = Table(Column("run", overflow="fold"), "for", "since", "priority", "share", "cost")
     for each in permits:
-        owner = "a task" if each.HasField("task") else "a block"
+        owner = "a block in a task" if each.block else "a task" if each.HasField("task") else "a block"
         cells = limits.run_of(each), owner, moment(each.since), str(each.priority), each.share, f"{each.cost:,}"
         table.add_row(*map(Text, cells))
     return table

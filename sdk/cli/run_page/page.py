@@ -141,7 +141,7 @@ async def read_page(client: Client, run: WfRun) -> Page:
 
 def _awaits_permit(step: Step) -> bool:
     if step.task is not None:
-        return step.task.attempts[-1].awaits_permit
+        return step.task.attempts[-1].awaits_permit or bool(step.task.attempts[-1].blocks.waiting)
     return step.node_run.HasField("acquire") or step.node_run.continuation.awaits_permits
 
 

@@ -24,7 +24,8 @@ def explanation(step: Step, run: WfRun) -> list[str]:
     """The wait's sentence, followed by its details."""
     node_run, id = step.node_run, shlex.quote(wf_run_id_text(run.id))
     if step.permit is not None:
-        return _permit(step, step.permit) + _limit(step, run, is_expected=False)
+        running = _task(step.task, run) if step.task is not None and step.permit.block else []
+        return running + _permit(step, step.permit) + _limit(step, run, is_expected=False)
     if step.task is not None:
         return _task(step.task, run) + _limit(step, run, is_expected=False)
     match node_run.WhichOneof("node_type"):

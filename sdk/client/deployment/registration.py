@@ -36,12 +36,14 @@ from konik.sdk.client.machine_version import (
     PROGRAMS,
     REPAIRS,
     STRICT_RATES,
+    TASK_PERMITS,
     active_language,
     language_of,
     require_version,
     with_language,
 )
-from konik.sdk.errors import DeployError, PermissionDenied, abridged
+from konik.sdk.errors import DeployError, PermissionDenied, WorkflowError, abridged
+from konik.sdk.language.named_limits import named_limits
 from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
@@ -227,6 +229,11 @@ async def register_served(client: MetadataClient, tasks: Sequence[Task[Any]]) ->
     """Registers a worker's tasks, without reverting a later deploy. Returns the revision of each."""
     await _register_structs(client, structs_in(each for task in tasks for each in task.types), unless_known=True)
     revisions = [await register_task(client, task) for task in tasks]
+    for limit in dict.fromkeys(each for task in tasks for each in named_limits(task.function)):
+        request = PutLimitRequest(name=limit.name, settings=limit.definition().settings, unless_known=True)
+        with suppress(PermissionDenied, WorkflowError):  # A block that lacks its limit fails, and gives the reason.
+            await require_version(client, "a Limit in the body of a task", needed=TASK_PERMITS)
+            await client.call("PutLimit", request, LimitDef)
     client._on_tasks_registered(tasks, by_worker=True)  # pyright: ignore[reportPrivateUsage]
     return revisions
 

@@ -25,6 +25,7 @@ from konik.sdk.compiler.translator import Translator
 from konik.sdk.compiler.types import Annotation, class_of, named
 from konik.sdk.errors import WorkflowError
 from konik.sdk.language.limits import DEFAULT_QUEUE
+from konik.sdk.language.named_limits import named_limits
 from konik.sdk.language.primitives import Callee, CurrentVersion
 from konik.sdk.language.rehearsal import problem_of_child_id
 from konik.sdk.language.retries import InvalidOption
@@ -144,6 +145,7 @@ def fill(step: ir.Step, node: TaskNode, call: TaskCall, at: ast.AST, to: Transla
     asked = asked_permits(configured, at, to)
     permits.require_few(asked, at, to)
     to.request_permits(step, node.permits, asked)
+    permits.read(named_limits(task.function), at, to)  # It adds them to the limits that the workflow declares.
     for code, annotation in zip(call.arguments, _annotations(task).values(), strict=True):
         _pass(step, node.variables.add(), code, annotation, at, to)
 

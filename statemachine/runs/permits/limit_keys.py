@@ -12,6 +12,7 @@ it, the key's timer is due by then.
 """
 
 import math
+from itertools import islice
 from typing import Final
 
 from konik.api.pb.internal_pb2 import PermitGrant, PermitUpdate, Timer
@@ -188,6 +189,8 @@ class Key:
             place, permit = found
             is_too_costly = self._is_too_costly(permit)
             if not is_too_costly and (due_ms := self._ready_ms(permit)) != self._now_ms:
+                if due_ms is None and permit.is_borrowed:
+                    self._reclaim()
                 return due_ms
             if served == limits.GRANTED_PER_TRANSACTION_MAX:
                 self._context.send(ADVANCE, LimitId(name=state.id.name, key=state.id.key))
@@ -201,6 +204,19 @@ class Key:
             self._recall(left)
             served += 1
         return None
+
+    def _reclaim(self) -> None:
+        """Asks one queued call for its reserved tokens, because it may wait for the worker of the first waiter.
+
+        That call either releases its permit or has started. Both advance the key, which then asks the next one.
+        """
+        if self.state.reserved and not _is_paused(self._settings):
+            holders = waiters.listed(self._context.txn, self._rows + waiters.HOLDERS)
+            for held in islice(holders, limits.HOLDERS_SEARCHED_MAX):
+                if held.HasField("task") and held.is_metered and held.cost and not held.has_started:
+                    if not held.block:  # A block starts as soon as its grant arrives.
+                        self._context.send(protocol.RECLAIM, PermitGrant(permit=held))
+                    return
 
     def _is_too_costly(self, permit: Permit) -> bool:
         return self._settings.rate.strict and 0 < self._settings.rate.count < permit.cost
@@ -252,7 +268,8 @@ class Key:
     def _ready_ms(self, permit: Permit) -> int | None:
         """Returns when the permit can be granted, or None if time alone does not suffice."""
         state, settings = self.state, self._settings
-        if settings.HasField("concurrent") and state.holders >= settings.concurrent:
+        needs_slot = not permit.is_borrowed or not settings.concurrent  # A pause stops borrowers too.
+        if needs_slot and settings.HasField("concurrent") and state.holders >= settings.concurrent:
             return None
         ready_ms: int | None = self._now_ms
         if settings.rate.strict:

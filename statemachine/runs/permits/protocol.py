@@ -9,3 +9,4 @@ from konik.statemachine.messages import MessageKind
 ACQUIRE: Final = MessageKind("AcquirePermit", Permit)
 GRANT: Final = MessageKind("GrantPermit", PermitGrant)
 UPDATE: Final = MessageKind("UpdatePermit", PermitUpdate)
+RECLAIM: Final = MessageKind("ReclaimPermit", PermitGrant)

@@ -42,6 +42,8 @@ _TAG_UNIT: Final = 720_720
 _TAG_MAX: Final[int] = 256**_TAG_BYTES - 1
 _OVERDUE: Final = bytes(_TAG_BYTES)
 """The tag of overdue waiters, which sorts first."""
+_BORROWERS: Final = bytes(_PRIORITY_BYTES + 2 * _TAG_BYTES)
+"""The start of a borrower's place, which sorts before all others, because they may wait for its attempt to end."""
 _LANES: Final = b"\xff" * (_PRIORITY_BYTES + _TAG_BYTES)
 """The start of each place in a lane, which sorts after every priority and tag."""
 
@@ -52,6 +54,9 @@ def rows(tenant: str, id: LimitId) -> bytes:
 
 def add(context: Context, permit: Permit) -> None:
     txn, prefix = context.txn, rows(context.tenant, permit.limit)
+    if permit.is_borrowed:
+        _put(context, prefix, _BORROWERS + _priority(permit.priority) + context.next_arrival(), permit)
+        return
     if joint.is_overdue(permit):
         place = _priority(permit.joint.priority) + _OVERDUE + permit.joint.ticket + permit.id.encode()
         _put(context, prefix, place, permit)
@@ -79,7 +84,7 @@ def _put(context: Context, prefix: bytes, place: bytes, permit: Permit) -> None:
 
 def _has_had_turn(permit: Permit) -> bool:
     """Such a waiter does not queue behind its share again, and has no row in `_SHARES`."""
-    return bool(permit.lane or permit.joint.lost_turns)
+    return bool(permit.lane or permit.joint.lost_turns or permit.is_borrowed)
 
 
 def is_in_lane(place: bytes) -> bool:

@@ -36,7 +36,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.entry import Cancellation
 from konik.statemachine.metrics import counters
 from konik.statemachine.runs import failures
-from konik.statemachine.runs.tasks import holds, queue, task_runs
+from konik.statemachine.runs.tasks import block_claims, holds, queue, task_runs
 from konik.statemachine.runs.tasks.task_runs import FINAL, OPEN, RETRIED, Task
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
@@ -122,6 +122,7 @@ def replace_lost(task: Task, message: str) -> None:
     set_timestamp(task.attempt.end_time, task.context.now_ms)
     task.attempt.error.message = message
     task.set_status(TASK_TIMEOUT)
+    task.end_blocks()
     task.set_started(False)
     _add_uncounted_attempt(task)
     schedule_unless_held(task, first=True)
@@ -161,6 +162,7 @@ def cancel(task: Task) -> None:
     if task.awaits_completion:
         abandon(task)
     elif task_run.status == TASK_RUNNING:
+        block_claims.remove_waiting(context, task_run)
         context.effects.append(
             Cancellation(context.tenant, task_run.id.SerializeToString(deterministic=True), task.number)
         )

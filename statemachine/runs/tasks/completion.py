@@ -19,6 +19,7 @@ def await_completion(task: Task, timeout_ms: int) -> None:
     if task.task_run.cancelled:
         attempts.abandon(task)
         return
+    task.end_blocks()
     with task.restarting_timeout():
         set_timestamp(task.attempt.completion_deadline, min(task.context.now_ms + timeout_ms, limits.TIME_MS_MAX))
     task.save()

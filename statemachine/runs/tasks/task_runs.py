@@ -34,7 +34,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.metrics import counters
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.permits import claims
-from konik.statemachine.runs.tasks import history
+from konik.statemachine.runs.tasks import block_claims, history
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import (
@@ -62,6 +62,8 @@ FINAL = frozenset(
     )
 )
 RETRIED = frozenset((TASK_FAILED, TASK_TIMEOUT))
+
+ATTEMPT_IS_OVER: Final = "the attempt is over: it has taken too long, or its run has ended"
 
 ROUTE: Final = ("timeout_seconds", "permits", "queue", "is_queue_masked")
 """The fields of a TaskRun on which a running attempt depends."""
@@ -137,9 +139,15 @@ class Task:
 
     def release_permits(self) -> None:
         """Releases the permits that the latest attempt holds or waits for."""
+        self.end_blocks()
         if self.task_run.permits:
             self.attempt.awaits_permit = False
             claims.release(self.context, self.task_run.id)
+
+    def end_blocks(self) -> None:
+        """Releases the permits that the body of the task has asked for."""
+        if self.attempt.HasField("blocks"):
+            block_claims.remove_all(self.context, self.task_run)
 
     def set_started(self, has_started: bool) -> bool:
         """Tells its rates whether a worker has the latest attempt. Returns whether it keeps its permits."""

@@ -13,6 +13,7 @@ TREATMENTS = {
         StartScheduledRun RecordRefusedRun ReportScheduledRun""",
     "The schedule's next time sends it again.": "AbortScheduledRun",
     "Keys and claims repeat their permits (runs/permits/sweeps.py).": "AcquirePermit GrantPermit UpdatePermit",
+    "The review advances each key, which sends it again.": "ReclaimPermit",
     "Their jobs fail (commands/reviews/jobs.py).": """
         RunBatchOfBulkJob RecordBatchOfBulkJob RecordOutcomeOfIncidentAction""",
     "Nothing waits for it. It is lost like an event from a client.": "ReturnBatchedEvent RecordEarlyEvent",

@@ -35,7 +35,7 @@ RUNNERS = {
     "ACL_WORKFLOW": "RunWf StopWfRun ResumeWfRun RescueThreadRun ScheduleWf DeleteScheduledWfRun "
     "PauseSchedule ResumeSchedule TriggerSchedule BackfillSchedule CancelBackfill RefreshTimeZone "
     "ResolveIncident ApplyWorkflowMigrationPlan AbortWfRun TerminateWfRun",
-    "ACL_TASK": "ReportTask PutCheckpoint CompleteTask",
+    "ACL_TASK": "ReportTask PutCheckpoint CompleteTask AcquireTaskPermit AwaitTaskPermit ReleaseTaskPermit",
     "ACL_EXTERNAL_EVENT": "PutExternalEvent PutRequest PutCorrelatedEvent DeleteCorrelatedEvent",
 }
 WRITERS = {

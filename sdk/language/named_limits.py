@@ -1,0 +1,86 @@
+"""Finds the limits that the body of a task may take, so that they are declared with the task."""
+
+import dis
+import inspect
+import sys
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import lru_cache
+from types import CodeType, FunctionType, MethodType, ModuleType
+from typing import Any
+
+from konik.sdk.language.limits import Limit, Permit, permits_of
+
+
+def named_limits(function: object) -> list[Limit]:
+    """Returns the limits that the function names, or the application's functions and objects that it names.
+
+    Code can name a limit for another purpose, so one of those functions must have a `with` statement.
+    """
+    found, has_block = list[Limit](), False
+    pending: list[tuple[Any, tuple[str, ...]]] = [(function, ())]
+    seen = set[tuple[int, tuple[str, ...]]]()
+    own_package = _package(getattr(function, "__module__", ""))
+    for value, names in pending:
+        kind: Any = type(value)  # `isinstance` would evaluate a lazy proxy.
+        if (identity := (id(value), () if kind is FunctionType else names)) in seen:
+            continue
+        seen.add(identity)
+        if issubclass(kind, Limit | Permit):
+            found.append(permits_of(value)[0].limit)
+        elif kind is MethodType:
+            pending.append((value.__func__, ()))
+            if isinstance(value.__func__, FunctionType):
+                pending.append((value.__self__, _read(value.__func__.__code__)[0]))
+        elif kind is FunctionType and _is_own(value.__globals__.get("__name__"), own_package):
+            names, has_with = _read(value.__code__)
+            has_block |= has_with
+            pending += [(each, names) for each in _variables(value, names)]
+        elif kind is dict:
+            pending += [(each, ()) for each in value.copy().values() if type(each) in (Limit, Permit)]
+        else:
+            pending += [(each, names) for each in _attributes(value, names, own_package)]
+    return list(dict.fromkeys(found)) if has_block else []
+
+
+def _variables(function: FunctionType, names: tuple[str, ...]) -> Iterator[object]:
+    yield from (function.__globals__[name] for name in names if name in function.__globals__)
+    yield from function.__defaults__ or ()
+    for cell in function.__closure__ or ():
+        with suppress(ValueError):  # The variable has no value yet.
+            yield cell.cell_contents
+
+
+def _attributes(value: Any, names: tuple[str, ...], own_package: str) -> Iterator[object]:
+    """Yields what a decorator has wrapped, and the named attributes of the application's own objects."""
+    kind: Any = type(value)
+    module = value.__name__ if kind is ModuleType else (value if issubclass(kind, type) else kind).__module__
+    for name in ("__wrapped__", *(names if _is_own(module, own_package) else ())):
+        attribute: Any = inspect.getattr_static(value, name, None)
+        if type(attribute) in (staticmethod, classmethod):
+            attribute = attribute.__func__
+        if type(attribute) is FunctionType and kind is not ModuleType:
+            yield MethodType(attribute, value)
+        elif attribute is not None:
+            yield attribute
+
+
+@lru_cache(maxsize=4_096)
+def _read(code: CodeType) -> tuple[tuple[str, ...], bool]:
+    """Returns the global and attribute names of the code with its nested functions, and whether it has a `with`."""
+    nested = [_read(each) for each in code.co_consts if isinstance(each, CodeType)]
+    has_with = dis.opmap["WITH_EXCEPT_START"] in code.co_code[::2] or any(each for _, each in nested)
+    return (*code.co_names, *(name for names, _ in nested for name in names)), has_with
+
+
+def _package(module: object) -> str:
+    return str(module).partition(".")[0]
+
+
+def _is_own(module: object, own_package: str) -> bool:
+    """Whether the module belongs to the application: it is in the task's package, or is not installed."""
+    if (package := _package(module)) == own_package:
+        return True
+    if package in sys.stdlib_module_names or package == "konik":
+        return False
+    return "-packages" not in (getattr(sys.modules.get(package), "__file__", None) or "")
