@@ -2,7 +2,8 @@
 
 import pytest
 
-from konik.sdk import workflow
+from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
+from konik.sdk import restart, workflow
 from konik.statemachine.engines.python.retrace import held_failures
 from tests.workflows.retracing.library import DAY, charge, deploy, findings, note, paid, started
 
@@ -34,6 +35,33 @@ def test_a_clause_for_an_error_from_which_the_child_was_rescued_needs_a_consent(
     child.rescue(skip=skip)
     deploy(cluster, catching(Exception))
     assert findings(run.migrate()) == ["rescued:child"]
+
+
+@pytest.mark.parametrize("restarts, consent", [(True, "rescued:child"), (False, "timing:child")])
+def test_the_past_hold_of_a_restarted_or_deleted_child_counts(restarts, consent):
+    @workflow(hold_failures=3 * DAY)
+    def once(cents: int) -> None:
+        charge(cents)
+        if restarts and cents < 0:
+            restart(1)
+
+    def waiting(error):
+        def flow() -> None:
+            try:
+                once(-1)
+            except error:
+                return
+            paid.wait("key")
+
+        return flow
+
+    cluster, run = started(waiting(KeyError))
+    (child,) = cluster.runs(once)
+    child.rescue(skip=True)
+    if not restarts:
+        cluster.engine.call("DeleteWfRun", DeleteWfRunRequest(id=child.id))
+    deploy(cluster, waiting(Exception))
+    assert findings(run.migrate()) == [consent]
 
 
 def test_a_new_clause_needs_a_consent_if_the_child_has_too_many_steps_to_check(monkeypatch):

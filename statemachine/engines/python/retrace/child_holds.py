@@ -4,7 +4,6 @@ A child holds only an error that no run above it catches. Its history is not ret
 """
 
 from collections.abc import Iterator
-from itertools import chain
 from typing import NamedTuple
 
 from konik.api.pb.node_run_pb2 import FailureHold
@@ -87,6 +86,8 @@ def _steps_below(first: PastStep) -> Iterator[_Nested]:
     for wait in waits:
         has_child = wait.step.node_run.wait_for_child_wf.HasField("child_wf_run_id")
         child = child_wf.child_of(wait.step) if has_child else None
+        if has_child and child is None and _may_lead_to_holds(_started_version(wait.step)):
+            raise Incomplete("its child was deleted")
         for step in _steps(child) if child is not None and _may_lead_to_holds(child.plan) else ():
             first.run.context.fuel += limits.FUEL_PER_WAKEUP
             if not (left := left - 1):
@@ -95,15 +96,20 @@ def _steps_below(first: PastStep) -> Iterator[_Nested]:
             yield waits[-1]
 
 
+def _started_version(wait: PastStep) -> Plan:
+    start = history.record(wait.run, wait.thread, wait.position - 1).node_run
+    return history.version_of(wait.run, start.run_child_wf.wf_spec_id)
+
+
 def _may_lead_to_holds(plan: Plan) -> bool:
     kinds = (node.kind for thread in plan.threads.values() for node in thread.nodes.values())
     return plan.semantics is PYTHON and (plan.hold_ms > 0 or "wait_for_child_wf" in kinds)
 
 
 def _steps(run: Run) -> Iterator[PastStep]:
-    """Yields those since the run's last restart or switch."""
-    for number in chain([0], range(history.earlier_threads(run) + 1, run.wf_run.greatest_threadrun_number + 1)):
+    """Also yields those before a restart or a switch, because the parent has waited during them too."""
+    for number in range(run.wf_run.greatest_threadrun_number + 1):
         if (thread := run.active_thread(number)) is None:
             raise history.dropped()
-        for position in range(thread.current_node_position, 0 if number else history.first_position(run), -1):
+        for position in range(thread.current_node_position, 0, -1):
             yield history.record(run, thread, position)
