@@ -3,7 +3,8 @@
 import json
 import re
 from collections import Counter
-from functools import cached_property
+from collections.abc import Callable
+from functools import cached_property, lru_cache, partial
 from typing import Any, Final
 
 from konik.api.pb.wf_spec_pb2 import WfSpec
@@ -23,6 +24,7 @@ from konik.statemachine.programs.module import Expression, Module, Program, link
 from konik.statemachine.rejection import Rejection
 from konik.statemachine.values.walk import walk
 
+_SETS_OF_HANDLERS_KEPT: Final = 16
 _HANDOVER: Final = re.compile(
     r'\["do",\["method",\["var","%undo-[^"]*"\],"extend",\[(\["var","%undo-[^"]*"\])\],\{\}\]\],'
     r'\["do",\["method",\1,"clear",\[\],\{\}\]\],'
@@ -79,8 +81,9 @@ class Programs:
         return json.loads(self._spec.module)
 
     @cached_property
-    def restart_arguments(self) -> RestartArguments:
-        return RestartArguments(self._spec, self.document)
+    def restart_arguments(self) -> Callable[[frozenset[str] | None], RestartArguments]:
+        """By the events that a run has handled before its last restart."""
+        return lru_cache(_SETS_OF_HANDLERS_KEPT)(partial(RestartArguments, self._spec, self.document))
 
     @cached_property
     def structure(self) -> WorkflowStructure:

@@ -166,7 +166,7 @@ def test_an_argument_depends_on_those_of_the_previous_restart():
 def test_a_version_of_an_earlier_release_must_have_the_same_programs(monkeypatch, edit, moves):
     with monkeypatch.context() as patch:
         patch.setattr("konik.sdk.client.machine_version.LANGUAGE", 3)
-        cluster, run = restarted(meter(), "key", [])
+        cluster, run = restarted(meter(), "key", [], is_interrupted=True)
     deploy(cluster, meter(**edit), retention=DAY)
     assert run.migrate().moved == moves
 

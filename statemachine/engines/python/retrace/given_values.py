@@ -8,6 +8,7 @@ from itertools import chain
 from konik.api.pb.enums_pb2 import TASK_RUNNING
 from konik.api.pb.repairs_pb2 import Finding, Verdict
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_run_pb2 import CHILD
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live import inputs, masks, migration
 from konik.statemachine.engines.python.live.steps import child_wf, task
@@ -121,14 +122,24 @@ def of_restart(run: Run, plan: Plan) -> Iterator[Finding]:
     if not version.VALUE_IDENTITY.is_active(run.context.txn):
         yield from [findings.restarted()] if outcomes.parameters(plan) else ()
         return
-    old, new = run.plan.programs.restart_arguments, plan.programs.restart_arguments
-    has_handled = run.wf_run.earlier_threads > 0  # Nothing records whether those threads were only branches.
-    doubtful = [name for name in outcomes.parameters(plan) if old.may_differ(new, name, has_handled=has_handled)]
+    handled = _handled_before_restart(run)
+    old, new = (each.programs.restart_arguments(handled) for each in (run.plan, plan))
+    doubtful = [name for name in outcomes.parameters(plan) if old.may_differ(new, name)]
     for name in doubtful:
         yield _finding(name, f"it has restarted with a `{name}` that the new code may have computed differently")
-    if not doubtful and old.may_differ_in_time(new, has_handled=has_handled):
+    if not doubtful and old.may_differ_in_time(new):
         text = "it has restarted, and the new code may have waited or looped differently before that"
         yield Finding(kind=Verdict.DIFFERS, text=text, consent="timing:restart")
+
+
+def _handled_before_restart(run: Run) -> frozenset[str] | None:
+    """Returns the events for which handlers had started by then, or None if the threads are too many or dropped."""
+    if (count := run.wf_run.earlier_threads) > limits.THREADS_SHOWN_MAX:
+        return None
+    run.context.fuel += limits.FUEL_PER_WAKEUP * count
+    threads = list(filter(None, map(run.active_thread, range(1, count + 1))))
+    events = frozenset(each.interrupt_trigger_id.external_event_def_id.name for each in threads if each.type != CHILD)
+    return events if len(threads) == count else None
 
 
 def of_error(run: Run, plan: Plan, classes: Sequence[str]) -> Iterator[Finding]:
