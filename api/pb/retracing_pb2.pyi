@@ -210,7 +210,7 @@ class TraceCursor(_message.Message):
         call: bytes
         def __init__(self, kind: _Optional[_Union[TraceCursor.Alarm.Kind, str]] = ..., due_ms: _Optional[int] = ..., action: _Optional[int] = ..., call: _Optional[bytes] = ...) -> None: ...
     class Cut(_message.Message):
-        __slots__ = ("position", "through", "assignments", "digests", "changed", "own_node", "follows_failed_code", "repeats")
+        __slots__ = ("position", "through", "assignments", "digests", "changed", "own_node", "follows_failed_code", "repeats", "used")
         class AssignmentsEntry(_message.Message):
             __slots__ = ("key", "value")
             KEY_FIELD_NUMBER: _ClassVar[int]
@@ -233,6 +233,7 @@ class TraceCursor(_message.Message):
         OWN_NODE_FIELD_NUMBER: _ClassVar[int]
         FOLLOWS_FAILED_CODE_FIELD_NUMBER: _ClassVar[int]
         REPEATS_FIELD_NUMBER: _ClassVar[int]
+        USED_FIELD_NUMBER: _ClassVar[int]
         position: int
         through: int
         assignments: _containers.ScalarMap[str, int]
@@ -241,7 +242,8 @@ class TraceCursor(_message.Message):
         own_node: str
         follows_failed_code: bool
         repeats: bool
-        def __init__(self, position: _Optional[int] = ..., through: _Optional[int] = ..., assignments: _Optional[_Mapping[str, int]] = ..., digests: _Optional[_Mapping[str, bytes]] = ..., changed: _Optional[_Iterable[str]] = ..., own_node: _Optional[str] = ..., follows_failed_code: bool = ..., repeats: bool = ...) -> None: ...
+        used: _containers.RepeatedScalarFieldContainer[str]
+        def __init__(self, position: _Optional[int] = ..., through: _Optional[int] = ..., assignments: _Optional[_Mapping[str, int]] = ..., digests: _Optional[_Mapping[str, bytes]] = ..., changed: _Optional[_Iterable[str]] = ..., own_node: _Optional[str] = ..., follows_failed_code: bool = ..., repeats: bool = ..., used: _Optional[_Iterable[str]] = ...) -> None: ...
     THREAD_SPEC_FIELD_NUMBER: _ClassVar[int]
     NODE_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]

@@ -209,6 +209,13 @@ class ProbingSession(Session):
         """The size of the heap at the last commit."""
         return self._runtime.heap.cells.header.size
 
+    def used_by(self, thread: int) -> list[tuple[int, str]]:
+        """Returns the owner and the name of all that the thread has read or assigned since the last commit."""
+        return [(slot.thread, slot.name) for slot in self._runtime.visible_slots.get(thread, {}).values()]
+
+    def is_bound(self, thread: int, name: str) -> bool:
+        return bool(self._look(thread, name, lambda _: True))
+
     def has_type(self, thread: int, name: str) -> bool:
         """Returns whether the code or the name's present value says how a value from outside is read."""
         runtime = self._runtime

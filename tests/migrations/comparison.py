@@ -292,7 +292,7 @@ class Comparison:
                 broken.append(("a verdict lists each change", f"it is SAME, although {changed} change"))
         # A thread that gets past an old failure starts its next step now, even if no step has ended since.
         fixed = _fixed_failures(before.records, after.records, lifts=not _has_other_holds(old, new, verdict))
-        is_late = any(_is_old(each, cluster) or _precedes_handler(each, before.records) for each in fixed)
+        is_late = any(_is_old(each, cluster) or _is_interrupted(each, before.records) for each in fixed)
         has_waited |= is_late or any(_is_overtaken(each, before.records) for each in fixed)
         has_other_past = is_late or (after.past, after.grants) != (twin.past, twin.grants)
         has_other_past |= bool(_retries_of_code(before) - _retries_of_code(twin))
@@ -674,13 +674,14 @@ def _is_old(failed, cluster):
     return not commands.isdisjoint(("pause", "assign"))
 
 
-def _precedes_handler(failed, records):
-    """Whether a handler has started while an error of the code was held. The fixed code runs after that handler."""
+def _is_interrupted(failed, records):
+    """Whether a handler is pausing the thread that holds an error of its code. Its next step then starts later."""
     if not failed.HasField("hold") or failed.failures[0].failure_name != "VAR_ERROR":
         return False
-    run = failed.id.wf_run_id
-    threads = (each.thread_run for each in records["PART_INACTIVE_THREAD_RUN"] if each.id.wf_run_id == run)
-    firsts = (records.steps.get((run.id, each.number, 1)) for each in threads if each.HasField("interrupt_trigger_id"))
+    (run,) = (each for each in records["PART_WF_RUN"] if each.id == failed.id.wf_run_id)
+    threads = (each.thread_run for each in records["PART_INACTIVE_THREAD_RUN"] if each.id.wf_run_id == run.id)
+    handlers = {each.number for each in threads if each.HasField("interrupt_trigger_id") and is_live(each)}
+    firsts = (records.steps.get((run.id.id, each, 1)) for each in handlers.difference(run.concurrent_handlers))
     return any(each is not None and each.sequence > failed.sequence for each in firsts)
 
 

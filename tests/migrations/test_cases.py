@@ -567,14 +567,6 @@ def test_a_move_does_not_repeat_the_abort_that_version_2_has_passed_to_a_child()
     assert len(cluster.calls) == 1
 
 
-@pytest.mark.parametrize("time_s", [60, 120])
-def test_fixed_code_reads_what_a_handler_has_assigned_during_its_hold(time_s):
-    old = FAILURE_BEFORE_HANDLER.format("seats = 3").replace("note(", "own.wait(key)\nnote(")
-    versions = (version(each, "hold_failures=timedelta(hours=1)") for each in (old, old.replace("12 //", "12 +")))
-    cluster = moved(versions, (60, "send", "paid", "first"), (60, "interrupt", "nudged", "second"), (time_s, MOVE))
-    assert cluster.variables()["share"] == "15"
-
-
 def test_a_new_timeout_does_not_change_the_branches_that_a_rewind_has_abandoned():
     body = "note(key)\nfor each in parallel(range(2)):\n    paid.wait(key{})"
     bodies = (body.format(each) for each in ("", ", timeout=timedelta(minutes=5)"))

@@ -18,6 +18,7 @@ from konik.statemachine.engines.python.retrace import (
     findings,
     held_failures,
     history,
+    late_code,
     matching,
     open_steps,
     outcomes,
@@ -90,6 +91,7 @@ class VersionComparison(Pass):
             new.cut.assignments.update(self.own.session.assignments)
         if self.own.is_faithful and new.HasField("cut"):
             new.cut.own_node = new.cut.own_node or own_node
+        late_code.on_record(self.new, record)
         self._compare_conditions(self.new.cursors, record.ms)
         has_crashed = own.has_crashed and not had_crashed
         if (has_crashed or record.failure is not None) and not new.HasField("cut"):
@@ -146,6 +148,8 @@ class VersionComparison(Pass):
 
     def on_repair(self, repair: KeptRepair) -> None:
         super().on_repair(repair)
+        if repair.name:
+            late_code.on_set(self.new, repair.name)
         for finding in readers.compare(self.own, self.new, repair.name) if repair.name and self.own.is_faithful else ():
             self.add(finding)
         self._compare_conditions(self.new.cursors, self.own.host.ms)

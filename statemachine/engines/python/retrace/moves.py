@@ -4,6 +4,7 @@ A move to the run's own version runs its failed code again.
 """
 
 from collections import Counter
+from itertools import islice
 
 from konik.api.pb.enums_pb2 import ERROR, RUNNING
 from konik.api.pb.node_run_pb2 import Failure, Repair
@@ -38,6 +39,7 @@ from konik.statemachine.engines.python.retrace import (
 from konik.statemachine.engines.python.retrace.comparison import VersionComparison
 from konik.statemachine.engines.python.retrace.history import Incomplete, PastStep, Untraceable
 from konik.statemachine.engines.python.retrace.identity import IdentityComparison
+from konik.statemachine.engines.python.retrace.late_code import LateCode
 from konik.statemachine.engines.python.retrace.scratch_host import ScratchHost
 from konik.statemachine.engines.python.retrace.tracer import AT_STEP, BEFORE_STEP, FAILED
 from konik.statemachine.engines.python.retrace.workspace import ScratchHeap, Workspace
@@ -49,6 +51,7 @@ from konik.statemachine.runs import failures, repairs
 from konik.statemachine.runs.events import external_events
 from konik.statemachine.runs.wf_runs import FAILED as HAS_FAILED
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
+from konik.statemachine.storage import keys
 
 _BUSY = "it has not finished handling a failure; try again"
 _REWINDING = "it has not finished a rewind; try again"
@@ -274,9 +277,12 @@ def _conclude(compared: VersionComparison) -> bool:
     if run.wf_run.status == ERROR and not any(compared.new.cursors[each.number].HasField("cut") for each in present):
         _catch(compared, lasts)
     continuing = [last for last in lasts if compared.new.cursors[last.thread.number].HasField("cut")]
+    late = LateCode(compared.new, continuing)
     if failing := [last.thread.number for last in continuing if not _continue(compared, last)]:
         compared.progress.still_failing.extend(failing)
         return False
+    for finding in late.findings():
+        compared.add(finding)
     if continuing and run.wf_run.status == ERROR:
         _check_revival(compared, lasts)
         _compare_cancelled_steps(compared, lasts)
@@ -533,11 +539,23 @@ def _move_unchecked(run: Run, plan: Plan) -> None:
 
 
 def _must_not_wake(last: PastStep, cursor: TraceCursor) -> bool:
-    """A needless wake-up is harmless, except in two states that version 2 has left."""
+    """A needless wake-up is harmless, except in some states that version 2 has left."""
     is_kept = not cursor.HasField("cut") and not cursor.replaces
     if not is_kept or not version.WHOLE_REQUESTS.is_active(last.run.context.txn):
         return False
-    return holds.precedes_turns(last) or abort.may_reach_children_twice(last)
+    return _has_put_off_condition(last) or holds.precedes_turns(last) or abort.may_reach_children_twice(last)
+
+
+def _has_put_off_condition(last: PastStep) -> bool:
+    """If a handler has woken a condition under version 2, it watches nothing, and is tested when that handler ends."""
+    run, number = last.run, last.thread.number
+    if last.plan.kind != "wait_for_condition" or version.ORDERED_TURNS.is_in(run.wf_run.machine_version):
+        return False
+    if last.node_run.turn or not wakeups.contains(run, wakeups.INTERRUPTED, number):
+        return False
+    found = run.context.scan(run.prefix + wakeups.WATCHING, keys.after(run.prefix + wakeups.WATCHING_ALL))
+    watchers = [keys.last_number(key) for key, _ in islice(found, limits.THREADS_SHOWN_MAX)]
+    return number not in watchers and len(watchers) < limits.THREADS_SHOWN_MAX
 
 
 def _move(compared: VersionComparison) -> None:
