@@ -5,11 +5,12 @@ see that two of the workflow's variables are one object, and it assumes that a h
 """
 
 import json
+from collections import defaultdict
 from collections.abc import Collection, Iterator
 from functools import cached_property
 from typing import Any, Final, NamedTuple
 
-from konik.api.pb.wf_spec_pb2 import Node, WfSpec
+from konik.api.pb.wf_spec_pb2 import Node, ThreadSpec, WfSpec
 from konik.statemachine.plan.dataflow import lists_in, programs_of
 from konik.statemachine.plan.structure import leading_to
 
@@ -50,6 +51,17 @@ class Conditions:
         """The names that any program can assign."""
         places = ((name, node) for name, thread in self._spec.thread_specs.items() for node in thread.nodes)
         return frozenset(name for place in places for name in self._of(place).assigned)
+
+    @cached_property
+    def assigned_once(self) -> frozenset[str]:
+        """The names that only one node can assign, if that is in the body and outside its loops."""
+        threads, body = self._spec.thread_specs, self._spec.entrypoint_thread_name
+        writers = defaultdict[str, list[Place]](list)
+        for place in ((name, node) for name, thread in threads.items() for node in thread.nodes):
+            for name in self._of(place).assigned:
+                writers[name].append(place)
+        once = {(body, node) for node in threads[body].nodes} - {(body, node) for node in _near_loops(threads[body])}
+        return frozenset(name for name, places in writers.items() if len(places) == 1 and places[0] in once)
 
     def assigned_before(self, step: str) -> set[str]:
         """Returns the names that can have been assigned while the body stands at this step."""
@@ -99,6 +111,25 @@ class Conditions:
     def _functions(self) -> dict[str, Any]:
         functions: dict[str, Any] = json.loads(self._spec.module).get("functions", {})
         return functions
+
+
+def _near_loops(thread: ThreadSpec) -> set[str]:
+    """Returns the nodes that are in a loop or between two: those that remain when both ends are peeled off."""
+    sinks, sources = defaultdict[str, set[str]](set), defaultdict[str, set[str]](set)
+    for name, node in thread.nodes.items():
+        for edges in (node.outgoing_edges, node.failure_edges):
+            for edge in edges:
+                sinks[name].add(edge.sink_node_name)
+                sources[edge.sink_node_name].add(name)
+    remaining, pending = set(thread.nodes), list(thread.nodes)
+    for name in pending:
+        if name in remaining and not (sinks[name] and sources[name]):
+            remaining.remove(name)
+            for neighbour in sinks[name] | sources[name]:
+                sinks[neighbour].discard(name)
+                sources[neighbour].discard(name)
+                pending.append(neighbour)
+    return remaining
 
 
 def _effects(code: Any) -> _Effects:

@@ -171,9 +171,10 @@ def flow(key: str, count: int) -> None:
 
 
 def test_an_input_that_was_overwritten_without_being_kept_cannot_be_retraced():
-    cluster = upgraded(2)
+    source = SOURCE.replace("    pass", "    count = 5")
+    cluster = upgraded(2, source)
     cluster.play([(120, "send", "paid", "first")])
-    assert consents(cluster, SOURCE.replace(*EDITS["option"])) == ["unchecked"]
+    assert consents(cluster, source.replace(*EDITS["option"])) == ["unchecked"]
 
 
 def test_a_move_keeps_the_inputs_for_the_next_one():

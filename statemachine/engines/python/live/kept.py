@@ -29,8 +29,31 @@ _COUNTER_BITS: Final = 24
 def keep_first_input(run: Run, variable: Variable) -> None:
     """Call it before the Variable of an input is overwritten. In a run of an earlier version, that may not be first."""
     key = run.prefix + first_input_part(variable.id.name)
-    if version.RETRACEABLE_HISTORY.is_in(run.wf_run.machine_version) and run.context.load(KEPT_VALUES, key) is None:
+    is_known = version.RETRACEABLE_HISTORY.is_in(run.wf_run.machine_version) or _is_first_overwrite(run, variable)
+    if is_known and run.context.load(KEPT_VALUES, key) is None:
         run.context.save(KEPT_VALUES, key, KeptValue(value=variable.value, masked=variable.masked))
+
+
+def _is_first_overwrite(run: Run, variable: Variable) -> bool:
+    if not _changes_only_by_assignment(run, name := variable.id.name):
+        return False
+    is_only = name in run.plan.programs.conditions.assigned_once and name not in assigned_since(run, 0)
+    return is_only or has_first_collection(run, variable)
+
+
+def has_first_collection(run: Run, variable: Variable) -> bool:
+    """An assignment of a collection empties its Variable (see `mirror.py`), so a stored one is still the input."""
+    name, declared = variable.id.name, run.plan.programs.document.get("variables", {}).get(variable.id.name)
+    if type(declared) is not list or declared[0] not in ("list", "dict", "set", "record"):
+        return False
+    return bool(variable.value.json_arr or variable.value.json_obj) and _changes_only_by_assignment(run, name)
+
+
+def _changes_only_by_assignment(run: Run, name: str) -> bool:
+    """Another version may have done anything to the Variable, and an indexed collection follows its mutations."""
+    if run.wf_run.old_wf_spec_versions or name in run.plan.entrypoint.indexed_documents:
+        return False
+    return version.VALUE_IDENTITY.is_active(run.context.txn)
 
 
 def keep_child_result(at: At, main: ThreadRun) -> None:

@@ -129,16 +129,20 @@ def _overwritten(run: Run) -> set[str]:
         name
         for name in sorted(names & first_version(run).programs.module.definitions.inputs)
         if run.context.txn.get(run.prefix + keys.PART_HEAP + name_key(0, name)) is not None
-        and not (version.VALUE_IDENTITY.is_active(run.context.txn) and isinstance(stored_input(run, name), KeptValue))
+        and not (version.VALUE_IDENTITY.is_active(run.context.txn) and _is_first(run, stored_input(run, name)))
     }
 
 
+def _is_first(run: Run, stored: KeptValue | Variable | None) -> bool:
+    return stored is not None and (isinstance(stored, KeptValue) or kept.has_first_collection(run, stored))
+
+
 def _assigned(run: Run, plan: Plan) -> Set[str]:
-    """A run that has only followed the edges of one version has run no code that lies after its open step."""
-    is_repaired = run.wf_run.repairs_made or run.wf_run.old_wf_spec_versions
-    if not is_repaired and version.VALUE_IDENTITY.is_active(run.context.txn):
+    """A run of one version has run no code that lies after its open step, or a rewind has restored its inputs."""
+    if not run.wf_run.old_wf_spec_versions and version.VALUE_IDENTITY.is_active(run.context.txn):
         last = history.last_record(run, run.threads[0])
-        if last.node_run.status not in TERMINAL and last.plan.kind not in ("entrypoint", "nop", "exit"):
+        is_standing = last.node_run.status not in TERMINAL or last.thread.rescuable
+        if is_standing and last.plan.kind not in ("entrypoint", "nop", "exit"):
             return plan.programs.conditions.assigned_before(last.plan.name)
     return plan.programs.conditions.assigned
 
