@@ -4,37 +4,47 @@ All versions are registered in one cluster, and each run starts from the same sn
 id, start time and random values.
 """
 
-import ast
 import inspect
-import re
 import traceback
 from collections import Counter
 from difflib import unified_diff
-from functools import cached_property
 from itertools import zip_longest
 from math import inf
 from typing import NamedTuple
 
 from konik.api.pb.enums_pb2 import ERROR, HALTED, TASK_PENDING, TASK_RUNNING, TASK_SCHEDULED
 from konik.api.pb.repairs_pb2 import RepairAction, Verdict
-from konik.api.pb.retracing_pb2 import Seeds
-from konik.statemachine.version import KNOWN, PYTHON_WORKFLOWS, RETRACEABLE_HISTORY
+from konik.statemachine.version import KNOWN, PYTHON_WORKFLOWS
 from tests.migrations import laws, variables
-from tests.migrations.cluster import MOVE, Cluster, arguments_of, compiled, has_failed, has_just_failed, is_live
+from tests.migrations.allowed_stays import (
+    doubts_only_its_restart,
+    first_changed_stage,
+    hides_other_calls,
+    ignores_only_set_values,
+    may_lack_history,
+)
+from tests.migrations.cluster import MOVE, Cluster, compiled, has_failed, has_just_failed, is_live
 from tests.migrations.lines import has_queued_again
+from tests.migrations.moments import Moment, running_options
+from tests.migrations.other_pasts import (
+    fixed_failures,
+    has_other_holds,
+    has_repeated_cancelled_step,
+    has_replaced_draws,
+    is_interrupted,
+    is_old,
+    is_overtaken,
+    retries_of_code,
+    why_no_twin,
+)
 from tests.migrations.parameters import CALLEES
-from tests.migrations.records import Records, differences, is_seen, place
+from tests.migrations.records import Records, differences, is_seen
 
 DETAILS_MAX = 6
 _EDITS_OF_CALLS = {"change_task_argument"} | {
     f"{callee}({name})" for callee in ("task", "Task.options") for name in CALLEES["Task.options"].values
 }
 """An open call is changed in place, so these edits reach a run only through its past."""
-_EDITS_OF_COMPUTATIONS = {
-    *("add_dead_code", "add_unused_variable", "wrap_without_effect", "extract_function", "inline_helper"),
-    "change_task_argument",
-}
-"""Only running the code over a run's history shows that these edits change nothing for that run."""
 _EDITS_OF_NO_PROGRAM = {"rename"} | {each for each in _EDITS_OF_CALLS if each.startswith("task(")}
 """The stored code shows that these change no mask and no argument of `restart`, even if it has no record of those."""
 SAME_FROM_START = "state: same past from the very start"
@@ -68,72 +78,6 @@ class Violation(Exception):
     def __init__(self, rule, detail):
         super().__init__(rule, detail)
         self.rule, self.detail = rule, detail
-
-
-class Moment:
-    """A run at a `MOVE`."""
-
-    def __init__(self, cluster):
-        self.snapshot, self.calls, self.answers = cluster.snapshot(), cluster.calls, cluster.answers
-        self.restarts = cluster.engine.restarts
-
-    @cached_property
-    def records(self):
-        return Records(self.snapshot[0])
-
-    @cached_property
-    def past(self):
-        """What cannot be changed any more: attempts, shown forms, events, finished steps and repairs."""
-        forms = [
-            (each.user_task_def_id.name, each.user_id, each.user_group, each.notes)
-            for _, each in self.records.ordered("PART_USER_TASK_RUN")
-        ]
-        events = [(each.id.workflow_event_def_id, each.content) for each in self.records["PART_WORKFLOW_EVENT"]]
-        steps = [
-            (at[:2], kind, each.status, each.arrival_time, each.end_time, _subject(self.records, each))
-            for at, each in self.records.steps.items()
-            if each.HasField("end_time") and (kind := each.WhichOneof("node_type")) not in (None, "exit")
-        ]
-        repairs = [each for each, status in self.answers if each[1] in ("rescue", "rewind") and status == "OK"]
-        sends = [each.send_event for each in self.records["PART_NODE_RUN"] if each.send_event.is_stored]
-        return [each[:-1] for each in self.calls], forms, events, sends, steps, self.records.event_contents, repairs
-
-    @property
-    def holds(self):
-        """The failures that are or were held, and the times at which holds have expired or met a deadline."""
-        held = [
-            (at[:2], each.hold, "DeadlineReached" in each.failures[-1].classes)
-            for at, each in self.records.steps.items()
-            if each.HasField("hold")
-        ]
-        return [(at, it.outcome, (is_due or it.outcome == it.EXPIRED) and it.until) for at, it, is_due in held]
-
-    @property
-    def grants(self):
-        """What options have decided: the spent rates, the past and paused attempts, and the starts of branches."""
-        rates = [(each.id, each.spent, each.spent_at_ms) for each in self.records["LIMIT_KEY"] if each.spent]
-        attempts = [it for _, each in self.records.ordered("PART_TASK_RUN") for it in each.attempts]
-        threads = [each.thread_run for each in self.records["PART_INACTIVE_THREAD_RUN"]]
-        members = [(each.parent_thread_id, each.group_index, each.start_time) for each in threads if each.group_index]
-        over = [(each.schedule_time, each.status, each.end_time) for each in attempts if each.HasField("end_time")]
-        # A call's last failure stands even if a pause or a handler has kept its thread from raising it.
-        retries = [len(each.attempts) for _, each in self.records.ordered("PART_TASK_RUN")]
-        return rates, over, retries, [each.schedule_time for each in attempts if each.paused], members
-
-
-def _subject(records, step):
-    if (call := records.call_of(step)) is not None:
-        return call.task_def_id, arguments_of(call.input_variables)
-    event, child = step.external_event, step.run_child_wf
-    inputs = [value for _, value in sorted(child.inputs.items())]
-    return (
-        event.external_event_def_id,
-        event.correlation_key,
-        child.wf_spec_id.name,
-        inputs,
-        step.send_event,
-        step.acquire,
-    )
 
 
 class Ending(NamedTuple):
@@ -259,7 +203,7 @@ class Comparison:
         twin, is_plain = self._twin(moves, before, origin)
         cluster.restore(before.snapshot)
         plain = self._course(new).moments[index]
-        has_same_past = before.past == twin.past and not _hides_other_calls(before, plain)
+        has_same_past = before.past == twin.past and not hides_other_calls(before, plain)
         must_move, values = (
             self._must_move(runs, old, new, has_same_past),
             cluster.variables() if is_thorough else {},
@@ -277,8 +221,8 @@ class Comparison:
                 self.counts[f"stay although no past step has changed: {worst.text}"] += 1
             lacks_mask_table = cluster.has_done("upgrade") and "which records its masks" in _reasons(verdict)
             lacks_mask_table = lacks_mask_table and _edit_name(old, new) not in _EDITS_OF_NO_PROGRAM
-            must_move = must_move and not _ignores_only_set_values(cluster, old, new, verdict)
-            if must_move and not lacks_mask_table and not _doubts_only_its_restart(old, new, verdict):
+            must_move = must_move and not ignores_only_set_values(cluster, old, new, verdict)
+            if must_move and not lacks_mask_table and not doubts_only_its_restart(old, new, verdict):
                 raise Violation("a run that the edit has not reached moves", _reasons(verdict))
             self._check_consents(migrations, before, index)
             return False
@@ -291,18 +235,18 @@ class Comparison:
             ]:
                 broken.append(("a verdict lists each change", f"it is SAME, although {changed} change"))
         # A thread that gets past an old failure starts its next step now, even if no step has ended since.
-        fixed = _fixed_failures(before.records, after.records, lifts=not _has_other_holds(old, new, verdict))
-        is_late = any(_is_old(each, cluster) or _is_interrupted(each, before.records) for each in fixed)
-        has_waited |= is_late or any(_is_overtaken(each, before.records) for each in fixed)
+        fixed = fixed_failures(before.records, after.records, lifts=not has_other_holds(old, new, verdict))
+        is_late = any(is_old(each, cluster) or is_interrupted(each, before.records) for each in fixed)
+        has_waited |= is_late or any(is_overtaken(each, before.records) for each in fixed)
         has_other_past = is_late or (after.past, after.grants) != (twin.past, twin.grants)
-        has_other_past |= bool(_retries_of_code(before) - _retries_of_code(twin))
-        reason = has_other_past and _why_no_twin(before, twin, has_waited)
+        has_other_past |= bool(retries_of_code(before) - retries_of_code(twin))
+        reason = has_other_past and why_no_twin(before, twin, has_waited)
         # The rescue of a child workflow reopens the wait for it, which erases its hold.
         may_have_held = before.past != twin.past and len(runs) > 1 and cluster.has_done("rescue")
-        if not reason and (before.holds != twin.holds or may_have_held) and _has_other_holds(old, new, verdict):
+        if not reason and (before.holds != twin.holds or may_have_held) and has_other_holds(old, new, verdict):
             reason = "a failure would have been held for another time"
             broken += laws.after_another_hold_time(cluster, verdict)
-        if not reason and cluster.has_done("rewind") and _has_replaced_draws(old, new, after.records):
+        if not reason and cluster.has_done("rewind") and has_replaced_draws(old, new, after.records):
             reason = "a step before a rewind may have got a random value that the new code draws elsewhere"
         if not reason and has_queued_again(cluster.engine.tenant, before.records, after.records, twin.records):
             reason = "an open step would have asked for its new permit before another step"
@@ -312,7 +256,7 @@ class Comparison:
                 broken.append(("a verdict says that a failed run continues", _reasons(verdict)))
             _require_none([*broken, *laws.at_the_end(cluster, self._finish(index).records)])
             return False
-        if _running_options(after) != _running_options(twin):
+        if running_options(after) != running_options(twin):
             if not any("from its next attempt" in each.text for each in verdict.findings):
                 broken.append(("a verdict says that an attempt keeps its options", _reasons(verdict)))
             # An attempt keeps the options with which it has started, so the two are alike only from the next one on.
@@ -331,7 +275,7 @@ class Comparison:
         """A twin would lose an operator's value in the same way, so this compares with the run that has not moved."""
         (index, new), *later = moves
         is_assigned_later = any(each[1] == "assign" for each in self._script[index:])
-        if _first_changed_stage(self.first, new) == inf and not later and not is_assigned_later:
+        if first_changed_stage(self.first, new) == inf and not later and not is_assigned_later:
             for subject, detail in _unequal(ending.outcome, self._course(self.first).ending.outcome):
                 if subject != "variables":
                     yield "a refactoring changes nothing", f"{subject}: {detail}"
@@ -419,10 +363,10 @@ class Comparison:
             if any("optional" in str(each.input_variables) for each in made):
                 return False  # A call has passed a value that the new code drops, so the edit has reached the run.
         stage = inf if cluster.has_done("rewind") else int(cluster.variables().get("stage", 0))
-        is_unreached = stage < (changed := _first_changed_stage(old, new)) or changed == inf
+        is_unreached = stage < (changed := first_changed_stage(old, new)) or changed == inf
         is_unreached |= has_same_past and _edit_name(old, new) in _EDITS_OF_CALLS
         is_healthy = is_live(root) and all(each.status != ERROR for each in runs) and not root.HasField("rewind")
-        return is_unreached and is_healthy and not _may_lack_history(root)
+        return is_unreached and is_healthy and not may_lack_history(root)
 
     def _migrations(self, runs, new):
         """Returns the id of each run that has other code than `new`, with its request. Children come first."""
@@ -534,66 +478,6 @@ def replayed(case, arguments, close):
     return comparison
 
 
-def _doubts_only_its_restart(old, new, verdict):
-    """A restart discards the history, so other computations before it cannot be shown equal, and need a consent."""
-    is_edited = old.source.partition("stage = 1")[0] != new.source.partition("stage = 1")[0]
-    computes = not _EDITS_OF_COMPUTATIONS.isdisjoint(each.name for each in old.edits ^ new.edits)
-    if not is_edited or not (computes or _guarded_logs(old) != _guarded_logs(new)):
-        return False
-    doubts = [each.text for each in verdict.findings if each.consent]
-    return verdict.kind == Verdict.DIFFERS and all(each.startswith("it has restarted") for each in doubts)
-
-
-def _guarded_logs(version):
-    """Counts the log lines inside a `try`. Their arguments can raise, and so decide whether an `except` clause runs."""
-    tries = (each for each in ast.walk(ast.parse(version.source)) if isinstance(each, ast.Try) and each.handlers)
-    return sum(ast.unparse(line).count("logging.info(") for each in tries for line in each.body)
-
-
-def _ignores_only_set_values(cluster, old, new, verdict):
-    """An edit of later code can remove the last read of a value that was set. Restructuring must not do that."""
-    names = {stimulus[2] for stimulus, status in cluster.answers if (stimulus[1], status) == ("assign", "OK")}
-    changes = unified_diff(old.source.splitlines(), new.source.splitlines(), n=0)
-    edited = {f"overwrite:{it}" for it in re.findall(r"\w+", " ".join(changes)) if it.removesuffix("_renamed") in names}
-    consents = {each.consent for each in verdict.findings if each.consent}
-    removes_reader = any(each.name in ("add_logging", "add_unused_variable") for each in old.edits - new.edits)
-    may_remove_read = removes_reader or _first_changed_stage(old, new) != inf
-    is_expected = (consents <= edited and may_remove_read) or consents <= _cut_off_by_unwrapping(old, new, names)
-    return verdict.kind == Verdict.DIFFERS and is_expected
-
-
-def _cut_off_by_unwrapping(old, new, names):
-    """An exit or an assignment that loses its condition can end the only path to a read. Returns those consents."""
-    if all(each.name != "wrap_without_effect" for each in old.edits - new.edits):
-        return set()
-    changes = "\n".join(unified_diff(old.source.splitlines(), new.source.splitlines(), n=0))
-    return {f"overwrite:{it}" for it in names if re.search(rf"\n\+ +(restart\(|return\b|raise\b|{it} = )", changes)}
-
-
-def _hides_other_calls(run, plain):
-    """Once a child has finished, the twin starts all runs of its version on the old code, so their pasts say nothing.
-
-    `plain` has run only the new code, and shows whether the live ones among them would have made other calls.
-    """
-    _, *children = run.records["PART_WF_RUN"]
-    finished = [each.wf_spec_id for each in children if not is_live(each)]
-    ids = [each.id for each in children if is_live(each) and each.wf_spec_id in finished]
-
-    def made(moment):
-        calls = (each for _, each in moment.records.ordered("PART_TASK_RUN") if each.id.wf_run_id in ids)
-        return [arguments_of(each.input_variables) for each in calls if is_seen(each) or each.cancelled]
-
-    return bool(ids) and made(run) != made(plain)
-
-
-def _may_lack_history(run):
-    return not RETRACEABLE_HISTORY.is_in(run.machine_version)
-
-
-def _first_changed_stage(old, new):
-    return min((each.stage for each in old.edits ^ new.edits), default=-inf)
-
-
 def _reasons(verdict):
     findings = (f"{each.text} at {each.place} {each.consent}".strip() for each in verdict.findings)
     return f"{Verdict.Kind.Name(verdict.kind)} ({'; '.join(findings)})"
@@ -611,134 +495,6 @@ def _as_answered(stimulus, fields):
     return *stimulus[:2], {name: value for name, value in stimulus[2].items() if name in known}
 
 
-def _attempt_options(call):
-    return call.timeout_seconds, call.queue, list(call.permits)
-
-
-def _running_options(moment):
-    return [
-        _attempt_options(each) for _, each in moment.records.ordered("PART_TASK_RUN") if each.status == TASK_RUNNING
-    ]
-
-
-def _terms(records, step):
-    """Returns what decides when a step ends and how, apart from its arguments and its timers."""
-    if (call := records.call_of(step)) is None:
-        event, limit = step.external_event, step.start_multiple_threads.group.limit
-        return (event.external_event_def_id, event.correlation_key, limit, list(step.acquire.limits))
-    retries = call.total_attempts - call.uncounted_attempts, call.exponential_backoff, list(call.non_retryable)
-    return *_attempt_options(call), *retries
-
-
-def _until(moment, time_ms):
-    """Returns the attempts up to a rewind, and the steps that are abandoned, which a move does not judge."""
-    records = moment.records
-    steps = [each for each in records["PART_NODE_RUN"] if place(each.id) in records.abandoned]
-    attempts = [each for each in moment.calls if each.time_ms <= time_ms]
-    return attempts, [(each.end_time, _subject(records, each), _terms(records, each)) for each in steps]
-
-
-def _has_replaced_draws(old, new, records):
-    """The manual's exception to law 11, by which no random value is used twice. A refactoring must not need it."""
-    has_new_seed = any(Seeds.FromString(raw).generation for _, raw in records["PART_SEEDS"])
-    return has_new_seed and _first_changed_stage(old, new) != inf
-
-
-def _has_other_holds(old, new, verdict):
-    periods = [re.findall(r"hold_failures=.*?\)", each.source) for each in (old, new)]
-    return periods[0] != periods[1] or any(re.search("deadline.* hold", each.text) for each in verdict.findings)
-
-
-def _fixed_failures(before, after, lifts):
-    """Returns the failed steps that the move has given up or caught. With `lifts`, a hold that is gone was caught."""
-    given_up = after.abandoned - before.abandoned
-    caught = {(run, thread, position - 1) for run, thread, position in given_up - before.steps.keys()}
-    had, has = ({at for at, step in each.steps.items() if step.HasField("hold")} for each in (before, after))
-    places = given_up | caught | (had - has if lifts else set())
-    fixed = [step for at, step in before.steps.items() if step.failures and at in places]
-    return fixed + [step for step in before.steps.values() if any(_has_delayed(step, each) for each in fixed)]
-
-
-def _has_delayed(held, failed):
-    """Whether a step has held the failure until its time was over, before a parent or `finally` raised it again."""
-    is_earlier = held.hold.outcome == held.hold.EXPIRED and held.hold.until.seconds <= failed.end_time.seconds
-    return is_earlier and held.failures[0].failure_name == failed.failures[0].failure_name
-
-
-def _is_old(failed, cluster):
-    """Whether time has passed since the failure, or an operator has paused the run or set a variable."""
-    # A deadline that ends a hold is a second failure, and replaces the end time of the first.
-    if (failed.arrival_time if failed.failures[1:] else failed.end_time).ToMilliseconds() < cluster.engine.now_ms:
-        return True
-    commands = {name for (time_s, name, *_), status in cluster.answers if (time_s, status) == (cluster.now_s, "OK")}
-    return not commands.isdisjoint(("pause", "assign"))
-
-
-def _is_interrupted(failed, records):
-    """Whether a handler is pausing the thread that holds an error of its code. Its next step then starts later."""
-    if not failed.HasField("hold") or failed.failures[0].failure_name != "VAR_ERROR":
-        return False
-    (run,) = (each for each in records["PART_WF_RUN"] if each.id == failed.id.wf_run_id)
-    threads = (each.thread_run for each in records["PART_INACTIVE_THREAD_RUN"] if each.id.wf_run_id == run.id)
-    handlers = {each.number for each in threads if each.HasField("interrupt_trigger_id") and is_live(each)}
-    firsts = (records.steps.get((run.id.id, each, 1)) for each in handlers.difference(run.concurrent_handlers))
-    return any(each is not None and each.sequence > failed.sequence for each in firsts)
-
-
-def _is_overtaken(failed, records):
-    """Whether other threads have taken steps during its hold, which in the twin come after the code that has failed."""
-    return failed.HasField("hold") and any(each.sequence > failed.sequence for each in records.steps.values())
-
-
-def _retries_of_code(moment):
-    """Returns the threads whose failed code has run again at a later time, each with that time."""
-    return {
-        (place(each.id)[:2], each.abandoned.time.seconds)
-        for each in moment.records["PART_NODE_RUN"]
-        if each.failures[:1] and each.failures[0].failure_name == "VAR_ERROR"
-        if each.abandoned.time.seconds > each.end_time.seconds
-    }
-
-
-def _why_no_twin(run, twin, has_waited):
-    """Returns why the twin may have had another past than a run that moves, or None. Only the laws apply then."""
-    if has_waited:
-        return "the failure has waited for its fix"
-    if _retries_of_code(run) - _retries_of_code(twin):
-        return "code that the twin gets past has waited for its rescue"
-    if rewinds := [time_s * 1000 for (time_s, name, *_), status in run.answers if (name, status) == ("rewind", "OK")]:
-        if _until(run, rewinds[-1]) != _until(twin, rewinds[-1]):
-            return "the steps before a rewind differ"
-    for thread in sorted({at[:2] for at in run.records.steps}):
-        ours, theirs = ([step for at, step in it.records.steps.items() if at[:2] == thread] for it in (run, twin))
-        for one, other in zip(ours, theirs, strict=False):
-            calls = run.records.call_of(one), twin.records.call_of(other)
-            if _terms(run.records, one) != _terms(twin.records, other):
-                if is_live(one) and one.WhichOneof("node_type") == other.WhichOneof("node_type"):
-                    return "an open step would have advanced at other times"
-                if all(calls) and arguments_of(calls[0].input_variables) == arguments_of(calls[1].input_variables):
-                    return "a finished call would have had other options"
-                if one.start_multiple_threads.group.count == other.start_multiple_threads.group.count > 0:
-                    return "a finished group would have started its members at other times"
-    return None
-
-
-def _has_repeated_cancelled_step(before, after, twin):
-    """Whether the end of a failed run has cancelled a step that is open in the twin, and the move has started it again.
-
-    That cancellation is a past outcome which the twin has not had, so only what the outside sees can be equal.
-    """
-    root, *_ = before["PART_WF_RUN"]
-    threads = [each.thread_run for each in before["PART_INACTIVE_THREAD_RUN"]]
-    of_handlers = [each.failure for each in threads if each.HasField("interrupt_trigger_id")]
-    return root.status == ERROR and any(
-        "Aborted" in step.failures[-1].classes or (at[1] == 0 and step.failures[-1] in of_handlers)
-        for at, step in after.steps.items()
-        if step.failures and at in before.steps and at in twin.steps and is_live(twin.steps[at])
-        if any(each.kind == each.RESCUE for each in step.repairs[len(before.steps[at].repairs) :])
-    )
-
-
 def _unlike_twin(before, run, twin, verdict):
     """`run` and `twin` are a Moment after the move, and an Ending. The rule is named after the first difference."""
     stored = [
@@ -746,7 +502,7 @@ def _unlike_twin(before, run, twin, verdict):
         for one, other in zip(run, twin, strict=True)
         for it in differences(one.records, other.records, before.records)
     ]
-    if _has_repeated_cancelled_step(before.records, run[0].records, twin[0].records):
+    if has_repeated_cancelled_step(before.records, run[0].records, twin[0].records):
         stored = []
     seen = list(_unequal(run[1].outcome, twin[1].outcome, len(before.calls)))
     if seen or stored:
