@@ -52,3 +52,12 @@ def test_a_waiting_run_leads_to_its_key_where_an_operator_raises_the_limit(page,
     page.goto("/#/limits")
     expect(page.get_by_role("row").filter(has_text="imports")).to_contain_text("paused")
     assert serious(page) == []
+
+    page.get_by_role("link", name="imports", exact=True).click()
+    page.get_by_role("button", name="Override", exact=True).click()
+    dialog = page.get_by_role("dialog")
+    dialog.get_by_label("At once").fill("1")
+    dialog.get_by_label("Starts per period").fill("10")
+    dialog.get_by_label("Strict").select_option("yes")
+    dialog.get_by_role("button", name="Override", exact=True).click()
+    expect(page.get_by_role("main")).to_contain_text("(strict)")

@@ -120,7 +120,7 @@ MUTANTS = (
         f"{PERMITS}.limit_keys",
         "self._recall(left)",
         "pass",
-        REFERENCE + "[0]",
+        SCHEDULING + "calls_in_a_lane_let_others_pass_and_all_return",
     ),
     Mutant(
         "permits: law 13, a backlog stays at its key",

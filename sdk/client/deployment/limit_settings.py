@@ -71,7 +71,8 @@ def _expects_other(spec: Spec, name: str, wanted: LimitSettings) -> bool:
     """A version without a record is taken to expect the stored settings."""
     if declared := declared_by(spec):
         return any(each.name == name and each.settings != wanted for each in declared)
-    steps = (step.permits for node in nodes_of(spec) for step in (node.acquire, *task_calls(node)))
+    steps = [node.acquire.permits for node in nodes_of(spec)]
+    steps += (call.permits for node in nodes_of(spec) for call in task_calls(node))
     return any(each.limit == name for permits in steps for each in permits)
 
 

@@ -60,6 +60,16 @@ def test_an_overdue_call_keeps_nothing_at_a_paused_key():
     assert not story.keeps[call.name]
 
 
+def test_calls_in_a_lane_let_others_pass_and_all_return():
+    story = Story(0, limits=[Limit(name, concurrent=0) for name in "abc"])
+    calls = [story.submit("ab", ["", ""]) for _ in range(4)]
+    other = story.submit("a", [""])
+    for name, slots in (("a", 1), ("a", 9), ("b", 9)):
+        story.set(name, None, concurrent=slots)
+        story.compare()
+    assert story.reference.running == [other, *calls]
+
+
 @pytest.mark.parametrize("count", sample([20, 150], every=2))
 def test_a_backlog_does_not_travel_between_its_keys(count, monkeypatch):
     story, requests, acquire = with_backlogs(), [], limit_keys.Key.acquire
