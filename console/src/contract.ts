@@ -1429,6 +1429,7 @@ export interface Permit {
   lane?: string;
   isPlaceholder?: boolean;
   isStrict?: boolean;
+  isRegained?: boolean;
 }
 
 export interface PermitRequest {
