@@ -37,8 +37,9 @@ class Conditions:
         self._effects: dict[Place, _Effects] = {}
 
     def can_be_met(self, blocked: Collection[Place]) -> bool:
-        """Returns whether a new handler can change what these conditions read, before it waits at one of them."""
-        read = set[str]().union(*(self._of(place).read for place in blocked))
+        """Returns whether a new handler can change what the conditions among these steps read, before any of them."""
+        conditions = (place for place in blocked if self._node(place).HasField("wait_for_condition"))
+        read = set[str]().union(*(self._of(place).read for place in conditions))
         for effects in map(self._of, self._reachable(blocked)):
             if not read.isdisjoint(effects.assigned & self._shared) or not read.isdisjoint(effects.mutated):
                 return True

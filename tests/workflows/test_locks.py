@@ -240,6 +240,28 @@ def test_a_rewind_into_the_middle_of_a_finished_block_needs_a_consent():
         run.rewind(to=note)
 
 
+@thorough
+def test_a_move_that_returns_from_clean_up_into_the_block_pauses():
+    def version(divisor):
+        @workflow(name="divides")
+        def flow(name: str) -> None:
+            try:
+                with lock:
+                    note("read")
+                    note(str(len(name) / divisor))
+            finally:
+                note("cleans")
+
+        return flow
+
+    desk = Desk(guarded, version(0))
+    (run,) = desk.begin(version(0), "a")
+    intrude(desk)
+    desk.deploy(version(1))
+    run.migrate(accept=["cleanup:note"])
+    assert (run.status, desk.texts) == ("HALTED", ["read", "cleans", "b"])
+
+
 # Compensations
 
 

@@ -229,6 +229,13 @@ def locks_of_compensation(at: At) -> list[Permit]:
 # Moves
 
 
+def on_moved_back(run: Run, thread: ThreadRun, step: NodePlan) -> None:
+    """Notes the locks that a failure has released on its way to clean-up, if a migration returns into their blocks."""
+    released = locks.around(run, step) - {each.limit.name for each in claimed(run, thread)}
+    thread.abandoned_locks[:] = sorted(released.union(thread.abandoned_locks))
+    threads.save(run, thread)
+
+
 def on_moved(run: Run, id: NodeRunId) -> None:
     """Makes the claim of a thread match its step after a migration or a rewind, once that has replaced the heap."""
     if claims.find(run.context, id) is not None:

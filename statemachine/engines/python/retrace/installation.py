@@ -67,13 +67,15 @@ def _mark(first: PastStep, cut: TraceCursor.Cut) -> None:
     first.run.save_node_run(first.node_run)
 
 
-def continue_thread(run: Run, thread: ThreadRun, cursor: TraceCursor) -> None:
+def continue_thread(run: Run, thread: ThreadRun, cursor: TraceCursor, *, is_rewind: bool = False) -> None:
     """Gives a thread whose step was abandoned the NodeRun from which it continues, once it may move."""
     cut, is_caught = cursor.cut, cursor.cut.position > thread.current_node_position
     first = None if is_caught else history.record(run, thread, cut.position)
     computed_at = kept.next_sequence(run) if first is None or first.plan.kind == "nop" else first.node_run.sequence
     continuation = Continuation(replaces_from=cut.position, computed_at=computed_at, changed=cut.changed)
     _aim(continuation, cursor)
+    if not is_rewind and (thread.HasField("failure") or history.last_record(run, thread).plan.node.shielded):
+        blocks.on_moved_back(run, thread, run.thread_plan(thread).nodes[cursor.node])
     transitions.postpone(run, thread, continuation)
     blocks.on_moved(run, run.node_run(thread).id)
     if is_caught:

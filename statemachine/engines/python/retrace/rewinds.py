@@ -398,7 +398,7 @@ def _install(earlier: Tracer) -> None:
         _hide_cancellation(last)
     kept.keep_repair(run, KeptRepair(abandoned_from=cursor.cut.position, abandoned_through=last.position))
     installation.install(earlier, [main])
-    installation.continue_thread(run, main, cursor)
+    installation.continue_thread(run, main, cursor, is_rewind=True)
     _end_rewind(run, main)
 
 
