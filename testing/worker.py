@@ -142,6 +142,7 @@ class InProcessWorker:
             for attempt in self._parked:
                 if attempt.can_continue():
                     self._parked.remove(attempt)
+                    attempt.is_parked = False
                     return attempt
         return None
 
@@ -153,6 +154,7 @@ class InProcessWorker:
         if not any(attempt.has_stopped(others_wait=bool(self._parked)) for _ in range(looks)):
             return False
         if not attempt.report.done():
+            attempt.is_parked = True
             self._parked.append(attempt)
             return True
         self._running.remove(attempt)

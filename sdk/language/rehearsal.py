@@ -158,7 +158,7 @@ def is_in_thread_of_task() -> bool:
     if _run.get() is not None or _is_in_task.get() or _rehearsal.get() is not None:
         return False
     # An earlier test may have left an attempt that waits for ever.
-    return any(each is None or not each.is_waiting() for each in _running_tasks.copy().values())
+    return any(each is None or not each.is_parked for each in _running_tasks.copy().values())
 
 
 def refuse_in_task(primitive: str, instead: str, *, is_local: bool = False) -> None:

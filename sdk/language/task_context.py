@@ -29,13 +29,14 @@ CANCELLED = "the workflow has cancelled the task"
 class TaskBlocks(Protocol):
     """Takes and returns the permits of an attempt's `with` blocks. `manager` is a Limit or a Permit."""
 
+    is_parked: bool
+    """Whether the test kit has left the attempt waiting, and has returned to the test."""
+
     def enter(self, manager: object) -> None: ...
 
     async def enter_async(self, manager: object) -> None: ...
 
     def leave(self, manager: object, error: BaseException | None) -> None: ...
-
-    def is_waiting(self) -> bool: ...
 
 
 class TaskContext:

@@ -46,6 +46,8 @@ _around: ContextVar[tuple[Block, ...]] = ContextVar("blocks", default=())
 class Blocks(ABC):
     """Any thread or event loop may enter a block. A subclass talks to the cluster."""
 
+    is_parked = False
+
     def __init__(
         self, scheduled: ScheduledTask, cancellation: Cancellation, is_in_shared_loop: Callable[[], bool]
     ) -> None:

@@ -7,6 +7,7 @@ from datetime import timedelta
 
 import pytest
 
+from konik.api.pb.limits_pb2 import OverrideLimitRequest
 from konik.sdk import Limit, Rate, RetryAfter, RunFailed, task, workflow
 from konik.sdk.language.named_limits import named_limits
 from konik.sdk.language.task_context import heartbeat_of
@@ -199,6 +200,16 @@ def without_context(office, name):
         pool.submit(request, office).result()
 
 
+async def without_context_beside_a_wait(office, name):
+    office.engine.call("OverrideLimit", OverrideLimitRequest(name="crm", settings={"concurrent": 0}))
+    waiting = asyncio.create_task(async_request(office))
+    await asyncio.sleep(0)
+    try:
+        without_context(office, name)
+    finally:
+        waiting.cancel()
+
+
 @pytest.mark.parametrize(
     ("flow", "body", "message"),
     [
@@ -209,6 +220,7 @@ def without_context(office, name):
         (plain, nesting((lock, Limit("new", concurrent=1))), "the limit new is not declared"),
         (plain, blocking, "write `async with`"),
         (plain, without_context, "copy_context"),
+        (plain, without_context_beside_a_wait, "copy_context"),
     ],
 )
 def test_a_block_that_cannot_work_is_an_error(flow, body, message):
