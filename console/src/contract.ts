@@ -73,6 +73,21 @@ export interface AcquireRun {
   isGranted?: boolean;
 }
 
+export interface AcquireTaskPermitRequest {
+  id?: TaskBlockId;
+  limit?: string;
+  key?: string;
+  cost?: string;
+  priority?: number;
+  share?: string;
+  weight?: number;
+  within?: number[];
+}
+
+export interface AcquireTaskPermitResponse {
+  outerLimits?: string[];
+}
+
 export interface AddMemberRequest {
   node?: string;
 }
@@ -127,6 +142,10 @@ export interface AwaitChangesRequest {
   id?: string;
   after?: FeedCursor;
   noWait?: boolean;
+}
+
+export interface AwaitTaskPermitResponse {
+  isCancelled?: boolean;
 }
 
 export interface AwaitWorkflowEventRequest {
@@ -1425,6 +1444,8 @@ export interface Permit {
   isGranted?: boolean;
   isMetered?: boolean;
   hasStarted?: boolean;
+  block?: number;
+  isBorrowed?: boolean;
   joint?: JointRequest;
   lane?: string;
   isPlaceholder?: boolean;
@@ -1698,6 +1719,11 @@ export interface RegisterTaskWorkerRequest {
 export interface RegisterTaskWorkerResponse {
   yourHosts?: LHHostInfo[];
   isClusterHealthy?: boolean;
+}
+
+export interface ReleaseTaskPermitRequest {
+  id?: TaskBlockId;
+  closesForMs?: string;
 }
 
 export interface RemoveMemberRequest {
@@ -2369,8 +2395,25 @@ export interface TaskAttempt {
   dueTime?: string;
   awaitsPermit?: boolean;
   delayMs?: string;
+  blocks?: TaskBlocks;
   completionDeadline?: string;
   isCompletedFromOutside?: boolean;
+}
+
+export interface TaskBlockId {
+  taskRunId?: TaskRunId;
+  attemptNumber?: number;
+  number?: number;
+}
+
+export interface TaskBlocks {
+  last?: number;
+  unseen?: number[];
+  waiting?: number[];
+  held?: number[];
+  borrowing?: number[];
+  spent?: number[];
+  recent?: Permit[];
 }
 
 export interface TaskDef {
@@ -3359,6 +3402,9 @@ export interface Methods {
   "konik.v1.Limits/ListLimitKeys": [ListLimitKeysRequest, LimitKeyList];
   "konik.v1.Limits/GetLimitKey": [GetLimitKeyRequest, LimitKeyDetails];
   "konik.v1.Limits/ListClaims": [ListClaimsRequest, ClaimList];
+  "konik.v1.Limits/AcquireTaskPermit": [AcquireTaskPermitRequest, AcquireTaskPermitResponse];
+  "konik.v1.Limits/AwaitTaskPermit": [TaskBlockId, AwaitTaskPermitResponse];
+  "konik.v1.Limits/ReleaseTaskPermit": [ReleaseTaskPermitRequest, Record<string, never>];
   "konik.v1.Overview/ListRuns": [SearchWfRunRequest, RunList];
   "konik.v1.Overview/CountSteps": [CountStepsRequest, StepCountList];
   "konik.v1.Overview/ListIncidents": [ListIncidentsRequest, IncidentList];
