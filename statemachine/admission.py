@@ -164,9 +164,10 @@ _FIELDS_BY_LIMIT: Final = {
         ListThreadRunsRequest.statuses RepairAction.Migrate.accept RepairAction.Assign.variables
         RepairAction.Rewind.accept SwitchRule.accept PreviewMigrationRequest.child_candidates
         RepairAction.Assign.typed TaskNode.permits AcquireNode.permits Node.blocks AcquireTaskPermitRequest.within
-        PutSubscriptionRequest.kinds LHTaskError.causes LHTaskException.causes ReportedCause.classes
+        PutSubscriptionRequest.kinds
     """,
     LIST_ITEMS_MAX: """
+        LHTaskError.causes LHTaskException.causes ReportedCause.classes
         LHTaskError.classes LHTaskException.classes FailureEdge.classes TaskNode.non_retryable IndexedInput.keys
         LHPath.path ThreadVarDef.json_indexes ServerACL.resources ServerACL.allowed_actions
         AwaitWorkflowEventRequest.event_def_ids WorkRequest.reports ClassOrigins.paths ClassOrigins.namesakes

@@ -162,6 +162,8 @@ class InProcessWorker:
         report = attempt.report.result()
         self._releases.merge(report.exception.origins)
         self._releases.merge(report.error.origins)
+        for cause in (*report.exception.causes, *report.error.causes):
+            self._releases.merge(cause.origins)
         self._engine.call("ReportTask", report)
         return True
 

@@ -15,6 +15,7 @@ TEXT_BYTES_MAX: Final = 2_000
 _LOST: Final = "[]"
 """The value of an attribute that cannot travel. It keeps the workflow from reading the class's value instead."""
 _INCOMPLETE: Final = f'"*":{_LOST}'
+ALL_LOST: Final = f"{{{_INCOMPLETE}}}"
 
 _REPORTED: Final = frozenset(("name", "message", "content"))
 """A business error has fields of its own for these."""

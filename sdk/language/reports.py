@@ -2,27 +2,31 @@
 
 import math
 import traceback
+from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any, NamedTuple
 
 from konik.api.pb.enums_pb2 import LHErrorType, TaskStatus
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
-from konik.api.pb.task_run_pb2 import LHTaskError, LHTaskException
+from konik.api.pb.task_run_pb2 import LHTaskError, LHTaskException, ReportedCause
 from konik.sdk.errors import TaskException, ValueAccessError, ValueConversionError
 from konik.sdk.language.class_paths import origins_of
 from konik.sdk.language.completion import CompleteLater
-from konik.sdk.language.error_attributes import attributes_of
+from konik.sdk.language.error_attributes import ALL_LOST, attributes_of
 from konik.sdk.language.retries import RetryAfter
 from konik.sdk.transport.sizes import USE_STORED
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.envelopes import envelopes_in
 from konik.sdk.values.records import hints_of
+from konik.sdk.values.schema import holds_envelope, is_masked
 from konik.sdk.values.typedefs import masks_whole_value
 
 RESULT_BYTES_MAX = 1_047_000
 """The cluster's size limit for a whole TaskRun, including its input."""
 
 CLASSES_MAX = 32
+CAUSES_MAX, CAUSE_BYTES_MAX = 8, 4_000
+"""The cluster keeps no more causes, and no larger text or content of one."""
 MESSAGE_CHARACTERS_MAX = 8_000
 HIDDEN_TEXT = "*****"
 
@@ -48,9 +52,12 @@ def raised(error: BaseException, *, is_sealed: bool = False) -> ReportTaskRun:
     """Returns the report of a task function that has raised the error. Raises if a business error cannot be sent.
 
     A technical error of a task with `Sealed` values has only its classes, because its text may quote those values.
+    So have the causes of any of its errors.
     """
     if isinstance(error, TaskException):
-        return _business_exception(error)
+        report = _business_exception(error)
+        report.exception.causes.extend(_causes(error, is_sealed or any(envelopes_in(report.exception.content))))
+        return report
     if isinstance(error, CompleteLater):
         milliseconds = math.ceil(error.timeout.total_seconds() * 1000)
         return ReportTaskRun(status=TaskStatus.TASK_RUNNING, completes_within_ms=milliseconds)
@@ -67,7 +74,32 @@ def raised(error: BaseException, *, is_sealed: bool = False) -> ReportTaskRun:
         report.error.text, report.error.attributes = _text(error), attributes_of(error)
     report.error.classes.extend(_classes(error))
     report.error.origins.CopyFrom(origins_of(type(error)))
+    report.error.causes.extend(_causes(error, is_sealed))
     return report
+
+
+def _causes(error: BaseException, is_hidden: bool) -> Iterator[ReportedCause]:
+    """A cause with masked or sealed content is hidden with its own causes, because no mask would cover it."""
+    for _ in range(CAUSES_MAX):
+        if error.__cause__ is None:
+            return
+        error = error.__cause__
+        cause = ReportedCause(classes=_classes(error), origins=origins_of(type(error)))
+        cause.text, cause.attributes = HIDDEN_TEXT, ALL_LOST
+        if isinstance(error, TaskException):
+            cause.name, cause.content.str = storable(str(error.name), MESSAGE_CHARACTERS_MAX), HIDDEN_TEXT
+            declared = _content_type(error)
+            is_hidden = is_hidden or is_masked(declared) or holds_envelope(declared)
+            if not is_hidden:
+                cause.text = storable(str(error.message), CAUSE_BYTES_MAX)
+                with suppress(ValueConversionError):  # The error itself must still be reported.
+                    if (content := to_value(error.content, declared)).ByteSize() <= CAUSE_BYTES_MAX:
+                        cause.content.CopyFrom(content)
+        elif not is_hidden:
+            cause.text = _text(error)[:CAUSE_BYTES_MAX]
+        if not is_hidden:
+            cause.attributes = attributes_of(error)
+        yield cause
 
 
 def failure(stage: Stage, message: str) -> ReportTaskRun:
@@ -92,10 +124,14 @@ def _text(error: BaseException) -> str:
         return ""
 
 
-def _business_exception(error: TaskException) -> ReportTaskRun:
-    declared = object
+def _content_type(error: TaskException) -> Any:
     with suppress(NameError):
-        declared = hints_of(type(error)).get("content", object)
+        return hints_of(type(error)).get("content", object)
+    return object
+
+
+def _business_exception(error: TaskException) -> ReportTaskRun:
+    declared = _content_type(error)
     content = _require_size(to_value(error.content, declared))
     is_enclosed = error.message is error.content and any(envelopes_in(content))  # A Failure repeats a string.
     exception = LHTaskException(name=error.name, message="" if is_enclosed else error.message, content=content)

@@ -188,7 +188,7 @@ async def _failure(
             return reports.raised(error)
         if isinstance(error, TaskException):
             try:
-                return await converted(partial(reports.raised, error))
+                return await converted(partial(reports.raised, error, is_sealed=is_sealed(context)))
             except Exception as unusable:  # The task may have given it any name, message and content.
                 stage, error = RESULT, unusable
         if isinstance(error, ValueAccessError):  # A later attempt, or another worker, may succeed.

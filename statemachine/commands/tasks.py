@@ -202,6 +202,9 @@ def _copy_result(task: Task, request: ReportTaskRun, status: TaskStatus) -> Task
             return _unusable(attempt, VAR_SUB_ERROR, str(error))
         except InvalidValue as error:
             return _unusable(attempt, VAR_SUB_ERROR, f"Task output incompatible with declared return type: {error}")
+    if result in ("exception", "error"):
+        for cause in getattr(attempt, result).causes:
+            cause.content.CopyFrom(_storable(context, cause.content, "content"))
     return status
 
 

@@ -1,10 +1,11 @@
 """The failures of nodes: their names, their classes as Python exceptions, their size limits and their masking."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 from konik.api.pb.enums_pb2 import ERROR, EXCEPTION, LHStatus
 from konik.api.pb.node_run_pb2 import Failure
+from konik.api.pb.task_run_pb2 import ReportedCause
 from konik.api.pb.values_pb2 import ClassOrigins, VariableValue
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.statemachine import limits, version
@@ -106,6 +107,21 @@ def keep_origins(plan: Plan, failure: Failure, reported: ClassOrigins) -> None:
         failure.origins.CopyFrom(reported)
     elif plan.programs.module.class_names is not None:
         failure.origins.incomplete = True
+
+
+def add_causes(plan: Plan, failure: Failure, causes: Sequence[ReportedCause]) -> None:
+    """Gives a task's failure the chain of causes that its worker has reported."""
+    if not version.TASK_CAUSES.is_in(plan.programs.module.definitions.language):
+        return
+    for each in causes[: limits.FAILURE_CAUSES_MAX]:
+        classes, failure = reported_classes(plan, each.classes, each.origins), failure.cause
+        if each.name:
+            failure.CopyFrom(business(plan, each.name, each.text, each.content, classes))
+        else:
+            message = ": ".join(filter(None, (*each.classes[:1], each.text)))
+            failure.CopyFrom(technical("TASK_FAILURE", message, classes, each.text))
+        keep_origins(plan, failure, each.origins)
+        failure.attributes = each.attributes
 
 
 def of_child(plan: Plan, child: Plan, failure: Failure) -> Failure:

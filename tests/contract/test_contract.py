@@ -72,6 +72,7 @@ EXTENSION_MESSAGES = {
     "Switch",
     "PermitRequest",
     "Repair",
+    "ReportedCause",
     "Restart",
     "RetryDelay",
     "SendEventNode",

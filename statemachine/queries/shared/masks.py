@@ -104,12 +104,14 @@ def _hide_report(attempt: TaskAttempt) -> None:
     elif attempt.HasField("error") and (attempt.status != TASK_TIMEOUT or attempt.error.classes):
         attempt.error.message, attempt.error.text = ": ".join((*attempt.error.classes[:1], MASK.str)), MASK.str
         attempt.error.ClearField("attributes")
+        attempt.error.ClearField("causes")
 
 
 def _hide_in_exception(exception: LHTaskException) -> None:
     if exception.masked:
         exception.message = MASK.str
         exception.ClearField("attributes")
+        exception.ClearField("causes")
         exception.content.CopyFrom(MASK)
 
 

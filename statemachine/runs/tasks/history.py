@@ -81,3 +81,4 @@ def _clear_details(attempt: TaskAttempt) -> None:
     if attempt.HasField("error"):
         attempt.error.message = attempt.error.message[: limits.OLD_ERROR_CHARACTERS_MAX]
         attempt.error.ClearField("attributes")
+        attempt.error.ClearField("causes")

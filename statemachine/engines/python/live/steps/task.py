@@ -157,6 +157,7 @@ def _failure(at: At, task: Task) -> Failure:
         failure = failures.technical(_NAMES.get(status, "TASK_FAILURE"), described, classes, text)
     failures.keep_origins(plan, failure, reported.origins)
     failure.attributes = reported.attributes
+    failures.add_causes(plan, failure, reported.causes)
     if task.task_run.masked or raised.masked:
         failures.mask(at.run.context.txn, failure)
     return failure
