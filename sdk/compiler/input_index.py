@@ -21,6 +21,7 @@ from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.containers import Dictionary, TypedDictionary, Untyped
 from konik.sdk.values.codec.libraries import Delegated
 from konik.sdk.values.codec.shape import Dialect, Shape
+from konik.sdk.values.codec.tags import untagged
 from konik.sdk.values.codec.wrappers import unwrapped
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.records import MISSING
@@ -161,5 +162,5 @@ def _indexed(part: _Part) -> IndexedInput:
     field = IndexedInput(path=part.path, keys=part.keys, form=part.form)
     if part.default is not MISSING and part.default is not None:
         with suppress(ValueConversionError):
-            field.default_value.CopyFrom(to_value(part.declared.write(part.default)))
+            field.default_value.CopyFrom(to_value(untagged(part.declared.write(part.default))))
     return field

@@ -190,12 +190,18 @@ class Module:
             if self.is_extended:
                 return call("zoneinfo.ZoneInfo", value.key)
         zone = value.tzinfo if isinstance(value, datetime | time) else None
+        keywords = {"fold": 1} if isinstance(value, datetime | time) and value.fold else {}
         if type(value) is time and isinstance(zone, ZoneInfo) and zone.key in time_zones.names() and self.is_corrected:
-            return call("datetime.time", *_clock_fields(value)[:-1], call("zoneinfo.ZoneInfo", zone.key))
+            return [
+                "call",
+                "datetime.time",
+                [*_clock_fields(value)[:-1], call("zoneinfo.ZoneInfo", zone.key)],
+                keywords,
+            ]
         if kind not in _CONSTRUCTORS or isinstance(zone, ZoneInfo):  # It is stored as it travels, with its fold.
             raise NotData(f"this {kind.__name__}")
         name = kind.__name__ if kind is range else f"{kind.__module__}.{kind.__name__}"
-        return call(name, *map(self.constant, _CONSTRUCTORS[kind](value)))
+        return ["call", name, list(map(self.constant, _CONSTRUCTORS[kind](value))), keywords]
 
     def _record(self, value: object) -> Code:
         """Its constructor has run, and neither a run nor a worker may change it by running that again."""

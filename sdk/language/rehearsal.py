@@ -11,7 +11,6 @@ import inspect
 import itertools
 import math
 import random
-from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from contextvars import ContextVar
@@ -439,7 +438,7 @@ def as_step(name: str, function: Callable[..., Any], policy: RetryPolicy) -> Cal
         parameters = inspect.signature(function).parameters if kwargs else ()
         named = [kwargs[each] for each in parameters if each in kwargs]
         (_rehearsal.get() or Rehearsal()).calls.append((name, *copy.deepcopy((*args, *named))))
-        return _as_sent((args, kwargs))
+        return copy.deepcopy((args, kwargs))
 
     @functools.wraps(function)
     def step(*args: Any, **kwargs: Any) -> Any:
@@ -458,17 +457,6 @@ def as_step(name: str, function: Callable[..., Any], policy: RetryPolicy) -> Cal
                 return await _awaited(function(*given, **named))
 
     return async_step if inspect.iscoroutinefunction(function) else step
-
-
-def _as_sent(arguments: Any) -> Any:
-    """Returns a deep copy. A deque travels as a list, so its copy has no `maxlen`."""
-    copies: dict[int, Any] = {}
-    copied = copy.deepcopy(arguments, copies)
-    for each in copies.values():
-        if type(each) is deque:
-            items = cast("deque[object]", each)
-            items.__init__(list(items))  # type: ignore[misc]
-    return copied
 
 
 @contextmanager
@@ -492,7 +480,7 @@ def _attempt(name: str, number: int, policy: RetryPolicy, delayed: list[RetryAft
         elif not retries or not policy.allows_retry(failed, error):
             if isinstance(error, TaskFailed):
                 raise
-            raise _task_failed(error) from error
+            raise _task_failed(error).with_traceback(error.__traceback__) from error.__cause__
         if number + 1 == ATTEMPTS_MAX:
             raise EndlessRetries(
                 f"{name} has failed {ATTEMPTS_MAX:,} times, and a local run retries no more"

@@ -1,6 +1,7 @@
 """`Stream`, to which tasks write output that readers see at once."""
 
 import json
+import warnings
 from typing import Any, Final, Generic, TypeVar, cast, overload
 
 from konik.sdk.errors import ValueConversionError, WorkflowError
@@ -8,6 +9,7 @@ from konik.sdk.language.pieces import current_sink
 from konik.sdk.names import is_a_name
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect
+from konik.sdk.values.codec.tags import split
 
 T = TypeVar("T")
 
@@ -50,7 +52,9 @@ class Stream(Generic[T]):
 def _encode(stream: Stream[T], piece: T) -> str:
     shape = shape_of(stream.content, Dialect.JSON)
     try:
-        document = shape.write(piece)
+        document, tags = split(shape.write(piece))
+        if lost := sorted({name for _, name, _ in tags}):  # A piece is bare JSON, for browsers.
+            warnings.warn(f"a piece of the stream {stream.name} arrives without its tags {lost}", stacklevel=3)
         shape.read(document, exact=False)  # Otherwise every reader would fail, and the writer would not know.
         text = json.dumps(document, ensure_ascii=False, separators=(",", ":"))
         size = len(text.encode())

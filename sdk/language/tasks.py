@@ -24,7 +24,7 @@ from konik.sdk.language.task_context import TaskContext
 from konik.sdk.names import is_a_name, prefixed
 from konik.sdk.options import takes_options
 from konik.sdk.values.conversion import from_value
-from konik.sdk.values.schema import UnresolvedAnnotation, is_masked, warn_of_problem
+from konik.sdk.values.schema import UnresolvedAnnotation, is_masked, warn_of_problem, warn_of_unset_fields
 from konik.sdk.values.typedefs import remarks, type_definition
 
 if typing.TYPE_CHECKING:
@@ -127,7 +127,10 @@ class Task(Generic[Function]):
         file, line = (code.co_filename, code.co_firstlineno) if code else (self.name, 1)
         for parameter in self.parameters:
             if not parameter.is_context:
-                warn_of_problem(parameter.annotation, f"{self.function.__name__}({parameter.name})", file, line)
+                subject = f"{self.function.__name__}({parameter.name})"
+                warn_of_problem(parameter.annotation, subject, file, line)
+                if code:
+                    warn_of_unset_fields(parameter.annotation, subject, code)
         warn_of_problem(self.returns, f"the result of {self.function.__name__}", file, line)
 
     @property

@@ -4,6 +4,7 @@ from typing import Any, TypeVar, overload
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.errors import ValueConversionError
+from konik.sdk.values import transfers
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.messages import document_of, message_of
 from konik.sdk.values.codec.shape import Dialect
@@ -34,7 +35,9 @@ def within_json(value: object, declared: Any) -> VariableValue:
 
 def _encode(value: object, declared: Any, dialect: Dialect) -> VariableValue:
     try:
-        return message_of(shape_of(declared, dialect).write(value), is_in_struct=dialect is Dialect.STRUCT)
+        shape = shape_of(declared, dialect)
+        document = shape.write_constant(value) if transfers.is_defining() else shape.write(value)
+        return message_of(document, is_in_struct=dialect is Dialect.STRUCT)
     except RecursionError:
         raise ValueConversionError("the value contains itself, or is nested too deeply for JSON") from None
     except UnicodeEncodeError:
@@ -55,7 +58,7 @@ def from_value(value: VariableValue, wanted: Any = object) -> Any:
     Without `wanted`, JSON gives dicts and lists. Raises ValueConversionError if the value does not fit.
     """
     try:
-        return shape_of(wanted, Dialect.VARIABLE).read(document_of(value), exact=False)
+        return shape_of(wanted, Dialect.VARIABLE).read(document_of(value, with_tags=True), exact=False)
     except RecursionError:
         raise ValueConversionError("the value is nested too deeply") from None
     except NameError as error:

@@ -46,9 +46,13 @@ def begin_upload() -> Owner:
     return _owner.get()()
 
 
+def is_defining() -> bool:
+    return _owner.get() is _in_definition
+
+
 def require_outside_definition() -> None:
     """Raises ValueConversionError while a definition is written."""
-    if _owner.get() is _in_definition:
+    if is_defining():
         _in_definition()
 
 

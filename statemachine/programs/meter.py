@@ -61,6 +61,7 @@ class Meter:
         "granted",
         "has_hashed_records",
         "has_packed_values",
+        "has_tags",
         "language",
         "stack",
         "withheld",
@@ -84,6 +85,8 @@ class Meter:
         """See `Header.record_keys`. Hashing knows its session only as a meter."""
         self.has_packed_values = False
         """Whether a commit has to look for them."""
+        self.has_tags = False
+        """Whether the codec has to look for tags in a document. Neither a result nor its fuel depends on this."""
 
     @property
     def left(self) -> int:
@@ -152,6 +155,10 @@ class Meter:
     def is_ambiguous(self, moment: datetime) -> bool | None:
         """Whether a local time is skipped or repeated. None without its zone's rules, which only a session has."""
         return None
+
+    def with_fold(self, moment: datetime) -> datetime:
+        """Gives an arriving datetime the fold that its offset implies. That needs its zone's rules too."""
+        return moment
 
     def abbreviation(self, moment: datetime | time) -> str | None:
         """Implements `moment.tzname()`."""

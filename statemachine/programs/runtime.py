@@ -26,7 +26,7 @@ from konik.statemachine.programs.values.packed import (
     Packable,
     Packed,
 )
-from konik.statemachine.programs.values.zones import ZoneRules
+from konik.statemachine.programs.values.zones import ZoneRules, offset_of
 
 Code: TypeAlias = Callable[["Frame"], Value]
 """A linked expression, which returns its value, or linked statements (see `statements.py`)."""
@@ -161,6 +161,12 @@ class Runtime(Meter):
             return None
         return rules.at_wall_clock(moment, 0).offset_s != rules.at_wall_clock(moment, 1).offset_s
 
+    def with_fold(self, moment: datetime) -> datetime:
+        if not version.TAGGED_VALUES.is_in(self.language) or (rules := self.zone_rules(moment.tzinfo)) is None:
+            return moment
+        first, second = (offset_of(rules.at_wall_clock(moment, fold)) for fold in (0, 1))
+        return moment.replace(fold=1) if first != second == moment.utcoffset() else moment
+
     def abbreviation(self, moment: datetime | time) -> str | None:
         if (rules := self.zone_rules(moment.tzinfo)) is None:
             return moment.tzname()
@@ -198,6 +204,8 @@ class Runtime(Meter):
         """Returns an unopened value, or None if it must be decoded. The state machine must have normalised its JSON."""
         text = value.json_obj or value.json_arr
         if not text or not version.PACKED_VALUES.is_in(self.language):
+            return None
+        if value.tags and version.TAGGED_VALUES.is_in(self.language):
             return None
         if self.heap.cells.header.size > HEAP_BYTES_PACKING_MAX:
             return None

@@ -9,7 +9,7 @@ from konik.statemachine.values import types, work
 from konik.statemachine.values.casts import coerce
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.struct_defs import StructDefs, name_of, required
-from konik.statemachine.values.value import identity, is_null, kind, kind_name, parts
+from konik.statemachine.values.value import identity, is_null, kind, kind_name, parts, with_tags_of
 
 
 def conform(value: VariableValue, declared: TypeDefinition, struct_defs: StructDefs) -> VariableValue:
@@ -21,11 +21,12 @@ def conform(value: VariableValue, declared: TypeDefinition, struct_defs: StructD
         return value
     match declared.WhichOneof("defined_type"), value.WhichOneof("value"):
         case "inline_array_def", "array":
-            return VariableValue(array=_array(value.array, declared.inline_array_def.array_type, struct_defs))
+            array = _array(value.array, declared.inline_array_def.array_type, struct_defs)
+            return with_tags_of(value, VariableValue(array=array))
         case "inline_map_def", "map":
-            return VariableValue(map=_map(value.map, declared.inline_map_def, struct_defs))
+            return with_tags_of(value, VariableValue(map=_map(value.map, declared.inline_map_def, struct_defs)))
         case "struct_def_id", "struct" if value.struct.struct_def_id.name == declared.struct_def_id.name:
-            return VariableValue(struct=_struct(value.struct, declared, struct_defs))
+            return with_tags_of(value, VariableValue(struct=_struct(value.struct, declared, struct_defs)))
     if kind(value) is None or not types.compatible(declared, types.type_of(value)):
         raise _mismatch(value, declared)
     return coerce(value, declared)

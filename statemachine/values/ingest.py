@@ -11,7 +11,15 @@ from konik.statemachine.values.conform import conform
 from konik.statemachine.values.errors import EvaluationError, InvalidValue, MalformedJson
 from konik.statemachine.values.struct_defs import StructDefs, pin, struct_defs_named
 from konik.statemachine.values.text import json_text
-from konik.statemachine.values.value import NULL, ancestors, of_json_arr, of_json_obj, parts, require_depth
+from konik.statemachine.values.value import (
+    NULL,
+    ancestors,
+    of_json_arr,
+    of_json_obj,
+    parts,
+    require_depth,
+    with_tags_of,
+)
 from konik.statemachine.values.work import WorkMeter
 
 _FIRST_SECOND = -62_135_596_800
@@ -62,9 +70,9 @@ def _checked(value: VariableValue, what: str, meter: WorkMeter) -> VariableValue
         raise InvalidValue(f"{what}: only a TIMESTAMP has a time zone, of at most {TIME_ZONE_BYTES_MAX} bytes")
     match value.WhichOneof("value"):
         case "json_obj":
-            return _normal_json(value.json_obj, of_json_obj, f"{what}: {_NO_OBJECT}", meter)
+            return with_tags_of(value, _normal_json(value.json_obj, of_json_obj, f"{what}: {_NO_OBJECT}", meter))
         case "json_arr":
-            return _normal_json(value.json_arr, of_json_arr, f"{what}: {_NO_LIST}", meter)
+            return with_tags_of(value, _normal_json(value.json_arr, of_json_arr, f"{what}: {_NO_LIST}", meter))
         case "utc_timestamp":
             _check_timestamp(value.utc_timestamp, what)
         case "wf_run_id":

@@ -181,6 +181,23 @@ def ancestors(wf_run_id: WfRunId) -> int:
     return count
 
 
+def with_tags_of(original: VariableValue, made: VariableValue) -> VariableValue:
+    """Gives a new value the tags of the one that it was made from, which must have the same parts."""
+    if original.tags and made is not NULL:
+        made.tags = original.tags
+    return made
+
+
+def without_tags(value: VariableValue) -> VariableValue:
+    """Returns a copy for comparisons, which ignore tags."""
+    pending = [copy := VariableValue()]
+    copy.CopyFrom(value)
+    for part in pending:
+        part.ClearField("tags")
+        pending += parts(part)
+    return copy
+
+
 def identity(value: VariableValue) -> Hashable:
     """Returns a key that is equal for two values exactly if they are equal. The order of a map is ignored.
 
@@ -198,4 +215,4 @@ def identity(value: VariableValue) -> Hashable:
         case "utc_timestamp":
             return "utc_timestamp", value.utc_timestamp.seconds, value.utc_timestamp.nanos
         case _:
-            return canonical(value)
+            return canonical(without_tags(value) if value.tags else value)

@@ -121,7 +121,7 @@ def test_a_deque_is_shown_set_and_migrated():
     assert run.result == "deque([Decimal('3.5'), Decimal('4')], maxlen=2)"
 
 
-def test_a_task_gets_a_deque_without_its_maxlen_also_in_a_plain_call():
+def test_a_task_gets_a_deque_with_its_maxlen_also_in_a_plain_call():
     prelude = (
         PRELUDE
         + """
@@ -131,4 +131,6 @@ def bounds(numbers: deque[int], inbox: Inbox) -> str:
 """
     )
     body = "last = deque([1, 2, 3], maxlen=2)\nreturn f'{bounds(last, Inbox(last))} {last.maxlen}'"
-    assert assert_same(flow_of(prelude, "", body), [()]) == ["deque([2, 3]) Inbox(waiting=deque([2, 3])) 2"]
+    assert assert_same(flow_of(prelude, "", body), [()]) == [
+        "deque([2, 3], maxlen=2) Inbox(waiting=deque([2, 3], maxlen=2)) 2"
+    ]

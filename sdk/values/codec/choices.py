@@ -10,6 +10,7 @@ from typing import Any
 
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.codec.shape import Compiler, Describer, Dialect, Document, Shape, TypeJson, opaque
+from konik.sdk.values.codec.tags import untagged
 
 MEMBER_VALUES = (str, int, float, bool, NoneType)
 """The classes of the enum values that programs can read."""
@@ -53,7 +54,7 @@ class Enumeration(Shape):
         return {str(member.value): member for member in reversed(self.values)}  # The first of equal texts wins.
 
     def dump(self, value: enum.Enum) -> Document:
-        return self.compile(Any, self.dialect).write(value.value) if self.is_raw else str(value.value)
+        return untagged(self.compile(Any, self.dialect).write(value.value)) if self.is_raw else str(value.value)
 
     def read(self, document: Document, exact: bool) -> Any:
         raw = self.compile(Any, self.dialect).read(document, exact)
@@ -65,7 +66,7 @@ class Enumeration(Shape):
                 member = self.kind(self._typed(raw))  # This combines flags and calls `_missing_`.
         if member is None:
             raise self.malformed(document)
-        if exact and not _identical(self.dump(member), document):
+        if exact and not _identical(self.dump(member), untagged(document)):
             raise self.misfit(document)
         return member
 
@@ -101,6 +102,9 @@ class Choice(Shape):
 
     def dump(self, value: Any) -> Document:
         return self.base.dump(value)
+
+    def fits(self, value: Any) -> bool:
+        return super().fits(value) and value in self.values
 
     def read(self, document: Document, exact: bool) -> Any:
         with suppress(ValueConversionError):

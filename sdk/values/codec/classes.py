@@ -24,6 +24,7 @@ from konik.sdk.values.codec.shape import (
     type_name,
     walk,
 )
+from konik.sdk.values.codec.tags import Tagged
 from konik.sdk.values.narrowing import is_plain_dict, is_plain_list
 from konik.sdk.values.records import MISSING, STRUCTS, Field, field_types, library_of, record_of
 
@@ -101,6 +102,13 @@ class RecordShape(Shape):
             return {CLASS_KEY: kind.__qualname__, **document}
         return document
 
+    def fits(self, value: Any) -> bool:
+        """Only the fields of a generic class can tell two of its shapes apart."""
+        slots = self.slots.values() if typing.get_args(self.annotation) else ()
+        return isinstance(value, self.kind) and all(
+            shape.fits(getattr(value, each.name, None)) for each, shape in slots
+        )
+
     @property
     def is_sendable(self) -> bool:  # type: ignore[override]
         return len(self.slots) == len(record_of(self.kind).fields)
@@ -148,7 +156,7 @@ class RecordShape(Shape):
 
     def read(self, document: Document, exact: bool) -> Any:
         if not is_plain_dict(document):
-            raise self.misfit(document)
+            return self.read_other(document, exact)
         if CLASS_KEY in document:
             document = dict(document)
             subclass = self.subclasses().get(str(document.pop(CLASS_KEY)))
@@ -156,12 +164,24 @@ class RecordShape(Shape):
                 return self.compile(subclass, self.dialect).read(document, exact)
             if exact:
                 raise self.misfit(document)
+            message = f"a subclass of {self.name} that this process has not imported arrives as {self.name}"
+            warnings.warn(message, stacklevel=1)
         if FINAL_KEY in document:
             return self._read_final({key: item for key, item in document.items() if key != FINAL_KEY}, exact)
         is_other_class = self.tag and any(document.get(key, value) != value for key, value in self.tag.items())
         if is_other_class or (exact and self.distance(document) != (0, 0)):
             raise ValueConversionError(f"{self.name} is expected, and this dict has other fields")
         return self._build(document, exact)
+
+    def read_other(self, document: Document, exact: bool) -> Any:
+        if isinstance(document, Tagged) and document.name == "member" and document.detail != [self.kind.__name__, 0]:
+            return (self.labelled_subclass(document.detail) or self).read(document.document, exact)
+        return super().read_other(document, exact)
+
+    def labelled_subclass(self, label: object) -> Shape | None:
+        """In a deque that a workflow has made, an instance of a subclass has a tag instead of `CLASS_KEY`."""
+        found = (each for each in self.subclasses().values() if label == [each.__name__, 0])
+        return next((self.compile(each, self.dialect) for each in found), None)
 
     def _read_final(self, document: dict[str, Document], exact: bool) -> Any:
         """Lets the constructor check the fields, and then puts back the values that it has changed."""
@@ -292,5 +312,5 @@ class NamedTupleShape(RecordShape):
         if is_plain_dict(document) and not exact:
             return self._build(document, exact)
         if not is_plain_list(document) or (exact and len(document) != len(self.slots)):
-            raise self.misfit(document)
+            return self.read_other(document, exact)
         return self._build(dict(zip(self.slots, document, strict=False)), exact)

@@ -22,6 +22,7 @@ from konik.sdk.values.codec.shape import (
     type_name,
     walk,
 )
+from konik.sdk.values.codec.tags import Tagged, join, split, untagged
 from konik.sdk.values.narrowing import class_of, is_list, is_plain_dict, is_plain_list
 from konik.sdk.values.records import hints_of
 
@@ -40,12 +41,17 @@ class Untyped(Shape):
     def dump(self, value: object) -> Document:
         raise no_wire_format(type(value))
 
+    def fits(self, value: Any) -> bool:
+        if is_plain_dict(value):
+            return all(type(key) is str and self.fits(item) for key, item in value.items())
+        return all(map(self.fits, value)) if is_plain_list(value) else class_of(value) in (*_UNCHANGED, int, float)
+
     def read(self, document: Document, exact: bool) -> Any:
         kind = class_of(document)
         if kind is list:
             return [self.read(item, exact) for item in document]
         if kind is not dict:
-            return document
+            return self.read_other(document, exact) if kind is Tagged else document
         for number, key in ((float, "$float"), (int, "$int")):
             if (text := escaped(document, key)) is not None:
                 with suppress(ValueError):
@@ -87,9 +93,12 @@ class Array(Shape):
         items = list(map(self.item.write, value))
         return _sorted(items) if isinstance(value, set | frozenset) else items
 
+    def fits(self, value: Any) -> bool:
+        return super().fits(value) and all(map(self.item.fits, value))
+
     def read(self, document: Document, exact: bool) -> Any:
         if not is_plain_list(document):
-            raise self.misfit(document)
+            return self.read_other(document, exact)
         items = [self.item.read(item, exact) for item in document]
         try:
             return items if self.kind is list else self.kind(items)
@@ -116,9 +125,12 @@ class AbstractArray(Array):
 
 def _sorted(items: list[Document]) -> list[Document]:
     """The items of a set in an order that does not depend on the hash seed."""
-    if all(type(item) is int for item in items):
-        return sorted(items)
-    return sorted(items, key=lambda item: item if type(item) is str else _compact(item))
+    keys = list(map(untagged, items))
+    if not all(type(key) is int for key in keys):
+        keys = [key if type(key) is str else _compact(key) for key in keys]
+    if len(set(keys)) < len(keys):  # Only their tags tell some items apart.
+        keys = [(key, repr(item)) for key, item in zip(keys, items, strict=True)]
+    return [items[position] for position in sorted(range(len(items)), key=keys.__getitem__)]
 
 
 def _has_opaque(description: TypeJson) -> bool:
@@ -140,9 +152,14 @@ class FixedTuple(Shape):
             return self.write_undeclared(value)
         return [shape.write(item) for shape, item in zip(self.items, value, strict=True)]
 
+    def fits(self, value: Any) -> bool:
+        if not super().fits(value) or len(value) != len(self.items):
+            return False
+        return all(shape.fits(item) for shape, item in zip(self.items, value, strict=True))
+
     def read(self, document: Document, exact: bool) -> Any:
         if not is_plain_list(document):
-            raise self.misfit(document)
+            return self.read_other(document, exact)
         if len(document) != len(self.items):
             raise ValueConversionError(f"a tuple of {len(self.items)} is expected, not one of {len(document)}")
         return tuple(shape.read(item, exact) for shape, item in zip(self.items, document, strict=True))
@@ -155,7 +172,10 @@ class FixedTuple(Shape):
 
 
 class Dictionary(Shape):
-    """In JSON, a key that is not written as a string is replaced by its JSON text."""
+    """In JSON, a key that is not written as a string is replaced by its JSON text.
+
+    A key has no position, so its item gets the tag `key`, with whether the key is JSON text and with the key's tags.
+    """
 
     form = "object"
 
@@ -164,22 +184,39 @@ class Dictionary(Shape):
         self.key, self.item = compile(key, dialect.inner), compile(item, dialect.inner)
 
     def dump(self, value: dict[Any, Any]) -> Document:
-        document = {self._write_key(key): self.item.write(item) for key, item in value.items()}
+        document = dict(map(self._write_entry, value, value.values()))
         if len(document) < len(value):
             raise ValueConversionError("two keys of the dict are the same in JSON; use keys of one type")
         return document
 
-    def _write_key(self, key: Any) -> Any:
-        document = self.key.write(key)
+    def fits(self, value: Any) -> bool:
+        return super().fits(value) and all(map(self.key.fits, value)) and all(map(self.item.fits, value.values()))
+
+    @cached_property
+    def _has_alike_keys(self) -> bool:
+        return self.problem() is not None
+
+    def _write_entry(self, key: Any, item: Any) -> tuple[Any, Document]:
+        document, written = self.key.write(key), self.item.write(item)
+        if type(document) is str:
+            return document, written
+        document, tags = split(document)
         is_native = self.dialect is Dialect.STRUCT and isinstance(document, Hashable)
-        return document if is_native or type(document) is str else _compact(document)
+        is_json = not is_native and type(document) is not str
+        if tags or (is_json and self._has_alike_keys) or escaped(document, "$bytes"):
+            written = Tagged(written, "key", [is_json, tags])
+        return _compact(document) if is_json else document, written
 
     def read(self, document: Document, exact: bool) -> Any:
         if not is_plain_dict(document):
-            raise self.misfit(document)
-        return {self._read_key(key, exact): self.item.read(item, exact) for key, item in document.items()}
+            return self.read_other(document, exact)
+        return {self._read_key(key, item, exact): self.item.read(item, exact) for key, item in document.items()}
 
-    def _read_key(self, key: Any, exact: bool) -> Any:
+    def _read_key(self, key: Any, item: Document, exact: bool) -> Any:
+        if isinstance(item, Tagged) and item.name == "key" and not isinstance(self.key, Untyped):
+            with suppress(ValueConversionError, ValueError, TypeError):  # The type of the keys may have changed.
+                is_json, tags = item.detail
+                return self.key.read(join(json.loads(key) if is_json else key, tags), exact)
         with suppress(ValueConversionError):
             return self.key.read(key, exact=True)
         with suppress(ValueConversionError, ValueError, TypeError):
@@ -247,9 +284,14 @@ class TypedDictionary(Shape):
             return self.write_undeclared(value)
         return {key: self.fields.get(key, self._other).write(item) for key, item in value.items()}
 
+    def fits(self, value: Any) -> bool:
+        if not super().fits(value) or not set(self.required) <= value.keys() <= self.fields.keys():
+            return False
+        return all(self.fields[key].fits(item) for key, item in value.items())
+
     def read(self, document: Document, exact: bool) -> Any:
         if not is_plain_dict(document) or (exact and not set(self.required) <= document.keys() <= self.fields.keys()):
-            raise self.misfit(document)
+            return self.read_other(document, exact)
         return {key: self.fields.get(key, self._other).read(item, exact) for key, item in document.items()}
 
     def describe(self, describer: Describer) -> TypeJson:

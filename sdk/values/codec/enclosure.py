@@ -59,7 +59,7 @@ def enclose(marking: Marking, write: Callable[[], Document]) -> Document:
     return {marking.key: head + path}
 
 
-def content_of(envelope: Document) -> Document:
+def content_of(envelope: Document, *, with_tags: bool = False) -> Document:
     """Returns the document in an envelope. Raises ValueAccessError."""
     marking = marking_of_envelope(envelope)
     text: str = envelope[marking.key]
@@ -72,7 +72,7 @@ def content_of(envelope: Document) -> Document:
         else:
             assert key is not None, "an envelope has a marker"
             data = key.open(base64.b64decode(parts["rest"], validate=True), text[: parts.start("rest")])
-        return _parsed(parts["form"], data)
+        return _parsed(parts["form"], data, with_tags)
     except SettingError:
         raise
     except (ValueError, DecodeError):
@@ -109,9 +109,9 @@ def _serialized(document: Document) -> tuple[str, bytes]:
     return "value", message_of(document, is_in_struct=False).SerializeToString(deterministic=True)
 
 
-def _parsed(form: str, data: bytes) -> Document:
+def _parsed(form: str, data: bytes, with_tags: bool) -> Document:
     if form == "value":
-        return document_of(VariableValue.FromString(data))
+        return document_of(VariableValue.FromString(data), with_tags=with_tags)
     return data if form == "bytes" else data.decode()
 
 

@@ -7,6 +7,7 @@ from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.codec.enclosure import content_of, enclose, marking_of_envelope
 from konik.sdk.values.codec.messages import document_of, message_of
 from konik.sdk.values.codec.shape import IS_PROBING, Describer, Dialect, Document, Shape, TypeJson, opaque
+from konik.sdk.values.codec.tags import untagged
 from konik.sdk.values.codec.wrappers import Converted, unwrapped
 from konik.sdk.values.markers import MARKINGS, Marking
 
@@ -42,7 +43,9 @@ class Enveloped(Converted):
         """Reads the content as its receiver will, because the cluster cannot check its type."""
         is_scalar = type(document) in (bytes, str)
         try:
-            self.content.read(document if is_scalar else document_of(message_of(document, is_in_struct=False)), False)
+            self.content.read(
+                document if is_scalar else document_of(message_of(document, is_in_struct=False), with_tags=True), False
+            )
         except ValueConversionError as error:
             raise ValueConversionError(f"{self.name}: {error}") from None
         return document
@@ -51,9 +54,10 @@ class Enveloped(Converted):
         return self.content.read(document if IS_PROBING.get() else self._open(document), exact)
 
     def _open(self, document: Document) -> Document:
+        document = untagged(document)
         if (found := marking_of_envelope(document)) is not self.marking:
             raise ValueConversionError(f"{self.name} is expected, not a {found.title or 'plain'} value")
-        return content_of(document)
+        return content_of(document, with_tags=True)
 
     def describe(self, describer: Describer) -> TypeJson:
         return opaque(self, ["typeddict", {self.marking.key: "str"}, [self.marking.key]])

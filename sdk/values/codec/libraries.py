@@ -16,6 +16,7 @@ from typing import Annotated, Any
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.shape import Compiler, Describer, Dialect, Document, Shape, TypeJson, opaque, walk
+from konik.sdk.values.codec.tags import untagged
 from konik.sdk.values.codec.wrappers import Converted, Unsupported
 from konik.sdk.values.narrowing import is_plain_dict, is_plain_list
 from konik.sdk.values.records import Field, record_of
@@ -246,14 +247,14 @@ class ModelShape(RecordShape):
             except ValueConversionError:
                 if exact:
                     raise
-                decoded[slot.field.name] = item  # pydantic converts it, or reports it with the other errors.
+                decoded[slot.field.name] = untagged(item)  # pydantic converts it, or reports it with other errors.
         try:
             return self._validated(decoded, document)
         except (ValueConversionError, TypeError, AttributeError):
             # A validator that runs before pydantic's own may expect JSON data.
             if record_of(self.kind).validator is not None:
                 with suppress(ValueConversionError):
-                    return self._validated({slot.field.name: item for slot, item in given}, document)
+                    return self._validated({slot.field.name: untagged(item) for slot, item in given}, document)
             raise
 
     def _validated(self, values: Mapping[str, Any], document: Mapping[str, Document]) -> Any:
@@ -332,5 +333,5 @@ class RootModelShape(ModelShape):
         except ValueConversionError:
             if exact:
                 raise
-            decoded = document
+            decoded = untagged(document)
         return _validate(self.kind, decoded, strict=False if self._delegated else None)

@@ -9,9 +9,12 @@ from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.codec import times
 from konik.sdk.values.codec.classes import NativeStruct
 from konik.sdk.values.codec.shape import Document
+from konik.sdk.values.codec.tags import Tagged, join, split
 from konik.sdk.values.narrowing import class_of, is_dict, is_list
 
 _SCALAR_CASES = {bool: "bool", int: "int", float: "double", str: "str", bytes: "bytes", WfRunId: "wf_run_id"}
+
+_compact = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode
 
 
 def message_of(document: Document, *, is_in_struct: bool) -> VariableValue:
@@ -20,6 +23,10 @@ def message_of(document: Document, *, is_in_struct: bool) -> VariableValue:
     match document:
         case None:
             return VariableValue()
+        case Tagged():
+            message = message_of(document.document, is_in_struct=is_in_struct)
+            message.tags = _compact([[0, document.name, document.detail], *json.loads(message.tags or "[]")])
+            return message
         case datetime():
             return _timestamp(document)
         case NativeStruct():
@@ -32,10 +39,17 @@ def message_of(document: Document, *, is_in_struct: bool) -> VariableValue:
         case _ if is_in_struct and is_dict(document):
             pairs = ([message_of(each, is_in_struct=True) for each in pair] for pair in document.items())
             return VariableValue(map=Map(entries=[Map.Entry(key=key, value=item) for key, item in pairs]))
-        case list():
-            return VariableValue(json_arr=json.dumps(document))
         case _:
-            return VariableValue(json_obj=json.dumps(document))
+            return _json(document)
+
+
+def _json(document: Document) -> VariableValue:
+    try:
+        text, tags = json.dumps(document), None
+    except TypeError:  # Few documents have tags, so the others are not searched for them.
+        plain, found = split(document)
+        text, tags = json.dumps(plain), _compact(found)
+    return VariableValue(json_arr=text, tags=tags) if is_list(document) else VariableValue(json_obj=text, tags=tags)
 
 
 def _timestamp(value: datetime) -> VariableValue:
@@ -47,7 +61,16 @@ def _timestamp(value: datetime) -> VariableValue:
     return message
 
 
-def document_of(value: VariableValue) -> Document:
+def document_of(value: VariableValue, *, with_tags: bool = False) -> Document:
+    """Only shapes can read a document that has its tags."""
+    document = _document(value, with_tags)
+    try:
+        return join(document, json.loads(value.tags)) if with_tags and value.tags else document
+    except ValueError:
+        raise ValueConversionError("the tags of the value are malformed") from None
+
+
+def _document(value: VariableValue, with_tags: bool) -> Document:
     match case := value.WhichOneof("value"):
         case None:
             return None
@@ -63,10 +86,15 @@ def document_of(value: VariableValue) -> Document:
             except (ValueError, OverflowError):
                 raise ValueConversionError("the TIMESTAMP or its time zone is malformed") from None
         case "struct":
-            return {name: document_of(field.value) for name, field in value.struct.struct.fields.items()}
+            return {
+                name: document_of(field.value, with_tags=with_tags)
+                for name, field in value.struct.struct.fields.items()
+            }
         case "array":
-            return [document_of(item) for item in value.array.items]
+            return [document_of(item, with_tags=with_tags) for item in value.array.items]
         case "map":
-            return {document_of(entry.key): document_of(entry.value) for entry in value.map.entries}
+            return {
+                document_of(entry.key): document_of(entry.value, with_tags=with_tags) for entry in value.map.entries
+            }
         case _:
             return getattr(value, case)

@@ -17,9 +17,11 @@ from konik.sdk.errors import ValueConversionError
 from konik.sdk.ids import wf_run_id, wf_run_id_text
 from konik.sdk.values.codec import times
 from konik.sdk.values.codec.shape import Compiler, Describer, Dialect, Document, Shape, TypeJson
-from konik.sdk.values.narrowing import is_plain_dict
+from konik.sdk.values.codec.tags import Tagged, untagged
+from konik.sdk.values.narrowing import is_plain_dict, is_plain_list
 
 INT64_MIN, INT64_MAX = -(2**63), 2**63 - 1
+_ESCAPES = frozenset({"$int", "$float", "$bytes", "$duration"})
 
 
 def escaped(document: Document, key: str) -> str | None:
@@ -27,6 +29,15 @@ def escaped(document: Document, key: str) -> str | None:
     if is_plain_dict(document) and len(document) == 1 and isinstance(text := document.get(key), str):
         return text
     return None
+
+
+def has_escape(document: Document) -> bool:
+    """Whether the document, or a part of it, is an object that stands for a scalar."""
+    if is_plain_dict(document):
+        return not _ESCAPES.isdisjoint(document) or any(map(has_escape, document.values()))
+    if is_plain_list(document):
+        return any(map(has_escape, document))
+    return isinstance(document, Tagged) and has_escape(document.document)
 
 
 class Scalar(Shape):
@@ -39,6 +50,9 @@ class Scalar(Shape):
         if type(document) is self.kind:
             return document
         try:
+            if isinstance(document, Tagged):
+                value = self.read(document.document, exact)
+                return times.restored(value, document) if self.kind in (datetime, time) else value
             value = self.parse(document)
         except (ValueError, ArithmeticError):
             raise self.malformed(document) from None
@@ -47,7 +61,7 @@ class Scalar(Shape):
         return value
 
     def is_canonical(self, document: Document, value: Any) -> bool:
-        written = self.dump(value)
+        written = untagged(self.dump(value))
         return type(written) is type(document) and written == document
 
     @abstractmethod
@@ -131,7 +145,9 @@ class Textual(Scalar):
         self.form = kind.__name__.lower()
 
     def dump(self, value: Any) -> Document:
-        return times.clock_text(value, zulu=self.dialect.is_library) if self.kind is time else str(value)
+        if self.kind is not time:
+            return str(value)
+        return times.with_tags(times.clock_text(value, zulu=self.dialect.is_library), value)
 
     def parse(self, document: Document) -> Any:
         if type(document) in (int, float) and self.kind is Decimal:
@@ -149,7 +165,8 @@ class Timestamp(Scalar):
     def dump(self, value: datetime) -> Document:
         if not self.dialect.is_library:
             times.require_aware(value)
-        return value if self.dialect.is_native else times.clock_text(value, zulu=self.dialect.is_library)
+        document = value if self.dialect.is_native else times.clock_text(value, zulu=self.dialect.is_library)
+        return times.with_tags(document, value)
 
     def parse(self, document: Document) -> datetime:
         if not isinstance(document, str):

@@ -3,11 +3,13 @@
 import enum
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from contextvars import ContextVar
 from functools import cached_property
 from typing import Any, Protocol, TypeAlias
 
 from konik.sdk.errors import ValueConversionError
+from konik.sdk.values.codec.tags import Tagged, split
 
 Document: TypeAlias = Any
 """A value as JSON data. In the native dialects it may also hold datetimes, bytes, WfRunIds and `NativeStruct`s."""
@@ -76,6 +78,15 @@ class Shape(ABC):
         """The document of a value. Python does not enforce annotations, so a value of another class is written too."""
         return self.dump(value) if type(value) is self.kind else self.write_undeclared(value)
 
+    def write_constant(self, value: object) -> Document:
+        """Like `write`, but without tags unless they change what is read. They would change a fingerprint."""
+        document = self.write(value)
+        plain, tags = split(document)
+        with suppress(ValueConversionError):
+            if tags and self.write(self.read(plain, exact=False)) != document:
+                return document
+        return plain
+
     def write_undeclared(self, value: object) -> Document:
         """Writes a value by its own class, unless that would send a `Stored` or `Sealed` part as plain data."""
         own = self.compile(type(value), self.dialect)
@@ -98,6 +109,16 @@ class Shape(ABC):
     @abstractmethod
     def read(self, document: Document, exact: bool) -> Any:
         """The value of a document. With `exact`, only a document that this shape could have written is accepted."""
+
+    def read_other(self, document: Document, exact: bool) -> Any:
+        """Reads a document that has none of this shape's classes. Only one with a needless tag can still fit."""
+        if not isinstance(document, Tagged):
+            raise self.misfit(document)
+        return self.read(document.document, exact)
+
+    def fits(self, value: Any) -> bool:
+        """Whether the value has exactly this type, at any depth. It decides among a union's members of one class."""
+        return type(value) is self.kind
 
     @abstractmethod
     def describe(self, describer: Describer) -> TypeJson:

@@ -1,10 +1,12 @@
 """Datetimes and durations as strings."""
 
 import re
+import warnings
 from datetime import UTC, datetime, time, timedelta, timezone
 from zoneinfo import ZoneInfo
 
 from konik.sdk.errors import ValueConversionError
+from konik.sdk.values.codec.tags import Tagged
 
 _DURATION = re.compile(
     r"([-+]?)P(?=.)(?:(\d+)Y)?(?:(\d+)W)?(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)(?:\.(\d+))?S)?)?", re.ASCII
@@ -56,11 +58,44 @@ def at_zone(since_epoch: timedelta, zone: str) -> datetime:
     return _in_zone(value, key.removesuffix("]")) if bracket else value
 
 
-def _in_zone(value: datetime, key: str) -> datetime:
+def with_tags(document: object, value: datetime | time) -> object:
+    """Adds what ISO 8601 does not show."""
+    zone = value.tzinfo
+    if isinstance(zone, timezone):
+        if zone is not UTC and zone.tzname(None) != timezone(zone.utcoffset(None)).tzname(None):
+            document = Tagged(document, "tzname", zone.tzname(None))
+    elif isinstance(zone, ZoneInfo) and zone.key is not None:
+        if isinstance(value, time) and zone.key != "UTC":
+            document = Tagged(document, "zone", zone.key)
+    elif zone is not None and zone.utcoffset(None) is None:  # Its offset depends on the date.
+        message = f"the time zone {type(zone).__name__} arrives without its rules; use ZoneInfo(key)"
+        warnings.warn(message, stacklevel=1)
+    return Tagged(document, "fold", 1) if value.fold else document
+
+
+def restored(value: datetime | time, tag: Tagged) -> datetime | time:
+    """Applies a tag of `with_tags`. Raises ValueError."""
+    offset = value.utcoffset()
+    match tag.name, tag.detail:
+        case "fold", 1 if value.replace(fold=1).utcoffset() == offset:  # With other rules, the instant counts.
+            return value.replace(fold=1)
+        case "tzname", str(name) if offset is not None:
+            return value.replace(tzinfo=timezone(offset, name))
+        case "zone", str(key) if isinstance(value, time):
+            return value.replace(tzinfo=_named_zone(key))
+        case _:
+            return value
+
+
+def _named_zone(key: str) -> ZoneInfo:
     try:
-        zone = ZoneInfo(key)
+        return ZoneInfo(key)
     except (KeyError, OSError):
         raise ValueConversionError("the datetime's time zone is unknown on this machine; install tzdata") from None
+
+
+def _in_zone(value: datetime, key: str) -> datetime:
+    zone = _named_zone(key)
     for fold in (0, 1):
         local = value.replace(tzinfo=zone, fold=fold)
         if value.tzinfo is None or local.utcoffset() == value.utcoffset():

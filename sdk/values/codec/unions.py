@@ -2,6 +2,7 @@
 
 import enum
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from functools import cached_property
 from itertools import combinations
 from types import NoneType
@@ -11,13 +12,17 @@ from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.containers import Array, Dictionary, TypedDictionary, Untyped
 from konik.sdk.values.codec.libraries import RootModelShape
-from konik.sdk.values.codec.shape import Compiler, Describer, Dialect, Document, Shape, TypeJson, walk
+from konik.sdk.values.codec.scalars import has_escape
+from konik.sdk.values.codec.shape import Compiler, Describer, Dialect, Document, Shape, TypeJson, type_name, walk
+from konik.sdk.values.codec.tags import Tagged
 from konik.sdk.values.codec.wrappers import Converted, unwrapped
 from konik.sdk.values.narrowing import is_plain_dict
 
+_UNTAGGED = "the command line, other languages and releases before 0.4.0"
+
 
 class Alternatives(Shape):
-    """A value is written without a tag, and read by the member that could have written it.
+    """A value is read by the first member that could have written it. If that may be another one, it gets a tag.
 
     If there is no such member, the value comes from another client or another version of a class. The first member
     that accepts it reads it then, and records are tried in the order of how well their fields match.
@@ -28,6 +33,7 @@ class Alternatives(Shape):
     def __init__(self, members: Sequence[Shape], dialect: Dialect, compile: Compiler) -> None:
         super().__init__(None, dialect, compile)
         self._declared = members
+        self._shadowed: dict[Shape, bool] = {}
 
     @cached_property
     def members(self) -> list[Shape]:
@@ -47,16 +53,60 @@ class Alternatives(Shape):
             classes = [unwrapped(member).kind for member in found]
             nearest = next((base for base in type(value).__mro__ if base in classes), None)
             found = [member for member, kind in zip(found, classes, strict=True) if kind is nearest]
-        return found[0].write(value) if len(found) == 1 else super().write(value)
+        if len(found) > 1:
+            found = [member for member in found if member.fits(value)]
+        if not found:
+            return super().write(value)
+        document = found[0].write(value)
+        if found[0] is not self._not_none[0] and (self._is_shadowed(found[0]) or self._is_taken(found[0], document)):
+            return Tagged(document, "member", self._labels[found[0]])
+        return document
+
+    @cached_property
+    def _labels(self) -> dict[Shape, list[Any]]:
+        """The name of each member's class, and the number of earlier members with that name."""
+        shapes = map(unwrapped, self._not_none)
+        names = [shape.name if shape.is_envelope else type_name(shape.kind) for shape in shapes]
+        return {self._not_none[index]: [name, names[:index].count(name)] for index, name in enumerate(names)}
+
+    def _labelled(self, label: object) -> Shape | None:
+        for member, own in self._labels.items():
+            if own == label:
+                return member
+        records = (shape for shape in map(unwrapped, self._not_none) if isinstance(shape, RecordShape))
+        return next(filter(None, (record.labelled_subclass(label) for record in records)), None)
+
+    def _is_shadowed(self, member: Shape) -> bool:
+        """Whether an earlier member could read one of this member's documents as another value."""
+        if member not in self._shadowed:
+            comparison, earlier = _Comparison(is_cautious=True), self._not_none[: self._not_none.index(member)]
+            self._shadowed[member] = any(comparison.overlap(each, member) is Overlap.AMBIGUOUS for each in earlier)
+        return self._shadowed[member]
+
+    def _is_taken(self, member: Shape, document: Document) -> bool:
+        """Whether an earlier member takes an escape, such as `{"$float": "nan"}`, for a dict. Forms do not show it."""
+        for earlier in self._not_none[: self._not_none.index(member)] if has_escape(document) else ():
+            with suppress(ValueConversionError):
+                earlier.read(document, exact=True)
+                return True
+        return False
+
+    def fits(self, value: Any) -> bool:
+        return any(member.fits(value) for member in self.members)
 
     def dump(self, value: Any) -> Document:
         return self.write(value)
 
     def read(self, document: Document, exact: bool) -> Any:
+        if isinstance(document, Tagged) and document.name == "key":
+            return self.read_other(document, exact)
         if document is None and len(self._not_none) < len(self.members):
             return None
         if len(self._not_none) == 1:
             return self._not_none[0].read(document, exact)
+        if isinstance(document, Tagged) and document.name == "member":
+            # A class that was renamed is found by its fields, as without a tag.
+            return (self._labelled(document.detail) or self).read(document.document, exact)
         attempts = [(member, True) for member in self._not_none]
         if not exact:
             attempts += [(member, False) for member in sorted(self._not_none, key=lambda each: _rank(each, document))]
@@ -80,7 +130,7 @@ class Alternatives(Shape):
                 advice = "choose one of them, or put each into a class with a field name of its own"
                 if isinstance(one, RecordShape) and isinstance(other, RecordShape):
                     advice = f'give each a field such as `kind: Literal["{one.kind.__name__.lower()}"]`'
-                return f"{one.name} and {other.name} are written alike, so one could arrive as the other; {advice}"
+                return f"{one.name} and {other.name} are written alike, so {_UNTAGGED} cannot tell them apart; {advice}"
         return None
 
     @property
@@ -127,7 +177,9 @@ def _all_of(parts: Iterable[Overlap]) -> Overlap:
 
 
 class _Comparison:
-    def __init__(self) -> None:
+    def __init__(self, *, is_cautious: bool = False) -> None:
+        self._is_cautious = is_cautious
+        """Whether to doubt that a converted class refuses other documents. Programs cannot run its code."""
         self._known: dict[tuple[Shape, Shape], Overlap] = {}
 
     def overlap(self, one: Shape, other: Shape) -> Overlap:
@@ -148,6 +200,8 @@ class _Comparison:
             if isinstance(first, Untyped):
                 is_plain = all(_is_json(shape) for shape in walk(second))
                 return Overlap.HARMLESS if is_plain else Overlap.AMBIGUOUS
+        if self._is_cautious and isinstance(one, Converted) and not one.is_envelope and one.form == other.form:
+            return Overlap.AMBIGUOUS
         if all(isinstance(shape, Converted) and shape.is_selective for shape in (one, other)):
             return Overlap.NONE
         for first, second in ((one, other), (other, one)):

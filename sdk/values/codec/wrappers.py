@@ -1,6 +1,7 @@
 """Shapes that write their values through another shape."""
 
 import collections
+import sys
 import typing
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import date, datetime, time, timedelta
@@ -13,6 +14,7 @@ from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.annotations import resolved
 from konik.sdk.values.codec.containers import instead_of, no_wire_format
 from konik.sdk.values.codec.shape import Compiler, Describer, Dialect, Document, Shape, TypeJson, opaque, type_name
+from konik.sdk.values.codec.tags import Tagged, untagged
 from konik.sdk.values.narrowing import is_subclass
 
 
@@ -27,6 +29,9 @@ class Wrapper(Shape):
 
     def dump(self, value: Any) -> Document:
         return self.inner.dump(value)
+
+    def fits(self, value: Any) -> bool:
+        return self.inner.fits(value)
 
     def read(self, document: Document, exact: bool) -> Any:
         return self.inner.read(document, exact)
@@ -68,7 +73,7 @@ class Remarked(Wrapper):
         checks = {}
         for name, bound in self._constraints.items():
             shape = self.compile(type(bound), Dialect.PYDANTIC)
-            checks[name] = [describer(shape), shape.write(bound)]
+            checks[name] = [describer(shape), untagged(shape.write(bound))]
         return ["checked", inner, checks]
 
     @property
@@ -104,6 +109,9 @@ class Converted(Shape):
     def dump(self, value: Any) -> Document:
         return self.carrier.write(self._to_carrier(value))
 
+    def fits(self, value: Any) -> bool:
+        return super().fits(value) and (self.is_selective or self.carrier.fits(self._to_carrier(value)))
+
     def read(self, document: Document, exact: bool) -> Any:
         is_number_for_text = self.carrier.kind is str and type(document) in (int, float) and not exact
         try:
@@ -137,7 +145,7 @@ class Unsupported(Shape):
     def read(self, document: Document, exact: bool) -> Any:
         if type(self.kind) is type and isinstance(document, self.kind):
             return document
-        raise self.misfit(document)
+        return self.read_other(document, exact)
 
     def describe(self, describer: Describer) -> TypeJson:
         return opaque(self)
@@ -168,7 +176,7 @@ def subclass_shape(annotation: Any, kind: Any, dialect: Dialect, compile: Compil
         return CounterShape(kind, carrier, base, kind)
     if is_subclass(kind, collections.defaultdict):
         return FactoryLost(kind, carrier, base, partial(kind, None))
-    return Converted(kind, carrier, base, kind)
+    return (DequeShape if is_subclass(kind, collections.deque) else Converted)(kind, carrier, base, kind)
 
 
 def _collection_base(kind: type) -> Any:
@@ -184,6 +192,24 @@ class CounterShape(Converted):
     def describe(self, describer: Describer) -> TypeJson:
         carrier = describer(self.carrier)
         return ["counter", carrier[1]] if carrier[0] == "dict" else super().describe(describer)
+
+
+class DequeShape(Converted):
+    """A deque, whose `maxlen` is a tag."""
+
+    def dump(self, value: Any) -> Document:
+        document = super().dump(value)
+        return document if value.maxlen is None else Tagged(document, "maxlen", value.maxlen)
+
+    def read(self, document: Document, exact: bool) -> Any:
+        if not isinstance(document, Tagged):
+            return super().read(document, exact)
+        value, maxlen = self.read(document.document, exact), document.detail
+        if document.name == "maxlen":
+            if type(maxlen) is not int or not len(value) <= maxlen <= sys.maxsize:
+                raise self.malformed(document.document)
+            collections.deque[Any].__init__(value, list(value), maxlen)  # A subclass may have other parameters.
+        return value
 
 
 class FactoryLost(Converted):
@@ -214,7 +240,7 @@ _SCALAR_BASES: dict[Any, tuple[Callable[[Any], Any], Callable[[Any, Any], Any]]]
     time: (partial(_via_text, time), _via_text),
     timedelta: (
         lambda value: timedelta.__add__(timedelta(), value),
-        lambda kind, value: kind(seconds=value.total_seconds()),
+        lambda kind, value: kind(days=value.days, seconds=value.seconds, microseconds=value.microseconds),
     ),
 }
 """How a value of a subclass becomes one of its base class, and back. A subclass comes before its base class."""

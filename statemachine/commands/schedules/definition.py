@@ -28,6 +28,7 @@ from konik.statemachine.storage.tables import (
 )
 from konik.statemachine.timing import cron, zones
 from konik.statemachine.topology import routing, slots
+from konik.statemachine.values.value import without_tags
 
 
 @command("ScheduleWf", ScheduleWfRequest, (ACL_WORKFLOW, RUN), "wf_spec_name", traits=Traits(derives_id=True))
@@ -116,7 +117,8 @@ def _derived_id(context: Context, definition: ScheduledWfRun) -> str:
     identity = ScheduledWfRun(cron_expression=cron.normal_form(definition.cron_expression))
     identity.options.time_zone.name = definition.options.time_zone.name
     for name in sorted(set(definition.variables) - masked_inputs(context, definition)):
-        identity.variables[name].CopyFrom(definition.variables[name])
+        # With the tags, an upgraded client would add a second schedule.
+        identity.variables[name].CopyFrom(without_tags(definition.variables[name]))
     digest = blake2b(identity.SerializeToString(deterministic=True), digest_size=8).hexdigest()
     return f"{definition.wf_spec_id.name}-{digest}"
 

@@ -2,11 +2,18 @@
 
 import json
 import re
+from collections import defaultdict
+from collections.abc import Iterator
+from functools import cached_property
+from itertools import count
 from typing import Final
 
+from konik.statemachine import version
 from konik.statemachine.programs.codec.messages import Document, compact, parse
-from konik.statemachine.programs.codec.records import RecordType
+from konik.statemachine.programs.codec.records import CLASS_KEY, RecordType
 from konik.statemachine.programs.codec.scalars import NullType
+from konik.statemachine.programs.codec.tags import Tagged, bare, tagged
+from konik.statemachine.programs.codec.untyped import OpaqueType
 from konik.statemachine.programs.codec.wire_type import (
     EXACT,
     JSON,
@@ -16,6 +23,7 @@ from konik.statemachine.programs.codec.wire_type import (
     Dialect,
     Tolerance,
     WireType,
+    all_fit,
     attempt,
 )
 from konik.statemachine.programs.errors import Raised, type_error
@@ -40,6 +48,7 @@ class EnumType(WireType):
 
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         meter.spend(8)
+        document = bare(document)
         raw = self.untyped.read(document, meter, dialect, tolerance)
         if raw is not None and type(raw) not in (str, int, float, bool):
             raise self.misfit(document, meter)
@@ -101,12 +110,19 @@ class LiteralType(WireType):
     def owns(self, value: Value) -> bool:
         return self.base.owns(value)
 
+    @property
+    def class_name(self) -> str:
+        return self.base.class_name
+
+    def fits(self, value: Value, meter: Meter) -> bool:
+        return self.base.fits(value, meter) and self.has(value, meter)
+
     def dump(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
         return self.base.write(value, meter, dialect)
 
 
 class UnionType(WireType):
-    """A value is written without a tag, and read by the member that could have written it.
+    """A value is read by the first member that could have written it. If that is another one, it gets a tag.
 
     If there is no such member, the first one that accepts the document reads it. Records are then tried in the order of
     how well their fields match.
@@ -128,6 +144,8 @@ class UnionType(WireType):
             value = self.members[0].read(document, meter, dialect, tolerance)
             meter.leave(1)
             return value
+        if type(document) is Tagged and document.name == "member":
+            return self._read_member(document, meter, dialect, tolerance)
         meter.enter(1)
         for level in (EXACT,) if tolerance == EXACT else (EXACT, LAX):
             for member in self.members if level == EXACT else self._ranked(document, meter):
@@ -141,6 +159,24 @@ class UnionType(WireType):
             meter.leave(1)
             return values[0]
         raise type_error(f"the value fits none of {', '.join([member.name for member in self.members[:10]])}")
+
+    @cached_property
+    def _labels(self) -> list[list[object]]:
+        """The name of each member's class, and the number of earlier members with that name."""
+        counts = defaultdict[str, Iterator[int]](count)
+        return [[member.class_name, next(counts[member.class_name])] for member in self.members]
+
+    def _read_member(self, tag: Tagged, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
+        meter.spend(len(self.members))
+        if tag.detail not in self._labels:  # A class that was renamed is found by its fields, as without a tag.
+            return self.read_other(tag, meter, dialect, tolerance)
+        member = self.members[self._labels.index(tag.detail)]
+        # An opaque value keeps the tag, because nothing else tells `deque[Charge]` from `deque[Refund]`.
+        is_kept = isinstance(member, OpaqueType) and tag.detail[1] != 0
+        meter.enter(2)
+        value = member.read(tag if is_kept else tag.document, meter, dialect, tolerance)
+        meter.leave(2)
+        return value
 
     def _tolerated(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> list[Value]:
         """Returns the values of the best matching members that read the document with this tolerance."""
@@ -169,13 +205,33 @@ class UnionType(WireType):
             return None
         meter.enter(2)
         found = self.members if len(self.members) == 1 else self._nearest_records(value)
+        may_tag = len(self.members) > 1 and version.TAGGED_VALUES.is_in(meter.language)
+        if may_tag and len(found) != 1:
+            found = [member for member in found or self.members if all_fit([(member, value)], meter)][:1]
         if len(found) == 1:
             document = found[0].write(value, meter, dialect)
+            document = self._labelled(document, found[0], meter, dialect) if may_tag else document
         else:
             document = self.untyped.write(value, meter, dialect)
             self.read_whole(document, meter, dialect)  # Raises if it fits no member.
         meter.leave(2)
         return document
+
+    def _labelled(self, document: Document, member: WireType, meter: Meter, dialect: Dialect) -> Document:
+        """Adds the member's tag if an earlier member would read the document."""
+        if isinstance(member, OpaqueType) and type(document) is Tagged and document.name == "member":
+            return document
+        are_records = all(isinstance(each, RecordType) for each in self.members)
+        if are_records and type(document) is dict and CLASS_KEY in document:
+            return document  # It already names its class.
+        index = self.members.index(member)
+        for earlier in self.members[:index]:
+            if not isinstance(attempt(meter, earlier.read, document, meter, dialect, EXACT), Raised):
+                return tagged(document, "member", self._labels[index], meter)
+        return document
+
+    def fits(self, value: Value, meter: Meter) -> bool:
+        return (value is None and self.is_optional) or any(all_fit([(each, value)], meter) for each in self.members)
 
     def _nearest_records(self, value: Value) -> list[WireType]:
         """Returns the members that have the value's class or else its nearest ancestor."""
@@ -193,6 +249,13 @@ class BackReference(WireType):
 
     name = "recursive type"
     target: WireType
+
+    @property
+    def class_name(self) -> str:
+        return self.target.name
+
+    def fits(self, value: Value, meter: Meter) -> bool:
+        return all_fit([(self.target, value)], meter)
 
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         meter.spend(2)

@@ -5,12 +5,23 @@ from typing import Final
 
 from konik.statemachine import version
 from konik.statemachine.programs.codec.messages import Document, StructDocument, compact
-from konik.statemachine.programs.codec.wire_type import EXACT, INNER, LAX, STRUCT, Dialect, Tolerance, WireType, attempt
+from konik.statemachine.programs.codec.tags import Tagged, bare, join, split, tagged
+from konik.statemachine.programs.codec.wire_type import (
+    EXACT,
+    INNER,
+    LAX,
+    STRUCT,
+    Dialect,
+    Tolerance,
+    WireType,
+    all_fit,
+    attempt,
+)
 from konik.statemachine.programs.errors import Raised, type_error, value_error
 from konik.statemachine.programs.meter import Meter, check_size
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.values.kinds import List, Sequence, Tuple
-from konik.statemachine.programs.values.mappings import AnySet, Dict, FrozenSet, Set
+from konik.statemachine.programs.values.mappings import AnySet, Counter, Dict, FrozenSet, Set
 from konik.statemachine.values.text import json_text
 
 CONTAINER_COST: Final = 10
@@ -26,7 +37,7 @@ class ArrayType(WireType):
 
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if type(document) is not list:
-            raise self.misfit(document, meter)
+            return self.read_other(document, meter, dialect, tolerance)
         check_size(len(document))
         meter.enter()
         read, inner = self.item.read if tolerance <= LAX else self.item.read_part, INNER[dialect]
@@ -36,6 +47,12 @@ class ArrayType(WireType):
 
     def owns(self, value: Value) -> bool:
         return isinstance(value, Sequence | AnySet)
+
+    def fits(self, value: Value, meter: Meter) -> bool:
+        if type(value) is not self.kind:
+            return False
+        items = value.keys(meter) if isinstance(value, AnySet) else value.all()
+        return all_fit(((self.item, item) for item in items), meter)
 
     def dump(self, value: Sequence | AnySet, meter: Meter, dialect: Dialect) -> Document:
         if value.packed is not None and (kept := self.packed_document(value, meter, dialect)) is not None:
@@ -53,9 +70,9 @@ def _sorted(items: list[Document], meter: Meter) -> list[Document]:
     """Returns the items of a set in the order in which the SDK writes them."""
     rounds = len(items).bit_length()
     meter.spend(rounds * len(items))
-    if all(type(item) is int for item in items):
-        return sorted(items)
-    texts = [item if type(item) is str else compact(item, meter) for item in items]
+    if all(type(item) is int for item in map(bare, items)):
+        return sorted(items, key=bare)
+    texts = [item if type(item) is str else compact(item, meter) for item in map(bare, items)]
     meter.spend(rounds * sum(map(len, texts)) // 64)
     return [items[position] for position in sorted(range(len(items)), key=texts.__getitem__)]
 
@@ -69,7 +86,7 @@ class FixedTupleType(WireType):
 
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if type(document) is not list:
-            raise self.misfit(document, meter)
+            return self.read_other(document, meter, dialect, tolerance)
         if len(document) != len(self.items):
             raise value_error(f"a tuple of {len(self.items)} is expected, not one of {len(document)}")
         meter.enter()
@@ -80,6 +97,9 @@ class FixedTupleType(WireType):
 
     def owns(self, value: Value) -> bool:
         return isinstance(value, Sequence) and len(value) == len(self.items)
+
+    def fits(self, value: Value, meter: Meter) -> bool:
+        return type(value) is Tuple and self.owns(value) and all_fit(zip(self.items, value.all(), strict=True), meter)
 
     def dump(self, value: Sequence, meter: Meter, dialect: Dialect) -> Document:
         if value.packed is not None and (kept := self.packed_document(value, meter, dialect)) is not None:
@@ -105,15 +125,31 @@ class DictType(WireType):
 
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if type(document) is not dict:
-            raise self.misfit(document, meter)
+            return self.read_other(document, meter, dialect, tolerance)
         meter.enter()
         made, inner = self._kind(meter), INNER[dialect]
         for key, item in document.items():
             of = self.item_type(key)
             read = of.read if tolerance <= LAX else of.read_part
-            made.put(meter, self._read_key(key, meter, inner, tolerance), read(item, meter, inner, tolerance))
+            if type(item) is Tagged and item.name == "key":
+                key, item = self._read_tagged_key(key, item.detail, meter, inner, tolerance), item.document
+            else:
+                key = self._read_key(key, meter, inner, tolerance)
+            made.put(meter, key, read(item, meter, inner, tolerance))
         meter.leave()
         return made
+
+    def _read_tagged_key(
+        self, key: Document, detail: object, meter: Meter, dialect: Dialect, tolerance: Tolerance
+    ) -> Value:
+        """The tag says whether the key is JSON text, and has the key's own tags."""
+        match detail:
+            case [is_json, tags] if self.key is not self.untyped:
+                document = _parsed_key(key, meter) if is_json and type(key) is str else key
+                value = attempt(meter, self.key.read, join(document, tags, meter), meter, dialect, tolerance)
+                if not isinstance(value, Raised):  # Otherwise the type of the keys has changed.
+                    return value
+        return self._read_key(key, meter, dialect, tolerance)
 
     def _read_key(self, key: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if self.key.name in ("str", "any") or type(key) is not str:
@@ -122,16 +158,30 @@ class DictType(WireType):
             value = attempt(meter, self.key.read, key, meter, dialect, EXACT)
             if not isinstance(value, Raised):
                 return value
-        meter.spend(20 + 3 * len(key))
-        try:
-            parsed = json_text.parse(key) if key else key
-        except ValueError:
-            parsed = key
-        value = attempt(meter, self.key.read, parsed, meter, dialect, tolerance)
+        value = attempt(meter, self.key.read, _parsed_key(key, meter), meter, dialect, tolerance)
         return self.key.read(key, meter, dialect, tolerance) if isinstance(value, Raised) else value
 
     def owns(self, value: Value) -> bool:
         return isinstance(value, Dict)
+
+    @property
+    def class_name(self) -> str:
+        return "Counter" if self._kind is Counter else "dict"
+
+    def fits(self, value: Value, meter: Meter) -> bool:
+        if not isinstance(value, Dict) or (type(value) is Counter) != (self._kind is Counter):
+            return False
+        pairs = value.pairs(meter)
+        if not all_fit(((self.key, key) for key, _ in pairs), meter):
+            return False
+        return all_fit(((self.item_type(key), item) for key, item in pairs), meter)
+
+    def _is_misread(self, text: str, meter: Meter, dialect: Dialect) -> bool:
+        """Tells whether the JSON text of a key would be read as a string."""
+        has_strings = self.key.name == "union" or text.startswith('{"$bytes"')
+        if not has_strings or not version.TAGGED_VALUES.is_in(meter.language):
+            return False
+        return not isinstance(attempt(meter, self.key.read, text, meter, dialect, EXACT), Raised)
 
     def dump(self, value: Dict, meter: Meter, dialect: Dialect) -> Document:
         if value.packed is not None and (kept := self.packed_document(value, meter, dialect)) is not None:
@@ -142,15 +192,25 @@ class DictType(WireType):
         for key, item in value.pairs(meter):
             if key is None and version.UNCHECKED_ANNOTATIONS.is_in(meter.language):
                 self.key.read(None, meter, inner, LAX)  # Raises if the key would arrive as the string "null".
-            written = self.key.write(key, meter, inner)
+            written, tags = split(self.key.write(key, meter, inner), meter)
             is_native = inner == STRUCT and isinstance(written, Hashable) and type(written) is not StructDocument
-            if type(written) is not str and not is_native:
+            if is_json := type(written) is not str and not is_native:
                 written = compact(written, meter)
             document[written] = self.item_type(written).write(item, meter, inner)
+            if tags or (is_json and self._is_misread(written, meter, inner)):
+                document[written] = tagged(document[written], "key", [is_json, tags], meter)
         meter.leave()
         if len(document) < len(value):
             raise type_error("two keys of the dict are the same in JSON; use keys of one type")
         return document
+
+
+def _parsed_key(key: str, meter: Meter) -> Document:
+    meter.spend(20 + 3 * len(key))
+    try:
+        return json_text.parse(key) if key else key
+    except ValueError:
+        return key
 
 
 class TypedDictType(DictType):
@@ -162,6 +222,11 @@ class TypedDictType(DictType):
 
     def item_type(self, key: Document) -> WireType:
         return self.fields.get(key, self.untyped)
+
+    def fits(self, value: Value, meter: Meter) -> bool:
+        if type(value) is not Dict or not all(type(key) is str and key in self.fields for key in value.keys(meter)):
+            return False
+        return all(value.has(meter, key) for key in self.required) and super().fits(value, meter)
 
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if tolerance == EXACT and type(document) is dict:

@@ -10,8 +10,8 @@
     ["checked", type, {constraint: [type, document]}]      pydantic's constraints
     ["recursive", number, type]          inside the type, ["back", number] stands for it
 
-In the class table, the codec reads the options of `RecordFormat`, a field's "key", "default" and "factory", and an
-enum's "missing_hook".
+In the class table, the codec reads the options of `RecordFormat`, a field's "key", "default", "default_tags" and
+"factory", and an enum's "missing_hook".
 """
 
 import json
@@ -100,7 +100,9 @@ class Codec:
             if "factory" in field.entry and self._call is not None:
                 factory = partial(self._call, expect_name(field.entry["factory"], "the factory of a field"))
             default = field.entry.get("default", NO_DEFAULT)
-            format.fields[key] = WireField(name, key, self.link(field.type), default, factory)
+            format.fields[key] = WireField(
+                name, key, self.link(field.type), default, field.entry.get("default_tags"), factory
+            )
 
     def _link(self, node: Any, enclosing: dict[str, BackReference], depth: int) -> WireType:
         linked = self._link_node(node, enclosing, depth)

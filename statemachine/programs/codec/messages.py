@@ -9,6 +9,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
 from konik.statemachine.limits import JSON_DEPTH_MAX, USE_STORED, VALUE_BYTES_MAX, VALUE_DEPTH_MAX
 from konik.statemachine.programs.codec import times
+from konik.statemachine.programs.codec.tags import Tagged, bare, join, split
 from konik.statemachine.programs.documents import nesting
 from konik.statemachine.programs.errors import raised, type_error, value_error
 from konik.statemachine.programs.meter import LimitExceeded, Meter
@@ -23,7 +24,9 @@ _MESSAGE_COST: Final = 25
 """Reading or writing one VariableValue."""
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _SCALAR_CASES: Final = {bool: "bool", int: "int", float: "double", str: "str", bytes: "bytes"}
-_ENCODER: Final = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, default=str)
+_ENCODER: Final = json.JSONEncoder(
+    separators=(",", ":"), ensure_ascii=False, default=lambda part: part.document if type(part) is Tagged else str(part)
+)
 
 
 @dataclass(slots=True, frozen=True)
@@ -42,6 +45,8 @@ class StructDocument:
 def as_received(document: Document) -> Document:
     """Returns a written document as its receiver would read it: each struct becomes a dict."""
     kind = type(document)
+    if kind is Tagged:
+        return Tagged(as_received(document.document), document.name, document.detail)
     if kind is list:
         return [as_received(item) for item in document]
     if kind is dict or kind is StructDocument:
@@ -51,7 +56,7 @@ def as_received(document: Document) -> Document:
 
 
 def compact(document: Document, meter: Meter) -> str:
-    """Returns the JSON text of a document whose parts were charged when they were written."""
+    """Returns the JSON text of a document whose parts were charged when they were written. It has no tags."""
     text = _ENCODER.encode(document)
     meter.spend(20 + len(text) // 2)
     return text
@@ -70,7 +75,15 @@ def parse(text: str, meter: Meter) -> Document:
         raise value_error("the value is not valid JSON") from None
 
 
-def document_of(value: VariableValue, meter: Meter) -> Document:
+def document_of(value: VariableValue, meter: Meter, with_tags: bool = False) -> Document:
+    """Only types can read a document that has its tags."""
+    document = _document(value, meter, with_tags)
+    if with_tags and value.tags and version.TAGGED_VALUES.is_in(meter.language):
+        return join(document, parse(value.tags, meter), meter)
+    return document
+
+
+def _document(value: VariableValue, meter: Meter, with_tags: bool) -> Document:
     meter.spend(_MESSAGE_COST)
     match case := value.WhichOneof("value"):
         case None:
@@ -90,11 +103,13 @@ def document_of(value: VariableValue, meter: Meter) -> Document:
         case "struct":
             fields = value.struct.struct.fields
             meter.spend(10 * len(fields))
-            return {name: document_of(fields[name].value, meter) for name in sorted(fields)}
+            return {name: document_of(fields[name].value, meter, with_tags) for name in sorted(fields)}
         case "array":
-            return [document_of(item, meter) for item in value.array.items]
+            return [document_of(item, meter, with_tags) for item in value.array.items]
         case "map":
-            return {_map_key(entry.key, meter): document_of(entry.value, meter) for entry in value.map.entries}
+            return {
+                _map_key(entry.key, meter): document_of(entry.value, meter, with_tags) for entry in value.map.entries
+            }
         case _:
             return getattr(value, case)
 
@@ -129,6 +144,8 @@ def _too_large(meter: Meter) -> LimitExceeded:
 def _fill(message: VariableValue, document: Document, meter: Meter, depth: int) -> None:
     """`depth` counts the enclosing structs, arrays and maps. Inside them, a list is an ARRAY and a dict is a MAP."""
     meter.spend(_MESSAGE_COST)
+    if meter.has_tags:
+        document = _fill_tags(message, document, meter, depth)
     kind = type(document)
     if depth == VALUE_DEPTH_MAX and kind in (list, dict, StructDocument):
         raise LimitExceeded(f"a struct exceeded the nesting limit of {VALUE_DEPTH_MAX} levels")
@@ -161,6 +178,16 @@ def _fill(message: VariableValue, document: Document, meter: Meter, depth: int) 
         message.json_arr = json_text.write_tree(document)
     elif kind is dict:
         message.json_obj = json_text.write_tree(document)
+
+
+def _fill_tags(message: VariableValue, document: Document, meter: Meter, depth: int) -> Document:
+    """Returns the rest of the document. Each part of an ARRAY or a MAP is a VariableValue, with tags of its own."""
+    plain, tags = split(document, meter)
+    if depth:
+        plain, tags = bare(document), [tag for tag in tags if tag[0] == 0]
+    if tags:
+        message.tags = compact(tags, meter)
+    return plain
 
 
 def _fill_timestamp(message: VariableValue, value: datetime) -> None:

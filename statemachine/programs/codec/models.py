@@ -17,8 +17,9 @@ from konik.statemachine.programs.codec.containers import ArrayType, DictType, Fi
 from konik.statemachine.programs.codec.messages import Document
 from konik.statemachine.programs.codec.records import RecordType, WireField, within
 from konik.statemachine.programs.codec.scalars import ScalarType
+from konik.statemachine.programs.codec.tags import bare
 from konik.statemachine.programs.codec.untyped import AnyType, OpaqueType
-from konik.statemachine.programs.codec.wire_type import LAX, PYDANTIC, Dialect, Tolerance, WireType, attempt
+from konik.statemachine.programs.codec.wire_type import LAX, PYDANTIC, Dialect, Tolerance, WireType, all_fit, attempt
 from konik.statemachine.programs.errors import Raised, raised, unsupported
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
@@ -88,6 +89,13 @@ class CheckedType(WireType):
 
     def owns(self, value: Value) -> bool:
         return True
+
+    @property
+    def class_name(self) -> str:
+        return self.inner.class_name
+
+    def fits(self, value: Value, meter: Meter) -> bool:
+        return all_fit([(self.inner, value)], meter)
 
     def dump(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(2)
@@ -409,7 +417,7 @@ def _dump_key(key: Value, untyped: AnyType, meter: Meter) -> str:
 def _dump_scalar(value: Value, untyped: AnyType, meter: Meter) -> Value:
     if type(value) is int or (type(value) is float and math.isfinite(value)):
         return value
-    document = None if type(value) is Opaque else untyped.write(value, meter, PYDANTIC)
+    document = None if type(value) is Opaque else bare(untyped.write(value, meter, PYDANTIC))
     if type(value) is Opaque or type(document) is dict:
         raise _dump_refusal(f"this {type_name(value)}")
     return document.partition("[")[0] if type(value) is datetime and document is not None else document

@@ -4,8 +4,10 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Final
 
+from konik.statemachine import version
 from konik.statemachine.programs.codec.containers import CONTAINER_COST
 from konik.statemachine.programs.codec.messages import Document, StructDocument, compact, parse
+from konik.statemachine.programs.codec.tags import Tags, join
 from konik.statemachine.programs.codec.wire_type import (
     EXACT,
     JSON,
@@ -17,6 +19,7 @@ from konik.statemachine.programs.codec.wire_type import (
     Dialect,
     Tolerance,
     WireType,
+    all_fit,
 )
 from konik.statemachine.programs.errors import Raised, type_error, unsupported, value_error
 from konik.statemachine.programs.meter import Meter
@@ -42,6 +45,7 @@ class WireField:
     type: WireType
     default: Document
     """In the class's own dialect. NO_DEFAULT if there is no constant default."""
+    default_tags: Tags | None
     factory: Callable[[Meter], Value] | None
     """Computes a default that is not constant."""
 
@@ -104,7 +108,7 @@ class RecordType(WireType):
                 raise self.misfit(document, meter)
             document = dict(zip(fields, document, strict=False))
         elif type(document) is not dict or (tolerance == EXACT and self.cls.library == "namedtuple"):
-            raise self.misfit(document, meter)
+            return self.read_other(document, meter, dialect, tolerance)
         elif CLASS_KEY in document:
             return self._read_subclass(document, meter, dialect, tolerance)
         is_other_class = any(document.get(key, tag) != tag for key, tag in self.format.tag.items())
@@ -147,7 +151,11 @@ class RecordType(WireType):
             return missing.factory(meter)
         if missing.default is NO_DEFAULT:
             raise type_error("the field is missing, and has no default that a workflow can compute")
-        return self.types.get(missing.name, missing.type).read(missing.default, meter, self._own_dialect or JSON, LAX)
+        document = missing.default
+        if missing.default_tags and version.TAGGED_VALUES.is_in(meter.language):
+            compact([document, missing.default_tags], meter)  # This charges for their size.
+            document = join(document, missing.default_tags, meter)
+        return self.types.get(missing.name, missing.type).read(document, meter, self._own_dialect or JSON, LAX)
 
     def added_field(self, name: str, extra: str, meter: Meter) -> Value:
         """A worker that already had the field may have sent it, as one of the unknown keys in `extra`."""
@@ -183,6 +191,12 @@ class RecordType(WireType):
 
     def owns(self, value: Value) -> bool:
         return type(value) is Record and (value.cls is self.cls or value.cls.id in self._tags)
+
+    def fits(self, value: Value, meter: Meter) -> bool:
+        if not self.owns(value):
+            return False
+        meter.spend(len(self.types))
+        return all_fit(((of, value.get(name)) for name, of in self.types.items() if name in value.fields), meter)
 
     def dump(self, value: Record, meter: Meter, dialect: Dialect) -> Document:
         if value.packed is not None and (kept := self.packed_document(value, meter, dialect)) is not None:

@@ -12,6 +12,7 @@ from typing import ClassVar, Final
 
 from konik.statemachine.programs.codec import times
 from konik.statemachine.programs.codec.messages import Document, RunIdDocument
+from konik.statemachine.programs.codec.tags import Tagged
 from konik.statemachine.programs.codec.wire_type import (
     EXACT,
     LIBRARY,
@@ -55,11 +56,17 @@ class ScalarType(WireType):
     def owns(self, value: Value) -> bool:
         return type(value) is self.kind
 
+    def fits(self, value: Value, meter: Meter) -> bool:
+        return type(value) is self.kind
+
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if type(document) is self.kind:
             meter.spend(2)
             return document
         meter.spend(self.parse_cost)
+        if type(document) is Tagged:
+            value = self.read_other(document, meter, dialect, tolerance)
+            return times.restored(value, document) if self.kind in (datetime, time) else value
         try:
             value = self.convert(document, meter, dialect)
         except (ValueError, OverflowError):
@@ -117,7 +124,7 @@ class StrType(PlainType):
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if type(document) is not str:
             if type(document) is not RunIdDocument:
-                raise self.misfit(document, meter)
+                return self.read_other(document, meter, dialect, tolerance)
             document = document.text
         meter.spend_text(len(document))
         return document
@@ -235,7 +242,7 @@ class TimeType(ScalarType):
 
     def dump(self, value: time, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(30)
-        return times.clock_text(value, dialect in LIBRARY)
+        return times.with_tags(times.clock_text(value, dialect in LIBRARY), value, meter)
 
     def parse(self, text: str) -> time:
         return times.parse_time(text)
@@ -244,11 +251,15 @@ class TimeType(ScalarType):
 class DatetimeType(ScalarType):
     name, kind, parse_cost = "datetime", datetime, 2 * _PARSE_COST
 
+    def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
+        return meter.with_fold(super().read(document, meter, dialect, tolerance))
+
     def dump(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(80 if dialect in NATIVE else 40)
         if value.tzinfo is None and dialect not in LIBRARY:
             raise value_error("the datetime has no time zone; give it one, such as UTC")
-        return value if dialect in NATIVE else times.clock_text(value, dialect in LIBRARY)
+        document = value if dialect in NATIVE else times.clock_text(value, dialect in LIBRARY)
+        return times.with_tags(document, value, meter)
 
     def is_canonical(self, document: Document, value: Value, meter: Meter, dialect: Dialect) -> bool:
         return bool(document[10:11] == "T")

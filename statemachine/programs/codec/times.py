@@ -8,6 +8,8 @@ import re
 from datetime import UTC, date, datetime, time, timedelta, timezone, tzinfo
 from typing import Final
 
+from konik.statemachine.programs.codec.tags import Tagged, tagged
+from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.values.kinds import Zone
 
 _DAY: Final = r"(\d{4})-(\d\d)-(\d\d)"
@@ -19,6 +21,7 @@ _DATE: Final = re.compile(_DAY, re.ASCII)
 _TIME: Final = re.compile(_CLOCK + _OFFSET, re.ASCII)
 _DATETIME: Final = re.compile(f"{_DAY}(?:[T ]{_CLOCK}{_OFFSET}{_KEY})?", re.ASCII)
 _ZONE: Final = re.compile(_OFFSET + _KEY, re.ASCII)
+_ZONE_NAME: Final = re.compile(r"[^\ud800-\udfff]{0,64}")
 _DURATION: Final = re.compile(
     r"([-+]?)P(?=.)(?:(\d+)Y)?(?:(\d+)W)?(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)(?:\.(\d+))?S)?)?", re.ASCII
 )
@@ -87,6 +90,30 @@ def clock_text(value: datetime | time, zulu: bool) -> str:
 
 def _zone_suffix(value: datetime) -> str:
     return f"[{value.tzinfo.key}]" if isinstance(value.tzinfo, Zone) and value.tzinfo.key != "UTC" else ""
+
+
+def with_tags(document: object, value: datetime | time, meter: Meter) -> object:
+    """Adds what ISO 8601 does not show."""
+    zone = value.tzinfo
+    if type(zone) is timezone and zone is not UTC and zone.tzname(None) != timezone(zone.utcoffset(None)).tzname(None):
+        document = tagged(document, "tzname", zone.tzname(None), meter)
+    elif type(zone) is Zone and type(value) is time and zone.key != "UTC":
+        document = tagged(document, "zone", zone.key, meter)
+    return tagged(document, "fold", 1, meter) if value.fold else document
+
+
+def restored(value: datetime | time, tag: Tagged) -> datetime | time:
+    """Applies a tag of `with_tags`."""
+    offset = value.utcoffset()
+    match tag.name, tag.detail:
+        case "fold", 1:
+            return value.replace(fold=1)
+        case "tzname", str(name) if offset is not None and _ZONE_NAME.fullmatch(name):
+            return value.replace(tzinfo=timezone(offset, name))
+        case "zone", str(key) if type(value) is time and _ZONE.fullmatch(f"[{key}]"):
+            return value.replace(tzinfo=Zone(key, offset))
+        case _:
+            return value
 
 
 def parse_duration(text: str) -> timedelta:

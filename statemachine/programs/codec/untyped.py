@@ -8,6 +8,7 @@ from konik.statemachine.programs.codec import times
 from konik.statemachine.programs.codec.containers import ArrayType, DictType
 from konik.statemachine.programs.codec.messages import Document, RunIdDocument, compact, parse
 from konik.statemachine.programs.codec.scalars import INT64, SCALAR_TYPES
+from konik.statemachine.programs.codec.tags import Tagged, Tags, bare, join, split, tagged
 from konik.statemachine.programs.codec.wire_type import (
     JSON,
     LAX,
@@ -24,7 +25,7 @@ from konik.statemachine.programs.errors import Raised, unsupported
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
 from konik.statemachine.programs.values.classes import EnumMember
-from konik.statemachine.programs.values.kinds import List, Opaque, Record, type_name
+from konik.statemachine.programs.values.kinds import Deque, List, Opaque, Record, type_name
 from konik.statemachine.programs.values.mappings import Dict
 from konik.statemachine.programs.values.packed import Packable, Packed
 
@@ -33,41 +34,50 @@ _MARKED: Final = ("Stored[", "Sealed[", "Stored+Sealed[")
 
 
 class OpaqueType(WireType):
-    """The text of the `Opaque` is the JSON of a value of the carrier type, whatever dialect that came in."""
+    """The text of the `Opaque` is the JSON of a value of the carrier type, whatever dialect that came in.
+
+    If the value has tags, they are a second line of that text.
+    """
 
     def __init__(self, untyped: WireType, name: str, carrier: WireType) -> None:
         super().__init__(untyped)
         self.name, self.carrier = name, carrier
 
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
+        document, tags = split(document, meter)
         is_plain = document is not None and type(document) is not dict
         if is_plain and self.name.startswith(_MARKED) and version.NAMED_MARKERS.is_in(meter.language):
             raise self.misfit(document, meter)
         meter.enter()
         carried = self.carrier.read(document, meter, dialect, tolerance)
-        value = None if carried is None else self.wrap(carried, meter)
+        value = None if carried is None else self.wrap(carried, meter, tags)
         meter.leave()
         return value
 
-    def wrap(self, carried: Value, meter: Meter) -> Opaque:
-        return Opaque(meter, self.name, compact(self.carrier.write(carried, meter, JSON), meter))
+    def wrap(self, carried: Value, meter: Meter, tags: Tags | None = None) -> Opaque:
+        text = compact(self.carrier.write(carried, meter, JSON), meter)
+        return Opaque(meter, self.name, f"{text}\n{compact(tags, meter)}" if tags else text)
+
+    def fits(self, value: Value, meter: Meter) -> bool:
+        return self.name == (loaded(value.name) if type(value) is Opaque else "deque" if type(value) is Deque else None)
 
     def owns(self, value: Value) -> bool:
         return type(value) is Opaque
 
     def dump(self, value: Opaque | None, meter: Meter, dialect: Dialect) -> Document:
         meter.enter()
-        carried = None if value is None else self.carrier.read_whole(parse(loaded(value.text), meter), meter, JSON)
+        text, _, tags = ("" if value is None else loaded(value.text)).partition("\n")
+        carried = None if value is None else self.carrier.read_whole(parse(text, meter), meter, JSON)
         document = self.carrier.write(carried, meter, dialect)
         meter.leave()
-        return document
+        return join(bare(document), parse(tags, meter), meter) if tags else document
 
 
 class RunIdType(OpaqueType):
     """A WfRunId. Its carrier is `str`."""
 
     def dump(self, value: Opaque | None, meter: Meter, dialect: Dialect) -> Document:
-        text = super().dump(value, meter, dialect)
+        text = bare(super().dump(value, meter, dialect))
         return RunIdDocument(text) if dialect in NATIVE else text
 
 
@@ -91,6 +101,8 @@ class AnyType(WireType):
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         meter.spend(1)
         kind = type(document)
+        if kind is Tagged:
+            return self.read_other(document, meter, dialect, tolerance)
         if kind is dict and len(document) == 1:
             for name in ("float", "int"):
                 if escaped(document, f"${name}") is not None:
@@ -102,6 +114,11 @@ class AnyType(WireType):
     def owns(self, value: Value) -> bool:
         return True
 
+    def fits(self, value: Value, meter: Meter) -> bool:
+        if type(value) is Dict:
+            return all(type(key) is str for key in value.keys(meter)) and self._dict.fits(value, meter)
+        return value is None or type(value) in (bool, int, float, str) or self._list.fits(value, meter)
+
     def source_of(self, value: Packable, dialect: Dialect) -> Packed | None:
         return self._type_of(value).source_of(value, dialect)
 
@@ -110,13 +127,25 @@ class AnyType(WireType):
         kind = type(value)
         if kind is datetime and value.tzinfo is None:
             meter.spend(40)
-            return times.clock_text(value, dialect in LIBRARY)
+            return times.with_tags(times.clock_text(value, dialect in LIBRARY), value, meter)
+        if kind is Deque and version.TAGGED_VALUES.is_in(meter.language):
+            return self._write_deque(value, meter, dialect)
         if kind is int and dialect == VARIABLE and value not in INT64:
             dialect = JSON
         return (self._by_class.get(kind) or self._type_of(value)).dump(value, meter, dialect)
 
     def dump(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
         return self.write(value, meter, dialect)
+
+    def _write_deque(self, value: Deque, meter: Meter, dialect: Dialect) -> Document:
+        """A module does not describe the items of a deque, so each object names its class, in case of a union."""
+        meter.enter(1)
+        items = self._list.dump(value, meter, dialect)
+        meter.leave(1)
+        for position, item in enumerate(value.all()):
+            if isinstance(item, Record | EnumMember):
+                items[position] = tagged(items[position], "member", [item.cls.name, 0], meter)
+        return items if value.maxlen is None else tagged(items, "maxlen", value.maxlen, meter)
 
     def _type_of(self, value: Value) -> WireType:
         if isinstance(value, Record | EnumMember):

@@ -1,7 +1,7 @@
 """The interface of linked types."""
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any, Final, TypeAlias, TypeVar
 
 from konik.api.pb.values_pb2 import VariableValue
@@ -14,6 +14,7 @@ from konik.statemachine.programs.codec.messages import (
     document_of,
     message_of,
 )
+from konik.statemachine.programs.codec.tags import Tagged, bare
 from konik.statemachine.programs.errors import Raised, type_error, value_error
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value
@@ -78,12 +79,12 @@ class WireType(ABC):
 
     def decode(self, value: VariableValue, meter: Meter, tolerance: Tolerance = NULLABLE) -> Value:
         """Returns the program's value. NULL is None in every type. Raises TypeError or ValueError in the program."""
-        document = document_of(value, meter)
-        return None if document is None else self.read_whole(document, meter, VARIABLE, tolerance)
+        document = document_of(value, meter, with_tags=True)
+        return None if bare(document) is None else self.read_whole(document, meter, VARIABLE, tolerance)
 
     def decode_strictly(self, value: VariableValue, meter: Meter) -> Value:
         """Like `decode`, but accepts None only where the type has it, as a worker does."""
-        return self.read(document_of(value, meter), meter, VARIABLE, LAX)
+        return self.read(document_of(value, meter, with_tags=True), meter, VARIABLE, LAX)
 
     def read_whole(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance = NULLABLE) -> Value:
         """Like `read`, but a document that fits its type does not pay for the tolerance."""
@@ -138,6 +139,24 @@ class WireType(ABC):
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         """Returns the value of a document."""
 
+    def read_other(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
+        """Reads a document that has none of this type's classes. Only one with a needless tag can still fit."""
+        if type(document) is not Tagged:
+            raise self.misfit(document, meter)
+        meter.enter(2)
+        value = self.read(document.document, meter, dialect, tolerance)
+        meter.leave(2)
+        return value
+
+    @property
+    def class_name(self) -> str:
+        """The name by which a tag refers to it as the member of a union."""
+        return self.name
+
+    def fits(self, value: Value, meter: Meter) -> bool:
+        """Tells whether the value has exactly this type, at any depth. It decides among the members of a union."""
+        return self.owns(value)
+
     @abstractmethod
     def owns(self, value: Value) -> bool:
         """Tells whether the value has this type's class."""
@@ -188,6 +207,17 @@ def attempt(meter: Meter, work: Callable[..., T], *arguments: object) -> T | Rai
         return refusal
     finally:
         meter.stack = stack
+
+
+def all_fit(parts: Iterable[tuple[WireType, Value]], meter: Meter) -> bool:
+    meter.enter()
+    is_fitting = True
+    for of, value in parts:
+        meter.spend(4)
+        if not (is_fitting := of.fits(value, meter)):
+            break
+    meter.leave()
+    return is_fitting
 
 
 def escaped(document: Document, key: str) -> str | None:

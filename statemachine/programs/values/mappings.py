@@ -296,7 +296,8 @@ def _describe_time(meter: Meter, key: date | time | timedelta | timezone) -> str
         is_ambiguous = meter.is_ambiguous(key)
         if is_ambiguous:  # It equals only the same wall clock in its own zone.
             return f"w{key.replace(tzinfo=None)} {key.tzinfo.key}"
-        if is_ambiguous is None and key.fold:
+        # Without rules the instant is the key. An arriving dict must not fail because a tag has set a fold.
+        if is_ambiguous is None and key.fold and not version.TAGGED_VALUES.is_in(meter.language):
             raise unsupported("using an ambiguous local time as a key")
     days = key.toordinal() if isinstance(key, datetime) else 0
     span = timedelta(days, key.hour * 3600 + key.minute * 60 + key.second, key.microsecond)

@@ -24,7 +24,7 @@ from konik.statemachine.storage.encoding import canonical
 from konik.statemachine.storage.tables import VARIABLES, variable_part
 from konik.statemachine.values.ingest import ingest
 from konik.statemachine.values.text.render import index_text
-from konik.statemachine.values.value import kind
+from konik.statemachine.values.value import kind, without_tags
 
 _ENTRYPOINT = 0
 _SCALARS = frozenset((STR, INT, DOUBLE, BOOL))
@@ -39,11 +39,13 @@ class VariableFilter:
         self._part = variable_part(_ENTRYPOINT, wanted.var_name)
         with within(f"the filter on variable {wanted.var_name}"):
             self._wanted = ingest(wanted.value, None, "value", reader)
-        self._value = canonical(self._wanted)
+        self._value = canonical(without_tags(self._wanted))
 
     def matches(self, reader: Reader, wf_run_id: WfRunId) -> bool:
         variable = reader.load(VARIABLES, keys.wf_run(reader.tenant, wf_run_id) + self._part)
-        return variable is not None and canonical(visible(current_value(reader, variable)).value) == self._value
+        if variable is None:
+            return False
+        return canonical(without_tags(visible(current_value(reader, variable)).value)) == self._value
 
     def in_index(self, reader: Reader, wf_spec: str, bookmark: bytes) -> bytes | None:
         """Returns the prefix of index entries that include every match, or None if the index is not usable.

@@ -4,6 +4,7 @@ import contextlib
 import dataclasses
 import json
 import re
+from collections import deque
 from datetime import datetime, time
 
 import attrs
@@ -88,7 +89,7 @@ def stored(message):
     case = message.WhichOneof("value")
     if case not in ("json_obj", "json_arr"):
         return message
-    return VariableValue(**{case: json_text.write(json_text.parse(getattr(message, case)))})
+    return VariableValue(**{case: json_text.write(json_text.parse(getattr(message, case)))}, tags=message.tags or None)
 
 
 @contextlib.contextmanager
@@ -113,10 +114,12 @@ def details(value):
         parts = value
     elif isinstance(value, list | tuple):
         parts = dict(enumerate(value))
+    elif isinstance(value, deque):
+        parts = dict(enumerate(value), maxlen=value.maxlen)
     elif isinstance(value, set | frozenset):
         return type(value), sorted(map(repr, map(details, value)))
     elif isinstance(value, datetime | time):
-        return type(value), value.isoformat(), getattr(value.tzinfo, "key", None)
+        return type(value), value.isoformat(), getattr(value.tzinfo, "key", None), value.fold, value.tzname()
     else:
         return type(value), repr(value.get_secret_value() if hasattr(value, "get_secret_value") else value)
     return type(value), [(details(key), details(item)) for key, item in parts.items()]

@@ -1,0 +1,68 @@
+"""Tags: what a document does not show of its value, such as the member of a union or the `maxlen` of a deque.
+
+They travel beside the document, in `VariableValue.tags`, so a reader that does not know them gets the same JSON as
+ever. Each names its part by a position: parts are counted in the order of the JSON text, and the whole is 0.
+"""
+
+from collections import defaultdict
+from dataclasses import dataclass
+from itertools import count
+from typing import Any, TypeAlias
+
+from konik.sdk.errors import ValueConversionError
+from konik.sdk.values.narrowing import is_plain_dict, is_plain_list
+
+Tags: TypeAlias = list[list[Any]]
+"""Each has its position, its name and its detail. The tags of one part are listed from the outside in."""
+
+
+@dataclass(frozen=True, slots=True)
+class Tagged:
+    """A document with one tag. A shape that has no use for the tag reads the document alone."""
+
+    document: Any
+    name: str
+    detail: Any
+
+
+def split(document: Any) -> tuple[Any, Tags]:
+    """Returns the document without its tags, and the tags."""
+    tags: Tags = []
+    positions = count()
+
+    def visit(part: Any) -> Any:
+        position = next(positions)
+        while isinstance(part, Tagged):
+            tags.append([position, part.name, part.detail])
+            part = part.document
+        if is_plain_dict(part):
+            return {key: visit(item) for key, item in part.items()}
+        return list(map(visit, part)) if is_plain_list(part) else part
+
+    return visit(document), tags
+
+
+def untagged(document: Any) -> Any:
+    return split(document)[0] if type(document) in (Tagged, list, dict) else document
+
+
+def join(document: Any, tags: Any) -> Any:
+    """Reverses `split`. Any client may have written the tags."""
+    by_position, positions = defaultdict[int, list[tuple[str, Any]]](list), count()
+    try:
+        for position, name, detail in tags:
+            by_position[position].append((name, detail))
+    except (TypeError, ValueError):
+        raise ValueConversionError("the tags of the value are malformed") from None
+
+    def visit(part: Any) -> Any:
+        own = by_position.get(next(positions), ())
+        if is_plain_dict(part):
+            part = {key: visit(item) for key, item in part.items()}
+        elif is_plain_list(part):
+            part = list(map(visit, part))
+        for name, detail in reversed(own):
+            part = Tagged(part, name, detail)
+        return part
+
+    return visit(document)

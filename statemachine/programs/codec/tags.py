@@ -1,0 +1,86 @@
+"""Tags: what a document does not show of its value. `sdk/values/codec/tags.py` explains them.
+
+A walk over a document is not charged, because its parts were charged when they were parsed or written.
+"""
+
+from dataclasses import dataclass
+from itertools import count
+from typing import Any, Final, TypeAlias
+
+from konik.statemachine import version
+from konik.statemachine.programs.errors import value_error
+from konik.statemachine.programs.meter import Meter
+
+Tags: TypeAlias = list[list[Any]]
+"""Each has its position, its name and its detail. The tags of one part are listed from the outside in."""
+
+_TAG_COST: Final = 15
+_TAGS_PER_PART_MAX: Final = 16
+
+
+@dataclass(frozen=True, slots=True)
+class Tagged:
+    """A document with one tag. A type that has no use for the tag reads the document alone."""
+
+    document: Any
+    name: str
+    detail: Any
+
+
+def tagged(document: Any, name: str, detail: Any, meter: Meter) -> Any:
+    """Adds a tag, if the program's language version has tags."""
+    if not version.TAGGED_VALUES.is_in(meter.language):
+        return document
+    meter.spend(_TAG_COST)
+    meter.has_tags = True
+    return Tagged(document, name, detail)
+
+
+def split(document: Any, meter: Meter) -> tuple[Any, Tags]:
+    """Returns the document without its tags, and the tags."""
+    tags: Tags = []
+    if not meter.has_tags:
+        return document, tags
+    positions = count()
+
+    def visit(part: Any) -> Any:
+        position = next(positions)
+        while type(part) is Tagged:
+            tags.append([position, part.name, part.detail])
+            part = part.document
+        if type(part) is dict:
+            return dict(zip(part, map(visit, part.values()), strict=True))
+        return list(map(visit, part)) if type(part) is list else part
+
+    return visit(document), tags
+
+
+def bare(document: Any) -> Any:
+    """Returns the document without its own tags. Its parts keep theirs."""
+    while type(document) is Tagged:
+        document = document.document
+    return document
+
+
+def join(document: Any, tags: Any, meter: Meter) -> Any:
+    """Reverses `split`. Any client may have written the tags."""
+    by_position, positions = dict[int, list[tuple[str, Any]]](), count()
+    for tag in tags if type(tags) is list else [tags]:
+        meter.spend(_TAG_COST)
+        match tag:
+            case [int(position), str(name), detail] if len(by_position.get(position, ())) < _TAGS_PER_PART_MAX:
+                by_position.setdefault(position, []).append((name, detail))
+            case _:
+                raise value_error("the tags of the value are malformed")
+
+    def visit(part: Any) -> Any:
+        own = by_position.get(next(positions), ())
+        if type(part) is dict:
+            part = dict(zip(part, map(visit, part.values()), strict=True))
+        elif type(part) is list:
+            part = list(map(visit, part))
+        for name, detail in reversed(own):
+            part = tagged(part, name, detail, meter)
+        return part
+
+    return visit(document)

@@ -1,0 +1,127 @@
+"""Every supported type takes every route through a run, and Python can observe no difference afterwards."""
+
+import re
+from random import Random
+
+import pytest
+
+from konik.sdk import Event, Request, RunFailed, from_value, interrupt, restart, task, task_context, to_value, workflow
+from konik.sdk.values.codec import compiler, scalars, wrappers
+from konik.sdk.values.codec.shape import Dialect, Shape, walk
+from konik.statemachine.programs.errors import Raised
+from konik.testing import Cluster
+from tests.unit.values import specimens
+from tests.unit.values.specimens import LEAVES, NESTINGS, drawn, union
+from tests.unit.values.trips import Program, details, stored
+from tests.workflows.values import with_slow
+
+pytestmark = pytest.mark.filterwarnings("ignore:.*(written alike|told apart|arrive as a list)")
+
+ROUTES = ("argument", "checkpoint", "reply", "task's result", "child's result", "event")
+NOT_WHOLE = ("NoneType", "Sequence", "Collection", "own timedelta")
+"""These are refused as a whole parameter."""
+
+
+def assert_takes_every_route(specimen):
+    annotation, seen = specimen.type, []
+    sent, asked = Event("sent", annotation), Request("asked", annotation, reply=annotation)
+
+    @task(retries=0)
+    def echo(given: annotation) -> annotation:
+        def part() -> annotation:
+            return given
+
+        seen.extend([given, task_context().checkpoint(part)])
+        return given
+
+    @workflow
+    def child(given: annotation) -> annotation:
+        return given
+
+    @workflow
+    def relay(given: annotation, key: str, is_first: bool) -> tuple[annotation, annotation, annotation]:
+        @interrupt(asked)
+        def answer(content: annotation) -> annotation:
+            return content
+
+        if is_first:
+            restart(given, key, False)
+        return echo(given), child(given), sent.wait(key)
+
+    @workflow
+    def look(given: annotation) -> list[str]:
+        return [repr(given), repr(echo(given))]
+
+    cluster = Cluster(relay, look)
+    for key, value in enumerate(specimen.values):
+        seen.clear()
+        run = cluster.start(relay, value, str(key), True)
+        assert run.status == "RUNNING", run.result
+        seen.append(cluster.request(run, asked, value))
+        cluster.send(sent, str(key), value)
+        for route, arrived in zip(ROUTES, [*seen, *run.result], strict=True):
+            assert details(arrived) == details(value), f"{route}: {value!r} arrives as {arrived!r} in {annotation}"
+        try:
+            assert cluster.start(look, value).result == [repr(value)] * 2
+        except RunFailed as failed:
+            assert "Unsupported" in str(failed)  # A workflow can only pass some values on.
+
+
+def descendants(kind):
+    return {each for subclass in kind.__subclasses__() for each in (subclass, *descendants(subclass))}
+
+
+def test_each_type_of_the_codec_has_a_specimen():
+    assert specimens.SCALARS.keys() == scalars.SCALARS.keys()
+    assert specimens.SUBCLASS_ARGUMENTS.keys() == {*wrappers._SCALAR_BASES, *wrappers._COLLECTIONS}
+    assert specimens.ABSTRACT.keys() == compiler._CONCRETE.keys()
+    generated = [*LEAVES.values(), *(nest(LEAVES["int"]) for nest in NESTINGS.values())]
+    shapes = [shape for each in generated for shape in walk(compiler.shape_of(each.type, Dialect.JSON))]
+    missing = descendants(Shape) - {base for shape in shapes for base in type(shape).__mro__}
+    # Two are types that are refused or cause a warning, and envelopes need keys and a store.
+    assert {each.__name__ for each in missing} == {"Unsupported", "FactoryLost", "Enveloped"}
+
+
+@pytest.mark.parametrize("name", with_slow(sorted(LEAVES, key=lambda name: name != "struct"), 1))
+def test_a_value_arrives_unchanged(name):
+    assert_takes_every_route(NESTINGS["list"](LEAVES[name]) if name in NOT_WHOLE else LEAVES[name])
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("name", NESTINGS)
+def test_a_nested_value_arrives_unchanged(name):
+    inner = union(LEAVES["literal"], LEAVES["Wine"], LEAVES["time"])
+    assert_takes_every_route(NESTINGS["list"](NESTINGS[name](inner)))
+
+
+def assert_passes_both_codecs(specimen):
+    """It is much quicker than a run."""
+    annotation = list[specimen.type]
+    sent = stored(to_value(specimen.values, annotation))
+    messages = [sent]
+    try:
+        messages.append(Program(annotation).pass_on(sent))
+    except Raised as refusal:  # A program cannot hash NaN or an opaque value, and says so.
+        assert re.search("(NaN|object) as a key is not supported", refusal.error.arguments[0])
+    for message in messages:
+        assert details(from_value(message, annotation)) == details(specimen.values), f"{annotation} {message}"
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("name", LEAVES)
+def test_the_members_of_every_union_stay_apart(name):
+    for other in LEAVES.values():
+        assert_passes_both_codecs(union(LEAVES[name], other))
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("seed", range(20))
+def test_values_of_many_random_types_pass_both_codecs(seed):
+    random = Random(seed)
+    for _ in range(50):
+        assert_passes_both_codecs(drawn(random, 3))
+
+
+@pytest.mark.parametrize("seed", with_slow(range(60), 1))
+def test_a_value_of_a_random_type_arrives_unchanged(seed):
+    assert_takes_every_route(NESTINGS["list"](drawn(Random(seed), 1 + seed % 3)))
