@@ -12,7 +12,7 @@ from konik.api.pb.limits_pb2 import (
 )
 from konik.api.pb.permits_pb2 import Permit
 from konik.api.pb.security_pb2 import ACL_TASK, RUN
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
@@ -21,12 +21,18 @@ from konik.statemachine.runs.permits import requests
 from konik.statemachine.runs.tasks import blocks, task_runs
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.storage.tables import LIMIT_DEFS, limit_def_key
-from konik.statemachine.version import TASK_PERMITS
 
 _TRAITS: Final = Traits(from_worker=True, idempotent=True)
 
 
-@command("AcquireTaskPermit", AcquireTaskPermitRequest, (ACL_TASK, RUN), "id.task_run_id", TASK_PERMITS, _TRAITS)
+@command(
+    "AcquireTaskPermit",
+    AcquireTaskPermitRequest,
+    (ACL_TASK, RUN),
+    "id.task_run_id",
+    since=version.TASK_PERMITS,
+    traits=_TRAITS,
+)
 def acquire_task_permit(context: Context, request: AcquireTaskPermitRequest) -> AcquireTaskPermitResponse:
     """Raises NOT_FOUND for an undeclared limit, FAILED_PRECONDITION or INVALID_ARGUMENT."""
     if (task := _running(context, request.id)) is None:
@@ -45,7 +51,14 @@ def acquire_task_permit(context: Context, request: AcquireTaskPermitRequest) -> 
     return AcquireTaskPermitResponse(outer_limits=outer)
 
 
-@command("ReleaseTaskPermit", ReleaseTaskPermitRequest, (ACL_TASK, RUN), "id.task_run_id", TASK_PERMITS, _TRAITS)
+@command(
+    "ReleaseTaskPermit",
+    ReleaseTaskPermitRequest,
+    (ACL_TASK, RUN),
+    "id.task_run_id",
+    since=version.TASK_PERMITS,
+    traits=_TRAITS,
+)
 def release_task_permit(context: Context, request: ReleaseTaskPermitRequest) -> Empty:
     """A finished attempt has already released its permits."""
     if (task := _running(context, request.id)) is not None:
