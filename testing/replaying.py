@@ -5,6 +5,7 @@ so waits take no real time.
 """
 
 import copy
+from collections import Counter
 from collections.abc import Container, Iterator
 from datetime import timedelta
 from operator import attrgetter
@@ -40,6 +41,7 @@ from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.workflows import with_children
 from konik.sdk.names import step_label
 from konik.statemachine import limits
+from konik.statemachine.runs.events.external_events import TOO_EARLY
 from konik.testing.cluster import OPEN, Cluster
 from konik.testing.engine import Refused
 
@@ -302,6 +304,21 @@ def _require_no_own_events(recording: Recording, sent: Container[str]) -> None:
         )
 
 
+def _taken_again(of: Recording) -> Iterator[str]:
+    """Yields the guids of the events that a batch had returned. The replayed batch returns them by itself."""
+    steps = {(each.id.thread_run_number, each.id.position): each for each in of.steps}
+    returned = Counter[tuple[str, str]]()
+    for (thread, position), step in sorted(steps.items(), key=lambda each: (each[1].end_time.ToNanoseconds(), each[0])):
+        wait = step.external_event
+        queue = wait.external_event_def_id.name, wait.correlation_key
+        if wait.returned_batch:  # All waits of a batch but its first are at one graph node.
+            first = next(each for each in range(position, -1, -1) if steps[thread, each].node_name != step.node_name)
+            returned[queue] += position - first
+        elif wait.HasField("external_event_id") and returned[queue]:
+            returned[queue] -= 1
+            yield wait.external_event_id.guid
+
+
 def _stimuli(of: Recording, paced: Container[str] = (), path: RunPath = ()) -> Iterator[Stimulus]:
     arrived = {(step.id.thread_run_number, step.id.position): step.arrival_time for step in of.steps}
     for task in of.tasks:
@@ -313,8 +330,10 @@ def _stimuli(of: Recording, paced: Container[str] = (), path: RunPath = ()) -> I
             has_timed_out = attempt.status == TASK_TIMEOUT and not attempt.HasField("error")
             if attempt.status in REPORTED or (has_timed_out and task.task_def_id.name in paced):
                 yield _stimulus(_end_of(attempt, following), path, (task, attempt))._replace(rank=2 * task.cancelled)
+    repeated = set(_taken_again(of))
     for event in of.events:
-        yield _stimulus(event.created_at, path, event)
+        if event.dropped_reason != TOO_EARLY and event.id.guid not in repeated:
+            yield _stimulus(event.created_at, path, event)
     for form in of.forms:
         for each in form.events:
             if each.HasField("completed"):

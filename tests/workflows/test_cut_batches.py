@@ -6,7 +6,9 @@ from datetime import timedelta
 import pytest
 
 from konik.sdk import Aborted, Event, first, interrupt, parallel, sleep, task, timeout, workflow
-from konik.testing import Cluster
+from konik.sdk.client.recordings import record
+from konik.testing import Cluster, replay
+from konik.testing.client import EngineClient, finish
 from tests.samples import sample
 
 MINUTE, HOUR = timedelta(minutes=1), timedelta(hours=1)
@@ -160,6 +162,23 @@ def test_a_batch_that_fills_during_a_pause_returns_if_its_time_is_over():
     cluster.skip(HOUR)
     cluster.start(pairs)
     assert stored(cluster) == ["a", "b"]
+
+
+def test_a_replay_sends_a_returned_event_once():
+    @workflow
+    def tries_twice() -> None:
+        with suppress(TimeoutError), timeout(MINUTE):
+            store(row.collect("k", quiet=HOUR))
+        store(row.collect("k", quiet=HOUR))
+
+    cluster = Cluster(tries_twice)
+    run = cluster.start(tries_twice)
+    for each in "abc":
+        cluster.send(row, "k", each)
+        cluster.skip(0.75 * MINUTE)
+    cluster.skip(HOUR)
+    assert stored(cluster) == ["a", "b", "c"]
+    assert replay(tries_twice, finish(record(EngineClient(cluster.engine), run.id))) == []
 
 
 @pytest.mark.thorough
