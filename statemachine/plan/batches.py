@@ -14,7 +14,7 @@ from konik.statemachine.plan.clauses import Clauses, is_finally
 from konik.statemachine.plan.dataflow import Dataflow, lists_in, names_in, programs_of
 
 
-class Batch:
+class CollectCall:
     """One call of `collect`. `first` and `later` are the names of its two waits."""
 
     def __init__(self, thread: ThreadSpec, clauses: Clauses, first: str, later: str) -> None:
@@ -85,7 +85,7 @@ class Batch:
         return programs[0] if self._nodes[name].nop.program else programs
 
 
-def batches_of(thread: ThreadSpec, clauses: Clauses) -> dict[str, Batch]:
+def batches_of(thread: ThreadSpec, clauses: Clauses) -> dict[str, CollectCall]:
     """Returns the thread's batches by the names of both their waits."""
     waits = {name: node for name, node in sorted(thread.nodes.items()) if node.HasField("external_event")}
     later = {name for name, node in waits.items() if node.external_event.gives_way and node.failure_edges}
@@ -95,7 +95,7 @@ def batches_of(thread: ThreadSpec, clauses: Clauses) -> dict[str, Batch]:
         for _ in range(3):  # The program that starts the list, the head of the loop, and its wait.
             name = next((edge.sink_node_name for edge in thread.nodes[name].outgoing_edges), name)
         if name in later:
-            found[first] = found[name] = Batch(thread, clauses, first, name)
+            found[first] = found[name] = CollectCall(thread, clauses, first, name)
     return found
 
 

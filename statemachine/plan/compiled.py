@@ -13,7 +13,7 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import TypeDefinition
 from konik.api.pb.wf_spec_pb2 import Edge, LegacyEdgeCondition, Node, ThreadSpec, ThreadVarDef, WfSpec
 from konik.statemachine import limits
-from konik.statemachine.plan.batches import Batch, batches_of
+from konik.statemachine.plan.batches import CollectCall, batches_of
 from konik.statemachine.plan.checks.references import node_outputs_used
 from konik.statemachine.plan.programs import Programs
 
@@ -168,7 +168,7 @@ class Plan:
         self.programs = Programs(spec)
 
     @cached_property
-    def batches(self) -> dict[str, dict[str, Batch]]:
+    def batches(self) -> dict[str, dict[str, CollectCall]]:
         """By the names of the ThreadSpec and of a wait."""
         return {name: batches_of(each.spec, self.programs.clauses[name]) for name, each in self.threads.items()}
 

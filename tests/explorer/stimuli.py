@@ -29,8 +29,9 @@ from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.api.pb.user_task_pb2 import CANCELLED, CompleteUserTaskRunRequest, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk import task_context
+from konik.sdk import RetryAfter, task_context
 from konik.sdk.client import completion
+from konik.sdk.language import reports
 from konik.sdk.worker import attempts
 from konik.testing.engine import Refused
 from konik.testing.worker import _Checkpoints
@@ -334,7 +335,7 @@ class Report(Stimulus, is_abstract=True):
         else:
             report = _plain_report(scheduled, attempt.call, self.succeeds)
         if self.backs_off:
-            report.retry_after.delay_ms, report.retry_after.closes_limit = library.BACKOFF_S * 1000, "slot"
+            report.retry_after.CopyFrom(reports.raised(RetryAfter(library.BACKOFF_S, close=library.slot)).retry_after)
         with suppress(Refused):  # A worker logs that, and continues.
             cluster.call("ReportTask", report, Empty)
         has_succeeded = report.status == TASK_SUCCESS

@@ -195,7 +195,7 @@ MUTANTS = (
     Mutant(
         "permits: an abort ends a batch, and does not discard it",
         f"{ENGINE}.control.abort",
-        "if at.plan.node.external_event.gives_way:",
+        "if at.plan.node.external_event.gives_way and not at.node_run.external_event.returned_batch:",
         "if False:",
         "workflows/test_batches.py::test_the_code_gets_a_batch_that_is_cut_short[abort]",
     ),

@@ -13,7 +13,7 @@ from konik.api.pb.node_run_pb2 import Failure
 from konik.statemachine import version
 from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.live.control import abort, handler_failures
-from konik.statemachine.plan.batches import Batch
+from konik.statemachine.plan.batches import CollectCall
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.runs import failures, node_type
 from konik.statemachine.runs.events import open_batches
@@ -62,11 +62,11 @@ def failed_step(at: At) -> NodePlan:
     return flow.failed_step(at.run.plan, at.thread.thread_spec_name, at.plan, at.node_run)
 
 
-def _batch(at: At) -> Batch | None:
+def _batch(at: At) -> CollectCall | None:
     return at.run.plan.batches[at.thread.thread_spec_name].get(at.plan.name)
 
 
-def _survives_pending(at: At, batch: Batch) -> bool:
+def _survives_pending(at: At, batch: CollectCall) -> bool:
     failure, places = at.thread.pending_failure, batch.next_steps
     if handler_failures.is_pending(at.run, at.thread):
         clauses = at.run.plan.programs.clauses[at.thread.thread_spec_name]
@@ -75,7 +75,7 @@ def _survives_pending(at: At, batch: Batch) -> bool:
     return _is_read(at, batch, places, failure)
 
 
-def _is_overdue(at: At, batch: Batch) -> bool:
+def _is_overdue(at: At, batch: CollectCall) -> bool:
     """Only the first wait has the deadline. For the later ones it is part of the timeout."""
     first = at.run.thread_plan(at.thread).nodes[batch.first].node
     if not first.HasField("deadline"):
@@ -84,7 +84,7 @@ def _is_overdue(at: At, batch: Batch) -> bool:
     return deadline.HasField("utc_timestamp") and milliseconds(deadline.utc_timestamp) <= at.run.now_ms
 
 
-def _survives_deadline(at: At, batch: Batch) -> bool:
+def _survives_deadline(at: At, batch: CollectCall) -> bool:
     expired = next((clause for clause, test in batch.time_limits() if test is None or not _holds(at, test)), None)
     if expired is None:  # The block is around the thread's group.
         return batch.is_read_in_finally()
@@ -99,6 +99,6 @@ def _holds(at: At, test: Any) -> bool:
     return evaluate(VariableAssignment(program=json.dumps(["encode", test, "bool"])), Scope(at.run, at.thread)).bool
 
 
-def _is_read(at: At, batch: Batch, places: list[str], failure: Failure) -> bool:
+def _is_read(at: At, batch: CollectCall, places: list[str], failure: Failure) -> bool:
     dataflow = partial(at.run.plan.programs.dataflow_of, at.thread.thread_spec_name)
     return batch.is_read_in_finally() or all(batch.is_read_after(each, failure.classes, dataflow) for each in places)
