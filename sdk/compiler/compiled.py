@@ -40,6 +40,7 @@ from konik.sdk.compiler.restart_digests import restart_digests
 from konik.sdk.compiler.source import Source, body_of, parameter_at, source_of, source_texts
 from konik.sdk.compiler.translator import IMPORT_IT, Activation, Context, Crash, Translator
 from konik.sdk.compiler.types import is_exception_class, unwrapped
+from konik.sdk.compiler.write_guards import add_guards
 from konik.sdk.errors import TaskSignatureError, ValueConversionError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.class_paths import STANDARD
 from konik.sdk.language.primitives import Callee, Failure
@@ -133,6 +134,7 @@ def compile_source(
             to, inputs = _with_identities(source, deadline, ambiguous)
     else:
         to, inputs = _translate(source, deadline, Module(is_corrected=False))
+    add_guards(to)
     has_masked_content = any(
         map(holds_mask, [*members.visible_failures(to), *filter(is_exception_class, to.module.class_ids)])
     )

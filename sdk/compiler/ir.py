@@ -40,6 +40,12 @@ class Thread:
     """The locals of inlined functions, which each call unbinds first."""
     slots: int = 0
     """The number of temporaries in use. Each statement releases the slots that it took."""
+    rivals: list["Thread"] = field(default_factory=list)
+    """The threads of its group that run at the same time. It is among them if it runs once for each item."""
+    own_item: "Variable | None" = None
+    """A variable that has another value for each of those items."""
+    is_asyncio: bool = False
+    """Whether it is a coroutine of `gather` or of a TaskGroup."""
 
     def is_within(self, other: "Thread") -> bool:
         return self is other or (self.parent is not None and self.parent.is_within(other))
@@ -110,6 +116,7 @@ class Step:
     arguments: list[Argument] = field(default_factory=list)
     shielded_if: Code = None
     """The condition under which the step is clean-up. It is no argument, because no data flows from it to the step."""
+    is_asyncio_sleep: bool = False
 
 
 @dataclass

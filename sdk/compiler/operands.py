@@ -76,7 +76,7 @@ class Scope:
         found = self.names.get(name)
         if not isinstance(found, Variable):
             found = self.names[name] = Variable(self.prefix + name, self.thread)
-            if self.thread is not None and not self.prefix:
+            if self.thread is not None and not self.prefix and not name.startswith("%"):
                 self.thread.variables.append(found)
         return found
 

@@ -128,6 +128,8 @@ class Context:
     cancellations: tuple[Variable, ...] = ()
     """The exceptions of the enclosing `except` clauses that can catch a cancellation."""
     awaited: ast.expr | None = None
+    raced: tuple[ast.expr, ...] = ()
+    """The calls whose results go straight to `first`, which awaits them if they are async."""
     task_arguments: tuple[ast.expr, ...] = ()
     """Of the task call that is being translated."""
 
@@ -337,6 +339,11 @@ class Translator:
                 return None
         found = expression(node, self) if isinstance(inner, ast.Constant | ast.Name) else None
         return found if isinstance(found, Known) else None
+
+    def object_at(self, node: ast.expr) -> object:
+        """Returns the object that a constant's name stands for, or None."""
+        found = self.constant_at(node)
+        return None if found is None else found.value
 
     def call(self, function: object, at: ast.AST, *arguments: Variable) -> Computed:
         """Translates a call that the source does not spell out, such as that of a default factory."""

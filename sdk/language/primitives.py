@@ -17,6 +17,7 @@ P = ParamSpec("P")
 T = TypeVar("T")
 R = TypeVar("R")
 C = TypeVar("C")
+_Async = Callable[[], Awaitable[T]]
 
 BLOCK_TIMED_OUT: Final = "the block did not finish before its timeout"
 
@@ -267,13 +268,27 @@ def timeout(limit: timedelta | datetime | None) -> Generator[None]:
         yield
 
 
-def first(*options: Callable[[], T]) -> T:
+# mypy cannot infer T from `Awaitable[T] | T`, so the usual places of async functions are spelled out.
+@overload
+def first(*options: _Async[T]) -> T: ...
+@overload
+def first(one: _Async[T], other: _Async[C], /, *options: Callable[[], R]) -> T | C | R: ...
+@overload
+def first(one: _Async[T], /, *options: Callable[[], R]) -> T | R: ...
+@overload
+def first(one: Callable[[], R], other: _Async[T], /, *options: Callable[[], R]) -> T | R: ...
+@overload
+def first(one: Callable[[], R], other: Callable[[], R], third: _Async[T], /) -> T | R: ...
+@overload
+def first(*options: Callable[[], T]) -> T: ...
+def first(*options: Callable[[], Any]) -> Any:
     """Runs the functions concurrently, and returns the result of the first that finishes. The others are aborted.
 
         outcome = first(lambda: paid.wait(order.id), lambda: cancelled.wait(order.id))
 
     If the first to finish fails, its exception is raised. For a computed number of functions, write
-    `first(*(lambda id=id: paid.wait(id) for id in ids))`.
+    `first(*(lambda id=id: paid.wait(id) for id in ids))`. It awaits an async function, and the async call that a lambda
+    returns. Like every wait, `first` itself needs no `await`.
     """
     rehearsal.refuse_in_task("first()", _MOVE, is_local=True)
     return rehearsal.first(options)

@@ -410,7 +410,7 @@ def time_limit(limit: timedelta | datetime | None, late: Exception) -> Generator
         del clock.deadlines_s[depth:]
 
 
-def first(options: Sequence[Callable[[], R]]) -> R:
+def first(options: Sequence[Callable[[], object]]) -> Any:
     """The first option that does not wait wins. If all of them wait, the one with the shortest wait is run again."""
     if not options:
         raise ValueError(NO_OPTIONS)
@@ -419,11 +419,11 @@ def first(options: Sequence[Callable[[], R]]) -> R:
         before = set(children)
         try:
             with _setting(_is_probing, True):
-                return option()
+                return _finish(option())
         except _WouldWait as waiting:
             waits.append(waiting.args[0])
             children &= before
-    return options[waits.index(min(waits))]()
+    return _finish(options[waits.index(min(waits))]())
 
 
 # Tasks

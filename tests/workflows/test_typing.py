@@ -16,7 +16,7 @@ ORDERS = ROOT / "examples" / "orders"
 MISTAKES = """
 from orders import Order, Receipt, buy, charge, payment_given, release, ship
 
-from konik.sdk import Client, Request, interrupt, undo, workflow
+from konik.sdk import Client, Request, first, interrupt, task, undo, workflow
 from konik.testing import Cluster
 
 move = Request("move", str, reply=int)
@@ -60,6 +60,23 @@ async def total(client: Client) -> int:
     chosen = await client.start(count.options(id="one"))
     triggered = await (await client.start(count.every("0 8 * * *"))).trigger()
     return await started.result() + await chosen.result() + await triggered.result()
+
+
+@task
+async def think(question: str) -> float:
+    return 1.0
+
+
+@workflow
+async def raced(key: str) -> float | str:
+    print(first(lambda: think("a"), lambda: think("b")).hex(), first(count, count).bit_length())
+    print(first(lambda: payment_given.wait(key), lambda: payment_given.wait("b")).upper())
+    if key == "second":
+        return first(lambda: payment_given.wait(key), lambda: think("a"))
+    if key == "two":
+        return first(count, lambda: think("a"), lambda: payment_given.wait(key))
+    print(first(lambda: think("a"), lambda: payment_given.wait(key)).upper())  # it may be the number
+    return first(lambda: think("a"), lambda: payment_given.wait(key))
 
 
 def test() -> None:

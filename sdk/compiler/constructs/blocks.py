@@ -37,7 +37,7 @@ from konik.sdk.values.typedefs import masks_result
 @statement.register
 def _(node: ast.With | ast.AsyncWith, to: Translator) -> None:
     for item in node.items if isinstance(node, ast.With) else ():
-        if isinstance(call := item.context_expr, ast.Call) and concurrency.known(call.func, to) is asyncio.TaskGroup:
+        if isinstance(call := item.context_expr, ast.Call) and to.object_at(call.func) is asyncio.TaskGroup:
             raise to.refuse(call, "a TaskGroup needs `async with`. In a plain function, write `with parallel():`")
     _with(node.items, node.body, to)
 
@@ -133,6 +133,7 @@ def _interrupt(
     waits.define(event, event_node, to)
     replies, reply = isinstance(found.value, Request), getattr(event, "reply", NoneType)
     with concurrency.new_thread(f"interrupt-{event.name}", to, is_handler=True) as thread:
+        thread.rivals = [] if pauses else [thread]
         scope, body = functions.new_scope(context.scope.source, node, context.scope, thread), ir.Inlined()
         names.declare(scope.variable(parameters[0]), event.content, to)
         to.assign(scope.variable(parameters[0]), to.code(tasks.output(event.content, node, to), node))

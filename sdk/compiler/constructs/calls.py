@@ -222,14 +222,19 @@ def _check_await(called: Any, node: ast.Call, to: Translator) -> None:
     is_async = is_async or isinstance(called, Closure) and isinstance(called.tree, ast.AsyncFunctionDef)
     if is_async == (node is to.context.awaited):
         return
-    name = ast.unparse(node.func)
-    if is_async:
-        if isinstance(to.context.calls[-1].tree, ast.AsyncFunctionDef):
-            raise to.refuse(
-                node, f"{name} is async. Write `await {name}(…)`, or pass the call directly to asyncio.gather()"
-            )
-        raise to.refuse(node, f"{name} is async. Write `await {name}(…)`, and `async def` for the workflow")
-    raise to.refuse(node, f"{name} is not async, so it cannot be awaited. Call it without `await`")
+    # Unlike a coroutine, gather() belongs to the event loop that has called it, so a local run could not race it.
+    if node in to.context.raced and function is not asyncio.gather:
+        return
+    name, caller = ast.unparse(node.func), to.context.calls[-1].tree
+    if not is_async:
+        raise to.refuse(node, f"{name} is not async, so it cannot be awaited. Call it without `await`")
+    if isinstance(caller, ast.Lambda):
+        advice = " in an `async def` function, and use that instead of the lambda"
+    elif isinstance(caller, ast.FunctionDef):
+        advice = f", and `async def` for {caller.name if len(to.context.calls) > 1 else 'the workflow'}"
+    else:
+        advice = ", or pass the call directly to asyncio.gather()"
+    raise to.refuse(node, f"{name} is async. Write `await {name}(…)`{advice}")
 
 
 def _folded(called: Any, node: ast.Call, to: Translator) -> Known | None:

@@ -14,7 +14,7 @@ from inspect import Parameter, Signature, iscoroutinefunction
 
 from konik.api.pb.wf_spec_pb2 import ExitNode, Node
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.constructs import compensation, names, sharing
+from konik.sdk.compiler.constructs import bound_calls, compensation, names, sharing
 from konik.sdk.compiler.constructs.arguments import bind_syntax, keywords_of
 from konik.sdk.compiler.constructs.deadlines import awaited
 from konik.sdk.compiler.ir import Thread, Variable
@@ -90,9 +90,10 @@ def valued_branches(
     label: str,
     node: ast.AST,
     to: Translator,
-    gathered: Sequence[ast.expr] = (),
+    *,
+    is_asyncio: bool = False,
 ) -> tuple[ir.Step, list[Variable]]:
-    """Branches that each store a value in the parent thread. `gathered` are their coroutines, if they have any."""
+    """Branches that each store a value in the parent thread."""
     results = [to.temporary() for _ in values]
 
     def branch(result: Variable, value: Callable[[], Operand]) -> None:
@@ -100,12 +101,8 @@ def valued_branches(
         result.type = type_of(found)
 
     threads, branches = _branches([partial(branch, *each) for each in zip(results, values, strict=True)], to)
-    _check_sharing(branches, gathered, to)
+    sharing.check(branches, to, is_asyncio=is_asyncio)
     return group_step(threads, label, node, to), results
-
-
-def _check_sharing(branches: Sequence[sharing.Branch], gathered: Sequence[ast.expr], to: Translator) -> None:
-    sharing.refuse_late_arguments(gathered, branches, sharing.check(branches, to, may_assign=bool(gathered)))
 
 
 def gather(node: ast.Call, to: Translator) -> Operand:
@@ -124,20 +121,49 @@ def gather(node: ast.Call, to: Translator) -> Operand:
         return Computed(result)
 
     match node.args:
-        case [ast.Starred(value=ast.Name() as name)] if isinstance(stored := known(name, to), Coroutines):
-            return _gather_stored(stored, outcome, to)
-        case [ast.Starred(value=ast.ListComp() | ast.GeneratorExp() as each)]:
-            clause = each.generators[0]
-            conditions = (ast.Tuple([condition], ast.Load()) for condition in clause.ifs)  # They pass no name on.
-            gathered = [each.elt, *conditions]
-            return _collect(each, clause.iter, None, lambda: [outcome(each.elt)], "list", to, gathered)
         case []:
             return Computed(["list"], list)
-        case calls if any(isinstance(each, ast.Starred) for each in calls):
+        case [ast.Starred(value=ast.Name() as name)] if isinstance(stored := to.object_at(name), Coroutines):
+            return _gather_stored(stored, outcome, to)
+        case [ast.Starred(value=ast.ListComp() | ast.GeneratorExp() as each)]:
+            if not bound_calls.active_parts_of_item(each, to):
+                items = each.generators[0].iter
+                return _collect(each, items, None, lambda: [outcome(each.elt)], "list", to, is_asyncio=True)
+        case [bound_calls.Calls()]:
+            pass
+        case given if any(isinstance(each, ast.Starred | bound_calls.Calls) for each in given):
             raise to.refuse(node, "coroutines cannot be stored. Write `asyncio.gather(*(fetch(x) for x in items))`")
-        case calls:
-            _, results = valued_branches([partial(outcome, each) for each in calls], "gather", node, to, calls)
-            return Computed(["list", *results], generic(list, common(each.type for each in results)))
+        case _:
+            pass
+    to.require_thread()
+    binder = bound_calls.Binder(to)
+    calls = [binder.call(each) for each in node.args]
+    start = len(to.accesses)
+    if isinstance(calls[0], bound_calls.Calls):
+        found = _gather_items(calls[0], outcome, to)
+    else:
+        _, results = valued_branches([partial(outcome, each) for each in calls], "gather", node, to, is_asyncio=True)
+        found = Computed(["list", *results], generic(list, common(each.type for each in results)))
+    if binder.values and any(each.is_mutation for each in to.accesses[start:]):
+        to.has_shared_objects = True  # Two of the values may be one object.
+    return found
+
+
+def _gather_items(calls: bound_calls.Calls, outcome: Callable[[ast.expr], Operand], to: Translator) -> Operand:
+    """An item that a condition has left out still has a thread, so that the runs of earlier releases can move."""
+    row, target = (
+        ast.copy_location(ast.Name(f"%row-{len(to.threads)}", each), calls) for each in (ast.Load(), ast.Store())
+    )
+    is_kept = ast.copy_location(ast.Compare(row, [ast.IsNot()], [ast.copy_location(ast.Constant(None), row)]), row)
+    clause = ast.comprehension(target, calls.rows, [is_kept] if calls.has_gaps else [], 0)
+
+    def element() -> list[Operand]:
+        to.context.scope.bindings.update(calls.binder.own)
+        calls.binder.restore([["item", to.value(column), to.value(row)] for column in calls.columns])
+        return [outcome(calls.call)]
+
+    comprehension = ast.copy_location(ast.ListComp(calls.call, [clause]), calls)
+    return _collect(comprehension, calls.rows, None, element, "list", to, is_asyncio=True)
 
 
 @dataclass(frozen=True)
@@ -149,12 +175,6 @@ class Coroutines:
     """A list with one tuple for each call."""
 
 
-def known(node: ast.expr, to: Translator) -> object:
-    """Returns the object that a constant's name stands for, or None."""
-    found = to.constant_at(node)
-    return None if found is None else found.value
-
-
 def coroutines(node: ast.expr, to: Translator) -> Known | None:
     """Translates a list comprehension that calls an async function without awaiting it. None for other syntax."""
     if not isinstance(node, ast.ListComp) or not isinstance(call := node.elt, ast.Call):
@@ -164,7 +184,7 @@ def coroutines(node: ast.expr, to: Translator) -> Known | None:
         root = root.func if isinstance(root, ast.Call) else root.value
     if isinstance(root, ast.Name) and root.id in bindings_of(each.target for each in node.generators):
         return None  # the comprehension's own variables have no value at compile time
-    called = known(call.func, to)
+    called = to.object_at(call.func)
     if not iscoroutinefunction(getattr(called, "function", called)):
         return None
     if any(isinstance(each, ast.Starred) for each in call.args):
@@ -188,7 +208,7 @@ def _gather_stored(stored: Coroutines, outcome: Callable[[ast.expr], Operand], t
     scope = Scope(outer.source, Counter(["_calls"]), outer, prefix="%", names={"_calls": stored.arguments})
     with to.within(scope=scope):
         items, call = comprehension.generators[0].iter, comprehension.elt
-        return _collect(comprehension, items, None, lambda: [outcome(call)], "list", to, [call])
+        return _collect(comprehension, items, None, lambda: [outcome(call)], "list", to, is_asyncio=True)
 
 
 # A branch for each item
@@ -196,7 +216,7 @@ def _gather_stored(stored: Coroutines, outcome: Callable[[ast.expr], Operand], t
 
 def is_parallel(node: ast.expr, to: Translator) -> bool:
     """Whether the expression is a call of `parallel`."""
-    return isinstance(node, ast.Call) and known(node.func, to) is primitives.parallel
+    return isinstance(node, ast.Call) and to.object_at(node.func) is primitives.parallel
 
 
 @contextmanager
@@ -206,7 +226,8 @@ def _fan_out(
     limit: ast.expr | None,
     bindings: Counter[str],
     to: Translator,
-    gathered: Sequence[ast.expr] = (),
+    *,
+    is_asyncio: bool = False,
 ) -> Generator[Variable]:
     """Translates the body of a thread that runs once for each item. Gives the variable with the list of items."""
     to.require_thread()
@@ -224,9 +245,9 @@ def _fan_out(
             to.emit(["assign", own := names.loop_target(target, iterable, item, to), item])
             yield listed
     is_distinct = class_of(type_of(iterable)) in (dict, set, frozenset, range)
-    own_item = own if is_distinct and isinstance(target, ast.Name) and bindings[target.id] == 1 else None
+    thread.own_item = own if is_distinct and isinstance(target, ast.Name) and bindings[target.id] == 1 else None
     accesses = [each for each in sharing.accesses_since(start, thread, to) if each.variable is not listed]
-    _check_sharing([sharing.Branch(thread, accesses, True, own_item)], gathered, to)
+    sharing.check([sharing.Branch(thread, accesses, is_repeated=True)], to, is_asyncio=is_asyncio)
     group = Node()
     group.start_multiple_threads.thread_spec_name = thread.name
     step = to.step("parallel", group, items)
@@ -277,21 +298,17 @@ def _collect(
     element: Callable[[], list[Operand]],
     kind: str,
     to: Translator,
-    gathered: Sequence[ast.expr] = (),
+    *,
+    is_asyncio: bool = False,
 ) -> Operand:
     """Each thread writes its own place in a list, so the results keep the order of the items."""
     clause, *others = node.generators
     if others:
-        raise to.refuse(node, "a concurrent comprehension has one `for`. Build the list of items first")
+        raise to.refuse(node, bound_calls.ONE_FOR)
     results, outer, is_wrapped = to.temporary(), to.context.block, bool(clause.ifs) or kind == "dict"
-    with _fan_out(clause.target, items, limit, bindings_of([clause.target]), to, gathered) as listed:
+    with _fan_out(clause.target, items, limit, bindings_of([clause.target]), to, is_asyncio=is_asyncio) as listed:
         outer.append(["assign", results, ["binary", "*", ["list", None], ir.call("len", listed)]])
-        block = to.context.block
-        for condition in clause.ifs:
-            with to.within(block=block):
-                to.emit(branch := ir.If(to.value(condition), []))
-            block = branch.then
-        with to.within(block=block):
+        with to.within(block=bound_calls.conditional_block(clause.ifs, to)):
             found = element()
             codes = [to.code(each, node) for each in found]
             to.masking.on_assignment(results, codes)

@@ -10,8 +10,10 @@ import inspect
 from collections.abc import Generator
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
+from typing import cast
 
 from konik.sdk.compiler import ir
+from konik.sdk.compiler.constructs import bound_calls
 from konik.sdk.compiler.constructs.arguments import bind_syntax
 from konik.sdk.compiler.ir import Code, Variable
 from konik.sdk.compiler.operands import Computed, Known, Operand, is_none, type_of
@@ -72,6 +74,10 @@ def cleanup_after(caught: Variable, to: Translator) -> Generator[None]:
 
 
 def wait_for(node: ast.Call, to: Translator) -> Operand:
+    """Python evaluates the arguments in their order, and before the time limit begins."""
+    parts = list(bound_calls.active_parts(node, to))
+    if len(parts) > 1 or any(isinstance(each, ast.Call | ast.NamedExpr) for part in parts for each in ast.walk(part)):
+        node = cast(ast.Call, bound_calls.Binder(to).call(node))
     given = bind_syntax(inspect.signature(asyncio.wait_for), node, to)
     result = to.temporary()
     with time_limit(expression(given["timeout"], to), node, to):

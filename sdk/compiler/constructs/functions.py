@@ -195,7 +195,9 @@ def _inline_expression(
         else:
             scope.variable(name).type = type_of(operand)
             assignments.append(to.let(scope.variable(name), to.code(operand, node)))
-    with to.collecting(scope=scope, calls=(*to.context.calls, Activation(closure.tree)), awaited=None) as steps:
+    calls = (*to.context.calls, Activation(closure.tree))
+    is_raced = node in to.context.raced and not isinstance(closure.tree, ast.AsyncFunctionDef)
+    with to.collecting(scope=scope, calls=calls, awaited=None, raced=_alternatives(value) if is_raced else ()) as steps:
         found = expression(value, to)
     if steps:
         to.store_locals(scope)
@@ -203,6 +205,10 @@ def _inline_expression(
     if steps or not assignments:
         return found
     return Computed(ir.last_of(*assignments, to.code(found, value)), type_of(found))
+
+
+def _alternatives(value: ast.expr) -> tuple[ast.expr, ...]:
+    return (*_alternatives(value.body), *_alternatives(value.orelse)) if isinstance(value, ast.IfExp) else (value,)
 
 
 def _signature(closure: Closure, to: Translator) -> inspect.Signature:

@@ -58,8 +58,8 @@ _Values = dict[tuple[str, ir.Thread | None], _Value]
 """By the name and the thread of each variable."""
 
 
-def writes_of(thread: ir.Thread, own_item: Variable | None, shared: Container[Variable], to: Translator) -> list[Write]:
-    flow = _Flow(shared, own_item, to)
+def writes_of(thread: ir.Thread, shared: Container[Variable], to: Translator) -> list[Write]:
+    flow = _Flow(shared, thread.own_item, to)
     flow.run(thread.body)
     return flow.writes
 

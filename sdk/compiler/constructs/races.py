@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Any, cast
 
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.constructs import concurrency, sharing
+from konik.sdk.compiler.constructs import bound_calls, concurrency, sharing
 from konik.sdk.compiler.constructs.arguments import keywords_of
 from konik.sdk.compiler.ir import Code, Variable
 from konik.sdk.compiler.operands import Closure, Computed, Known, Operand, Scope, type_of
@@ -47,7 +47,7 @@ def first(node: ast.Call, to: Translator) -> Operand:
     with to.within(is_racing=True):
         if any(isinstance(each, Functions) for each in options):
             return _computed_race(options, node, to)
-        values = [functools.partial(expression, cast(ast.Call, each), to) for each in options]
+        values = [functools.partial(_raced, cast(ast.Call, each), to) for each in options]
         step, results = concurrency.valued_branches(values, "first", node, to)
     step.node.start_multiple_threads.group.first = True
     winner = to.local()
@@ -57,6 +57,11 @@ def first(node: ast.Call, to: Translator) -> Operand:
     return Computed(ir.last_of(to.let(winner, ["output", "int"]), chosen), common(each.type for each in results))
 
 
+def _raced(call: ast.Call, to: Translator) -> Operand:
+    with to.within(raced=(call,)):
+        return expression(call, to)
+
+
 def _options(node: ast.expr, race: ast.Call, to: Translator) -> Iterator[ast.Call | Functions]:
     """Yields the call of each function that one argument stands for."""
     match node:
@@ -64,7 +69,7 @@ def _options(node: ast.expr, race: ast.Call, to: Translator) -> Iterator[ast.Cal
             for each in items:
                 yield from _options(each, race, to)
         case ast.Starred(value=items):
-            known = concurrency.known(items, to)
+            known = to.object_at(items)
             if isinstance(known, list | tuple):
                 indexes = (ast.copy_location(ast.Constant(each), node) for each in range(len(cast(Any, known))))
                 yield from (_call(ast.copy_location(ast.Subscript(items, each, ast.Load()), node)) for each in indexes)
@@ -77,9 +82,11 @@ def _options(node: ast.expr, race: ast.Call, to: Translator) -> Iterator[ast.Cal
         case ast.Call() if _is_function(node, to):
             yield _functions(node, [], to)
         case ast.Call():
-            raise to.refuse(race, _FUNCTIONS)
+            raise to.refuse(race, f"first() takes functions. Write `first(lambda: {ast.unparse(node)}, …)`")
+        case ast.Await(value=call):
+            raise to.refuse(race, f"first() awaits the call itself. Write `first(lambda: {ast.unparse(call)}, …)`")
         case _:
-            yield _call(node)
+            yield _call(bound_calls.Binder(to).function(node))
 
 
 def _call(function: ast.expr) -> ast.Call:
@@ -96,7 +103,7 @@ def stored(node: ast.expr, to: Translator) -> Known | None:
 def _is_function(node: ast.expr, to: Translator) -> bool:
     if isinstance(node, ast.Call) and isinstance(node.func, ast.Name | ast.Attribute):
         is_named_so = ast.unparse(node.func).rpartition(".")[2] == "partial"
-        return is_named_so and bool(node.args) and concurrency.known(node.func, to) is functools.partial
+        return is_named_so and bool(node.args) and to.object_at(node.func) is functools.partial
     return isinstance(node, ast.Lambda)
 
 
@@ -109,7 +116,7 @@ def _functions(node: ast.expr, clauses: list[ast.comprehension], to: Translator)
         return None if _names_in(part) & own else to.constant_at(part)
 
     if isinstance(node, ast.Lambda):
-        name, (function, arguments) = "<lambda>", _lambda(node, set(own), to)
+        name, (function, arguments) = "<lambda>", _lambda(node, frozenset(own), to)
     else:
         assert isinstance(node, ast.Call)
         name, found = ast.unparse(node.args[0]), constant(node.args[0])
@@ -136,14 +143,14 @@ def _functions(node: ast.expr, clauses: list[ast.comprehension], to: Translator)
     return Functions(call, constants, list(bound), values)
 
 
-def _lambda(node: ast.Lambda, own: set[str], to: Translator) -> tuple[Known, Arguments]:
+def _lambda(node: ast.Lambda, own: frozenset[str], to: Translator) -> tuple[Known, Arguments]:
     """Returns the lambda without its defaults, and those as its arguments. `own` are the comprehension's names."""
     given = node.args
     defaults = [(None, each) for each in given.defaults]
     keywords = [(name.arg, each) for name, each in zip(given.kwonlyargs, given.kw_defaults, strict=True) if each]
     if len(defaults) + len(keywords) != len(parameters_of(node)):
         raise to.refuse(node, "first() passes no arguments, so each parameter of this lambda needs a default")
-    if late := min(_names_in(node.body) & own - set(parameters_of(node)), default=None):
+    if late := bound_calls.late_name(node, own):
         message = f"in Python, all these lambdas would see the last {late!r}. Write `lambda {late}={late}: …`"
         raise to.refuse(node, message)
     bare = ast.arguments(given.posonlyargs, given.args, None, given.kwonlyargs, [None] * len(keywords), None, [])
@@ -169,7 +176,7 @@ def _computed_race(options: Sequence[ast.Call | Functions], node: ast.Call, to: 
         first_index, start = to.temporary(), len(to.accesses)
         to.emit(["assign", first_index, ir.call("sum", ["tuple", *counts[:index]])])  # A length passes no mask on.
         with concurrency.new_thread(concurrency.next_name(to), to) as thread:
-            found = _item(option, first_index, to) if isinstance(option, Functions) else expression(option, to)
+            found = _item(option, first_index, to) if isinstance(option, Functions) else _raced(option, to)
             to.masking.on_assignment(results, code := to.code(found, node))
             to.emit(["assign", ["item", results, ["index"]], code])
         own = option.values if isinstance(option, Functions) else None
@@ -194,4 +201,4 @@ def _item(functions: Functions, first_index: Variable, to: Translator) -> Operan
         names[name] = variable = to.temporary(item_of(element_of(functions.values.type), index))
         to.assign(variable, ["item", row, index])
     with to.within(scope=Scope(to.context.scope.source, Counter(list(names)), names=names)):
-        return expression(functions.call, to)
+        return _raced(functions.call, to)

@@ -13,7 +13,7 @@ _NOT_DATA = "is neither a dataclass, a model nor an enum, so a run cannot hold i
 _PATTERN = "uses a regular expression, which a workflow cannot meter. Use string methods, or move it into a @task"
 _SECRET = "would keep its secret in the run's history. Use uuid4(), or move it into a @task"
 _NOW = "depends on the machine's time zone. Write datetime.now(UTC)"
-_CONCURRENT = "is not supported. Write `await asyncio.gather(a(), b())`, or use parallel()"
+_CONCURRENT = "is not supported. Write `await asyncio.gather(a(), b())`, or `first(lambda: a(), lambda: b())`"
 _DEFINITION = "is a definition. Write it at the top level of the module"
 _REFLECTION = "is not supported. Name the attribute, or keep the values in a dict"
 _VALIDATES = "runs pydantic's validation, which a workflow cannot. Call the class with keywords, or build it in a @task"
@@ -63,7 +63,7 @@ _BY_NAME = {
     "datetime.utcnow": _NOW,
     "datetime.today": f"{_NOW}.date()",
     "os.getenv": "would be read at compile time. Read it into a constant of the module, or in a @task",
-    "asyncio.wait": "is not supported. Use first() for the first result, or asyncio.gather() for all",
+    "asyncio.wait": "is not supported. Write `first(lambda: a(), lambda: b())`, or `await asyncio.gather(a(), b())`",
     **dict.fromkeys(("asyncio.timeout", "asyncio.TaskGroup"), "must stand in an `async with` statement"),
     "itertools.count": "is not supported. Write `while True:` with a counter",
     **dict.fromkeys(("konik.Event", "konik.WorkflowEvent", "konik.Limit", "konik.Rate"), _DEFINITION),

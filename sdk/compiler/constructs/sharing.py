@@ -1,7 +1,8 @@
 """The variables that concurrent branches share.
 
 Branches take turns at their steps, as asyncio tasks do at `await`, so `done += 1`, `append` and `d[key] = …` need no
-lock. Code that could only lose an update, or that reads like a sequence, is refused.
+lock. Code that could only lose an update, or that reads like a sequence, is refused. `write_guards.py` covers the
+objects that branches share under other names.
 """
 
 import ast
@@ -23,8 +24,6 @@ class Branch(NamedTuple):
     accesses: list[Access]
     is_repeated: bool = False
     """Whether several threads run this code at once."""
-    own_item: Variable | None = None
-    """A variable that has another value in each of those threads."""
 
 
 def accesses_since(start: int, thread: Thread, to: Translator) -> list[Access]:
@@ -38,13 +37,15 @@ def on_augmented_assignment(start: int, has_step: bool, to: Translator) -> None:
     to.accesses[start:] = [each._replace(is_augmented=True, spans_step=has_step) for each in to.accesses[start:]]
 
 
-def check(branches: Sequence[Branch], to: Translator, *, may_assign: bool = False) -> set[Variable]:
+def check(branches: Sequence[Branch], to: Translator, *, is_asyncio: bool = False) -> set[Variable]:
     """Returns the variables that one branch changes and another one uses.
 
-    With `may_assign`, that includes `name = …`. It is for asyncio's own constructs, which interleave in Python too.
+    For asyncio's own constructs, which interleave in Python too, that includes `name = …`.
     """
     users, changers = defaultdict[Variable, set[int]](set), defaultdict[Variable, set[int]](set)
     for index, branch in enumerate(branches):
+        branch.thread.is_asyncio = is_asyncio
+        branch.thread.rivals = [each.thread for each in branches if each is not branch or each.is_repeated]
         for each in branch.accesses:
             users[each.variable].add(index)
             changers[each.variable].update([index] if each.is_change else ())
@@ -53,7 +54,7 @@ def check(branches: Sequence[Branch], to: Translator, *, may_assign: bool = Fals
         for variable, indexes in changers.items()
         if any(branches[index].is_repeated or users[variable] - {index} for index in indexes)
     }
-    if not may_assign:
+    if not is_asyncio:
         _refuse_assignments(branches)
     for each in (each for branch in branches for each in branch.accesses):
         if each.is_change and each.spans_step and each.variable in shared:
@@ -62,7 +63,7 @@ def check(branches: Sequence[Branch], to: Translator, *, may_assign: bool = Fals
                 f"this reads {_name(each)!r} before its step, so it would overwrite what other branches change "
                 "meanwhile. Assign the step's result to a name first",
             )
-    if shared and not may_assign:
+    if shared and not is_asyncio:
         _refuse_lost_updates(branches, shared, to)
     if shared:
         to.needs.add("changing a variable from concurrent branches")
@@ -85,7 +86,7 @@ def _refuse_assignments(branches: Sequence[Branch]) -> None:
 
 
 def _refuse_lost_updates(branches: Sequence[Branch], shared: set[Variable], to: Translator) -> None:
-    writes = [lost_updates.writes_of(each.thread, each.own_item, shared, to) for each in branches]
+    writes = [lost_updates.writes_of(each.thread, shared, to) for each in branches]
     for index, branch in enumerate(branches):
         others = {each for n, found in enumerate(writes) if n != index or branch.is_repeated for each in found}
         for write in writes[index]:
@@ -124,24 +125,6 @@ def refuse_sequences(statements: Sequence[ast.stmt], branches: Sequence[Branch],
                 raise _depends_on_timing(each)
 
 
-def refuse_late_arguments(calls: Sequence[ast.expr], branches: Sequence[Branch], shared: set[Variable]) -> None:
-    """Python evaluates these expressions before any coroutine starts, and a run does in the coroutine's own branch.
-
-    A name that is only passed on has the same object at both times, unless a branch assigns it.
-    """
-    accesses = [each for branch in branches for each in branch.accesses if each.variable in shared]
-    assigned = {each.variable for each in accesses if each.is_change and not each.is_mutation}
-    evaluated, passed = set(_evaluated(calls)), {each for call in calls for each in _passed(call)}
-    for each in accesses:
-        if each.node in evaluated and isinstance(each.node, ast.Name):
-            if each.variable in assigned or each.node not in passed:
-                raise each.source.error(
-                    each.node,
-                    f"the gathered calls change {_name(each)!r}, and Python would read it before they start. "
-                    "Assign this value to a name before gather(), or read it inside the coroutine",
-                )
-
-
 def _evaluated(nodes: Iterable[ast.AST]) -> Iterator[ast.AST]:
     """Yields the nodes and their parts, apart from those of lambdas."""
     pending = list(nodes)
@@ -149,15 +132,6 @@ def _evaluated(nodes: Iterable[ast.AST]) -> Iterator[ast.AST]:
         if not isinstance(node := pending.pop(), ast.Lambda):
             yield node
             pending += ast.iter_child_nodes(node)
-
-
-def _passed(call: ast.expr) -> Iterator[ast.expr]:
-    """Yields the receiver and the arguments of a call, and those of the coroutine in `wait_for(call, …)`."""
-    if isinstance(call, ast.Call):
-        yield from [call.func.value] if isinstance(call.func, ast.Attribute) else ()
-        yield from (*call.args, *(each.value for each in call.keywords))
-        if ast.unparse(call.func).endswith("wait_for") and call.args:
-            yield from _passed(call.args[0])
 
 
 def _depends_on_timing(access: Access) -> Exception:

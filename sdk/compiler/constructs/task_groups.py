@@ -7,7 +7,6 @@ The block itself is a thread of such a group too, because Python also wraps its 
 """
 
 import ast
-import asyncio
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -15,12 +14,12 @@ from typing import Any
 
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.sdk.compiler import effects, ir
-from konik.sdk.compiler.constructs import concurrency, sharing
+from konik.sdk.compiler.constructs import bound_calls, concurrency, sharing
 from konik.sdk.compiler.constructs.arguments import keywords_of
 from konik.sdk.compiler.constructs.deadlines import awaited
 from konik.sdk.compiler.ir import Code, Thread, Variable
 from konik.sdk.compiler.operands import Computed, Known, Operand, Scope
-from konik.sdk.compiler.translator import Context, Translator
+from konik.sdk.compiler.translator import Context, Translator, expression
 
 _SITE, _OUTCOME, _FIRST_VALUE = range(3)
 """The places in the tuple that stands for one call of `create_task`."""
@@ -46,9 +45,8 @@ class Task:
 class _Site:
     """One `create_task` in the source."""
 
-    call: ast.Call
-    """The coroutine's call, with a name in place of each value that `create_task` has evaluated."""
-    operands: dict[str, Operand]
+    call: ast.expr
+    binder: bound_calls.Binder
     task: Variable
     listing: Code
     """The statement that adds the call to the group's list."""
@@ -70,48 +68,17 @@ class TaskGroup:
         keywords = keywords_of(node, to)
         if len(node.args) != 1 or not isinstance(node.args[0], ast.Call) or keywords.keys() - {"name"}:
             raise to.refuse(node, "create_task() takes the call itself, and optionally a name: create_task(fetch(url))")
-        parts: dict[str, ast.expr] = {}
-        call = _template(node.args[0], parts, to)
-        found = to.operands([*parts.values(), *keywords.values()])
-        operands = {name: to.save(each) for name, each in zip(parts, found, strict=False)}
-        for name in found[len(parts) :]:
-            to.discard(name)
+        binder = bound_calls.Binder(to, saves_names=True)
+        call = binder.call(node.args[0])
+        for name in keywords.values():
+            to.discard(expression(name, to))
         task = to.temporary(Task)
         to.assign(task, ["new", to.class_id(Task, node), {"_outcome": ["list"]}])
-        values = (each.code for each in operands.values() if isinstance(each, Computed))
+        values = (each.code for each in binder.values)
         entry = ["tuple", len(self.sites), ["attribute", task, "_outcome"], *values]
         to.emit(listing := ["do", ir.method(self.calls, "append", entry)])
-        self.sites.append(_Site(call, operands, task, listing, to.context))
+        self.sites.append(_Site(call, binder, task, listing, to.context))
         return Computed(task, Task)
-
-
-def _template(call: ast.Call, parts: dict[str, ast.expr], to: Translator) -> ast.Call:
-    """Returns the call with names for its parts, and adds those to `parts` in the order of their evaluation."""
-
-    def named(part: ast.expr) -> ast.expr:
-        name = ast.unparse(part)  # Refusals quote it.
-        while name in parts:
-            name += " "
-        parts[name] = part
-        return ast.copy_location(ast.Name(name, ast.Load()), part)
-
-    function: ast.expr
-    match call.func:
-        case ast.Call(func=ast.Attribute(attr="options")) as configured:
-            function = _template(configured, parts, to)
-        case ast.Attribute(value=owner, attr=name) if to.constant_at(call.func) is None:
-            function = ast.Attribute(named(owner), name, ast.Load())
-        case ast.Subscript(value=table, slice=key):
-            function = ast.Subscript(named(table), named(key), ast.Load())
-        case _:
-            function = named(call.func)
-    is_waited_for = concurrency.known(call.func, to) is asyncio.wait_for
-    arguments = [
-        _template(each, parts, to) if is_waited_for and not index and isinstance(each, ast.Call) else named(each)
-        for index, each in enumerate(call.args)
-    ]
-    keywords = [ast.copy_location(ast.keyword(name, named(each)), each) for name, each in keywords_of(call, to).items()]
-    return ast.copy_location(ast.Call(ast.copy_location(function, call.func), arguments, keywords), call)
 
 
 def block(item: ast.withitem, translate_body: Callable[[], None], to: Translator) -> None:
@@ -176,7 +143,7 @@ def _run_tasks(group: TaskGroup, node: ast.Call, to: Translator) -> None:
             selection.body += body if is_last else [context.place, ir.If(is_this, [*body, ir.Return(selection)])]
             branches.append(sharing.Branch(thread, sharing.accesses_since(start, thread, to), is_repeated=True))
         to.emit(selection)
-    sharing.check(branches, to, may_assign=True)
+    sharing.check(branches, to, is_asyncio=True)
     start_node = Node()
     start_node.start_multiple_threads.thread_spec_name = thread.name
     start_node.start_multiple_threads.group.is_task_group = True
@@ -185,14 +152,9 @@ def _run_tasks(group: TaskGroup, node: ast.Call, to: Translator) -> None:
 
 
 def _run_task(site: _Site, entry: Variable, group: TaskGroup, to: Translator) -> None:
-    """Masks flow past the group's list, so that the masked argument of one task does not mask all others."""
-    names: dict[str, Variable | Known] = {name: x for name, x in site.operands.items() if isinstance(x, Known)}
-    computed = ((name, each) for name, each in site.operands.items() if isinstance(each, Computed))
-    for index, (name, operand) in enumerate(computed, _FIRST_VALUE):
-        names[name] = variable = to.temporary(operand.type)
-        to.emit(["assign", to.bind(variable, operand.code), ["item", entry, index]])
+    site.binder.restore([["item", entry, _FIRST_VALUE + index] for index in range(len(site.binder.values))])
     source, threads = site.context.scope.source, len(to.threads)
-    with to.within(scope=Scope(source, Counter(list(names)), names=names)):
+    with to.within(scope=Scope(source, Counter())):
         result = to.code(awaited(site.call, to), site.call)
     to.masking.on_assignment(site.task, result)
     to.emit(["do", ir.method(["item", entry, _OUTCOME], "append", result)])

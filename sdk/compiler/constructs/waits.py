@@ -63,20 +63,21 @@ def asyncio_sleep(node: ast.Call, to: Translator) -> Operand:
     given = _bound(asyncio.sleep, node, to)
     result = to.save(given["result"])
     is_yield = given["delay"] == Known(0) and to.has_shared_objects and to.require_thread().parent is not None
-    _sleep(Known(_YIELD_S) if is_yield else given["delay"], node, to)
+    _sleep(Known(_YIELD_S) if is_yield else given["delay"], node, to).is_asyncio_sleep = True
     return result
 
 
-def _sleep(time: Operand, node: ast.AST, to: Translator) -> None:
+def _sleep(time: Operand, node: ast.AST, to: Translator) -> ir.Step:
     duration = time.value if isinstance(time, Known) else None
     seconds = duration.total_seconds() if isinstance(duration, timedelta) else duration
     if isinstance(seconds, int | float) and seconds >= 0 and float(seconds).is_integer():
         step = to.step("sleep", Node(sleep=SleepNode()), node)
         step.node.sleep.raw_seconds.literal_value.int = int(seconds)
-        return
+        return step
     end = to.save(Computed(due(time, node, to)))  # the engine reads it again while the thread sleeps
     step = to.step("sleep", Node(sleep=SleepNode()), node)
     to.argument(step, step.node.sleep.timestamp, to.code(end, node), "datetime")
+    return step
 
 
 def wait_until(node: ast.Call, to: Translator) -> Operand:

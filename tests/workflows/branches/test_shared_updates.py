@@ -115,14 +115,11 @@ def test_a_branch_waits_for_the_updates_of_others_also_after_a_migration():
     assert run.result == ["first", "second", "new"]
 
 
-GATHERED = "seen = []\nasync def add(n):\n  seen.append(n)\n"
 REFUSED = [
     ("total = 0\nfor n in parallel([1]):\n  total += double(n)", "total", "Assign the step's result to a name first"),
     ("sums = {}\nfor n in parallel([1]):\n  sums[0] += double(n)", "sums[0]", "reads 'sums' before its step"),
     ("last = 0\nfor n in parallel([1]):\n  last = double(n)", "last", "Collect the results with"),
     ("ns = []\nwith parallel():\n  ns.append(double(1))\n  double(len(ns))", "ns", "would depend on timing"),
-    (GATHERED + "await asyncio.gather(add(1), add(len(seen)))", "seen", "would read it before they start"),
-    (GATHERED + "await asyncio.gather(*(add(n) for n in [1] if seen))", "seen", "would read it before they start"),
 ]
 
 

@@ -91,6 +91,8 @@ LINKS = {
     "error of a branch": (
         "try:\n    with parallel():\n        int(IN)\n        pause()\nexcept ValueError as e: OUT = str(e)"
     ),
+    "gathered argument": "async def f_N(x):\n    return x\nOUT = (await asyncio.gather(f_N(IN + '')))[0]",
+    "gathered item": "async def f_N(x):\n    return x\nOUT, = await asyncio.gather(*(f_N(x + '') for x in [IN] if x))",
     "gather": "async def f_N():\n    int(IN)\nOUT = str((await asyncio.gather(f_N(), return_exceptions=True))[0])",
     "error of a handler": "given = IN\ntry: never.wait('poke me')\nexcept ValueError as e: OUT = str(e)",
 }

@@ -1,0 +1,348 @@
+"""Finds the writes whose value may have been computed from the same field or item before a step.
+
+`constructs/lost_updates.py` refuses such a write if its variable shows that branches share the object. Through an
+alias, only the run can tell. So this module gives candidates, and `write_guards.py` has the run check them.
+"""
+
+import json
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from konik.sdk.compiler import effects, ir
+from konik.sdk.compiler.ir import Block, Code, Thread, Variable
+from konik.sdk.compiler.translator import Translator
+
+_PATH_LENGTH_MAX = 8
+_PATHS_MAX = 32
+"""Of one value. Each `node = node.next` under a condition would double them."""
+
+
+@dataclass(frozen=True)
+class Part:
+    """One link of a path. Its kind is `root`, `attribute` or `item`."""
+
+    kind: str
+    text: str
+    code: Code = field(compare=False)
+
+
+Path = tuple[Part, ...]
+"""An expression that can be evaluated again: a variable, and the attributes and keys that follow it."""
+
+
+@dataclass(frozen=True)
+class Site:
+    """A statement of a thread. Code in a function of the module counts as the statement that calls it."""
+
+    number: int
+    statement: Any = field(compare=False)
+    block: Block = field(compare=False)
+    thread: Thread = field(compare=False)
+
+
+class Read(NamedTuple):
+    site: Site
+    path: Path
+    aliases: frozenset[Path] = frozenset()
+    """If the code has looked inside the object, the paths by which that is known."""
+    is_stale: bool = False
+    """Whether a step has followed."""
+
+
+class Write(NamedTuple):
+    site: Site
+    path: Path
+    aliases: frozenset[Path]
+    reads: frozenset[Read]
+    """Those from which the written value is computed."""
+
+
+class _Value(NamedTuple):
+    path: Path = ()
+    """Empty unless an expression gives this value during the current statement."""
+    aliases: frozenset[Path] = frozenset()
+    reads: frozenset[Read] = frozenset()
+
+    def joined(self, other: "_Value") -> "_Value":
+        aliases = self.aliases | other.aliases if len(self.aliases) < _PATHS_MAX else self.aliases
+        return _Value(self.path if self.path == other.path else (), aliases, self.reads | other.reads)
+
+    def after_step(self) -> "_Value":
+        return _Value((), self.aliases, frozenset(each._replace(is_stale=True) for each in self.reads))
+
+
+_Values = dict[tuple[str, Thread | None], _Value]
+
+
+def code_of(path: Path) -> Code:
+    return path[0].code if len(path) == 1 else [path[-1].kind, code_of(path[:-1]), path[-1].code]
+
+
+def _part(kind: str, code: Code) -> Part:
+    return Part(kind, json.dumps(code, default=lambda variable: ["var", variable.name]), code)
+
+
+WHOLE = _part("item", ["slice", None, None, None])
+
+
+class Flow:
+    """Follows values through the threads of a translated workflow. It does not follow conditions."""
+
+    def __init__(self, to: Translator) -> None:
+        self.writes: list[Write] = []
+        self.changes: dict[Site, set[Part | None]] = {}
+        """The fields and items that each statement can change. None stands for any item."""
+        self._to, self._output = to, _Value()
+        self._sites: dict[int, Site] = {}
+        self._values: _Values = {}
+        self._exposed: set[Path] = set()
+        """The object of any other variable has no alias so far."""
+        self._exits: list[_Values] = []
+        """The values at each `return` of the inlined functions that have not finished."""
+        self._results: dict[str, list[_Value]] = {}
+        """What the functions of the module return that are being followed, outermost first."""
+        for thread in to.threads:
+            if thread.parent is None or thread.is_handler:
+                self._values, self._output = {}, _Value()
+                self._run(thread.body, thread)
+
+    def _run(self, block: Block, thread: Thread) -> None:
+        for statement in block:
+            # A round of a loop sees the values of the one before it.
+            for _ in range(2 if isinstance(statement, ir.For | ir.While) else 1):
+                if not self._results:
+                    self._site = self._sites.setdefault(id(statement), Site(len(self._sites), statement, block, thread))
+                self._statement(statement, thread)
+
+    def _statement(self, statement: object, thread: Thread) -> None:
+        match statement:
+            case ir.Step():
+                self._step(statement, thread)
+            case ir.Inlined():
+                start = len(self._exits)
+                self._run(statement.body, thread)
+                self._join(self._exits[start:])
+                del self._exits[start:]
+                return
+            case ir.Return():
+                self._exits.append(dict(self._values))
+            case ir.For():
+                self._assign(statement.target, self._computed([statement.iterable]))
+            case _:
+                self._computed(ir.expressions_of(statement))
+        for block in ir.blocks_of(statement):
+            skipped = dict(self._values)
+            self._run(block, thread)
+            self._join([skipped])
+
+    def _join(self, alternatives: Sequence[_Values]) -> None:
+        for name, value in (each for values in alternatives for each in values.items()):
+            if self._values.setdefault(name, value) is not value:
+                self._values[name] = value.joined(self._values[name])
+
+    def _step(self, step: ir.Step, thread: Thread) -> None:
+        # Coroutines take turns at `asyncio.sleep` in Python too, so what they lose there is Python's result.
+        if step.is_asyncio_sleep and thread.is_asyncio:
+            return
+        given, started = self._computed(ir.expressions_of(step)), step.node.start_multiple_threads
+        self._values = {name: value.after_step() for name, value in self._values.items()}
+        for each in self._to.threads:
+            if each.name in (started.thread_spec_name, *started.group.branches):
+                self._run(each.body, each)
+        if not step.node.HasField("wait_for_child_wf"):  # The step before it has given the child its arguments.
+            self._output = given.after_step()
+
+    # Expressions
+
+    def _computed(self, codes: Iterable[Code]) -> _Value:
+        return _Value(reads=frozenset(read for code in codes for read in self._used(self._value(code))))
+
+    def _used(self, value: _Value) -> frozenset[Read]:
+        return (
+            value.reads | {Read(self._site, value.path, value.aliases)} if value.path and value.aliases else value.reads
+        )
+
+    def _value(self, code: Code) -> _Value:
+        match code:
+            case Variable():
+                found, path = self._values.get((code.name, code.thread), _Value()), (_part("root", code),)
+                return _Value(path, found.aliases | {path}, found.reads) if code.thread else found
+            case ir.Sensitivity():
+                return self._value(code.code)
+            case ir.Constant():
+                return _Value()
+            case ["output", _]:
+                return self._output
+            case ["assign" | "let", target, given]:
+                self._assign(target, value := self._value(given), is_new=_is_new(given))
+                return value
+            case ["delete", target]:
+                self._assign(target, _Value())
+                return _Value()
+            case ["return", given] if self._results:
+                next(reversed(self._results.values())).append(self._value(given))
+                return _Value()
+            case ["function", str(id), list(), dict()] if id in self._to.module.functions:
+                return self._call(id, [], code[3])
+            case ["item", owner, ["slice", *_] as bounds]:
+                return self._computed([owner, bounds])
+            case ["item", owner, key]:
+                return self._read(self._located(owner), "item", key)
+            case ["attribute", owner, str(name)]:
+                return self._member(owner, "properties", name, [], {})
+            case ["method", owner, str(name), list(), dict()]:
+                return self._member(owner, "methods", name, code[3], code[4])
+            case ["inplace", str(symbol), owner, given] if effects.mutations_of(code):
+                self.changes.setdefault(self._site, set()).add(None)
+                if symbol == "|":
+                    self._update(self._value(owner), [given], {})
+                return self._computed([owner, given])
+            case _:
+                return self._computed(ir.parts_of(code))
+
+    def _member(self, receiver: Code, table: str, name: str, given: list[Code], named: dict[str, Code]) -> _Value:
+        """The class of the value is not known, so each member of that name counts."""
+        owner, classes = self._located(receiver), self._to.module.classes.values()
+        ids = dict.fromkeys(each[table][name] for each in classes if name in each.get(table, ()))
+        if table == "properties":
+            found = self._read(owner, "attribute", name)
+        elif name in ("get", "setdefault") and given:
+            found = self._read(owner, "item", given[0])
+            found = found._replace(reads=found.reads | self._computed(given[1:]).reads)
+        else:
+            found = _Value(reads=self._computed([given, named]).reads | (owner.reads if ids else self._used(owner)))
+        if table == "methods" and name in effects.MUTATORS:
+            self.changes.setdefault(self._site, set()).add(None)
+            self._expose(self._computed([given, named]))
+            if name in ("append", "extend", "add"):
+                self._keep(receiver, self._computed(given).reads)
+            if name == "update":
+                self._update(owner, given, named)
+        for id in ids:
+            result = self._call(id, [owner, *map(self._located, given)], named)
+            found = result._replace(reads=result.reads | found.reads)
+        return found
+
+    def _call(self, id: str, given: list[_Value], named: Mapping[str, Code]) -> _Value:
+        if id in self._results:  # A method can call another class's method of the same name.
+            return _Value()
+        function = self._to.module.functions[id]
+        bound = [*zip(function["parameters"], given, strict=False), *((x, self._located(named[x])) for x in named)]
+        outer, self._values, self._results[id] = self._values, {(name, None): each for name, each in bound}, []
+        self._run(function["body"], self._site.thread)
+        self._values, (found, *others) = outer, self._results.pop(id) or [_Value()]
+        for each in others:
+            found = found.joined(each)
+        return found
+
+    def _located(self, code: Code) -> _Value:
+        """Like `_value`, but a literal or a computed value has a path too, if it can be evaluated again."""
+        found = self._value(code)
+        try:
+            return found if found.path else found._replace(path=(_part("root", self._repeatable(code)),))
+        except _NotRepeatable:
+            return found
+
+    def _inside(self, owner: _Value, kind: str, key: Code) -> _Value:
+        try:
+            part = _part(kind, self._repeatable(key))
+        except _NotRepeatable:
+            return _Value(reads=owner.reads)
+        aliases = frozenset((*each, part) for each in owner.aliases if len(each) < _PATH_LENGTH_MAX)
+        return _Value((*owner.path, part) if owner.path else (), aliases, owner.reads)
+
+    def _read(self, owner: _Value, kind: str, key: Code) -> _Value:
+        self._value(key)
+        found = self._inside(owner, kind, key)
+        return found._replace(reads=found.reads | {Read(self._site, found.path)}) if found.path else found
+
+    def _repeatable(self, code: Code) -> Code:
+        """The expression in terms of the thread's variables. Raises unless it gives the same value each time."""
+        match code:
+            case Variable(thread=None) if path := self._value(code).path:
+                return code_of(path)
+            case ir.Sensitivity():
+                return self._repeatable(code.code)
+            case Variable(thread=None) | ["output", _] | ["index"]:
+                raise _NotRepeatable
+            case [*parts]:
+                if effects.has_effects([code], self._to.module.functions) or any(self._draws(code)):
+                    raise _NotRepeatable
+                return [self._repeatable(each) for each in parts]
+            case {**named}:
+                return {name: self._repeatable(each) for name, each in named.items()}
+            case _:
+                return code
+
+    def _draws(self, code: Code) -> Iterator[bool]:
+        for node in effects.nodes_of([code]):
+            match node:
+                case ["call", str(name), list(), dict()]:
+                    yield name.startswith(("random.", "uuid.uuid4"))
+                case ["function", str(id), list(), dict()] if id in self._to.module.functions:
+                    yield from self._draws(self._to.module.functions[id]["body"])
+                case _:
+                    pass
+
+    # Writes
+
+    def _assign(self, target: Code, value: _Value, *, is_new: bool = False) -> None:
+        self._expose(value)
+        match target:
+            case ["item", _, ["index"]]:  # The result of a branch has a place of its own.
+                pass
+            case Variable():
+                self._exposed.update([] if is_new else [(_part("root", target),)])
+                self._values[target.name, target.thread] = value
+            case ["attribute" | "item" as kind, owner, key]:
+                self._write(found := self._located(owner), kind, key, value.reads)
+                if self._is_unaliased(found):
+                    self._keep(owner, frozenset(each for each in value.reads if each.path[:1] != found.path))
+            case ["unpack" | "star", *parts]:
+                for each in parts:
+                    self._assign(each, _Value(reads=self._used(value)))
+            case _:
+                pass
+
+    def _is_unaliased(self, value: _Value) -> bool:
+        return len(value.path) == 1 and isinstance(value.path[0].code, Variable) and value.path not in self._exposed
+
+    def _expose(self, value: _Value) -> None:
+        """The value is kept, and may hold any object that it was computed from."""
+        self._exposed.update(value.aliases, *(each.aliases for each in value.reads if not each.is_stale))
+
+    def _update(self, owner: _Value, given: list[Code], named: dict[str, Code]) -> None:
+        """`dict.update`. A dict that was computed from the whole of its receiver may have any of the keys."""
+        computed = self._computed(each for each in given if ir.parts_of(each)[:1] != ["dict"])
+        if reads := frozenset(each for each in computed.reads if each.aliases & owner.aliases):
+            self._write(owner, WHOLE.kind, WHOLE.code, reads)
+        entries = [entry for each in given if ir.parts_of(each)[:1] == ["dict"] for entry in each[1:]]
+        for key, value in (*named.items(), *(each for each in entries if len(each) == 2)):
+            self._write(owner, "item", key, self._value(value).reads)
+
+    def _write(self, owner: _Value, kind: str, key: Code, reads: frozenset[Read]) -> None:
+        part = _part(kind, key) if kind == "attribute" else None
+        if (written := self._inside(owner, kind, key)).path:
+            if self._is_unaliased(owner):
+                reads = frozenset(each for each in reads if each.path[0] == owner.path[0])
+            self.writes.append(Write(self._site, written.path, written.aliases, reads))
+            part = written.path[-1]
+        self.changes.setdefault(self._site, set()).add(part)
+
+    def _keep(self, owner: Code, reads: frozenset[Read]) -> None:
+        """A collection that is built bit by bit carries the reads of its items."""
+        if isinstance(owner, Variable):
+            self._join([{(owner.name, owner.thread): self._value(owner)._replace(reads=reads)}])
+
+
+def _is_new(code: Code) -> bool:
+    match code:
+        case ["dict" | "list" | "comprehension" | "new" | "output", *_] | ["call", "collections.defaultdict", *_]:
+            return not isinstance(code, ir.Constant)
+        case _:
+            return False
+
+
+class _NotRepeatable(Exception):
+    pass

@@ -1,0 +1,48 @@
+"""Branches and handlers update one object under several names."""
+
+import pytest
+
+from konik.testing import Cluster
+from tests.samples import sample
+from tests.workflows.generated.branches import module, outcomes
+from tests.workflows.python import module_of, outcome_of
+
+LOST = "Unsupported: another branch or a handler has changed"
+ORDERS = "one = Account()\nfor order in parallel([Order(one, 10), Order(one if a else Account(), 20)]):"
+
+
+def totals(update):
+    """For two accounts, and then twice for one."""
+    text = module([ORDERS, f"    {update}", "return str(one.total)"])
+    return [found[0][: len(LOST)] for _, found, _ in outcomes(text)]
+
+
+def test_two_orders_add_to_the_total_of_one_customer():
+    assert totals("order.account.total += cost(order.n)") == ["10", "30", "30"]
+
+
+def test_another_write_fails_only_if_it_loses_an_update():
+    assert totals("order.account.total = cost(order.account.total + order.n)") == ["10", LOST, LOST]
+
+
+HANDLER = "@interrupt(tipped, pauses={})\ndef tip(n: int) -> None:\n    same.total += n\n"
+RIVALS = [
+    (HANDLER.format(True) + "work()"),
+    (HANDLER.format(False) + "work()"),
+    "def tip():\n    same.total += tipped.wait('t')\n    never.wait('t')\nfirst(work, tip)",
+]
+UPDATES = [("+= never.wait('w')", "11"), ("= max(one.total, never.wait('w'))", LOST), ("= never.wait('w')", "1")]
+
+
+@pytest.mark.parametrize(("rival", "update", "expected"), sample([(x, *y) for x in RIVALS for y in UPDATES], every=9))
+def test_a_handler_or_an_option_of_first_changes_the_object_during_a_step(rival, update, expected):
+    lines = ["one = Account()", "same = [one][0]", f"def work():\n    one.total {update}", rival]
+    written = module_of(module([*lines, "return str(one.total)"]))
+    cluster = Cluster(written.flow)
+    run = cluster.start(written.flow, 0)
+    if "interrupt" in rival:
+        cluster.interrupt(run, written.tipped, 10)
+    else:
+        cluster.send(written.tipped, "t", 10)
+    cluster.send(written.never, "w", 1)
+    assert outcome_of(run)[: len(LOST)] == expected
