@@ -4,6 +4,7 @@ import pytest
 
 from tests.campaigns import batches
 from tests.samples import sample
+from tests.workflows.generated import branches, operations
 from tests.workflows.generated.comparison import difference
 
 
@@ -24,3 +25,19 @@ def test_they_do_so_with_an_abort_an_interrupt_or_a_pause_at_every_step(seed):
 )
 def test_many_more_do_so(seeds):
     assert [found for seed in seeds if (found := difference(seed, everywhere=seed % 5 == 0))] == []
+
+
+@pytest.mark.parametrize("seeds", batches(0, 2 * operations.PROGRAMS, size=10), ids=str)
+def test_every_operation_gives_pythons_result_for_random_operands(seeds):
+    assert [found for seed in seeds if (found := operations.difference(seed))] == []
+
+
+@pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
+@pytest.mark.parametrize("seeds", batches(0, 120), ids=str)
+def test_the_arguments_of_coroutines_are_evaluated_in_pythons_order(seeds):
+    assert [found for seed in seeds if (found := branches.argument_difference(seed))] == []
+
+
+@pytest.mark.parametrize("seeds", batches(0, 100), ids=str)
+def test_no_update_through_an_alias_is_lost_silently(seeds):
+    assert [found for seed in seeds if (found := branches.alias_difference(seed))] == []

@@ -1,0 +1,55 @@
+"""The comparisons with CPython generate every entry of the compiler's and the evaluator's tables."""
+
+import ast
+import json
+
+import pytest
+
+from konik.sdk.client.machine_version import LANGUAGE
+from konik.sdk.compiler import catalog, effects, translator
+from konik.sdk.compiler.constructs import blocks, calls, operators
+from konik.statemachine.programs.library.attributes import TYPES
+from konik.statemachine.programs.library.tables import LIBRARIES
+from konik.statemachine.programs.linker import linking
+from tests.workflows.generated import branches, operations, writer
+from tests.workflows.python import module_of
+
+LIBRARY = LIBRARIES[LANGUAGE]
+
+
+@pytest.fixture(scope="module")
+def texts():
+    return [
+        *(operations.written(seed)[0] for seed in range(operations.PROGRAMS)),
+        *map(branches.with_arguments, range(len(branches.STARTS))),
+    ]
+
+
+def test_every_kind_of_syntax_and_every_name_is_written(texts):
+    workflows = [ast.parse(each[each.rindex("@workflow") :]) for each in (*texts, *map(writer.written, range(30)))]
+    nodes = [node for each in workflows for statement in each.body[0].body for node in ast.walk(statement)]
+    syntax = {*translator.statement.registry, *translator._expression.registry, *ast.pattern.__subclasses__()}
+    syntax |= {*operators.BINARY, *operators._UNARY, *operators._COMPARISONS}
+    assert {each for each in syntax if each.__module__ == "ast"} - set(map(type, nodes)) == set()
+    # The explorer covers Konik's own functions.
+    constructs = [each.__name__ for each in (*calls._INTRINSICS, *blocks._MANAGERS) if "konik" not in each.__module__]
+    names = {
+        each.rpartition(".")[2] for each in (*LIBRARY.functions, *LIBRARY.methods, *LIBRARY.attributes, *constructs)
+    }
+    assert names - {getattr(node, "attr", getattr(node, "id", "")) for node in nodes} == set()
+
+
+@pytest.mark.thorough
+def test_every_form_and_operation_of_the_evaluator_is_compiled(texts):
+    """The compiler may compute what is written, so that it never reaches the evaluator."""
+    code = []
+    for module in map(module_of, texts):
+        request = (getattr(module, "flow", None) or module.listed).compile()
+        programs = (node.nop.program for thread in request.thread_specs.values() for node in thread.nodes.values())
+        code += map(json.loads, filter(None, (request.module, *programs)))
+    wanted = {f"{each}()" for each in LIBRARY.functions} | {f".{each}()" for each in LIBRARY.methods}
+    assert (wanted | {f".{each}" for each in LIBRARY.attributes}) - set(catalog.features_of(code)) == set()
+    nodes = [each for each in effects.nodes_of(code) if isinstance(each, list) and each and isinstance(each[0], str)]
+    tables = (linking.EXPRESSIONS, linking.TARGETS, linking.STATEMENTS)
+    assert {form for each in tables for form in each.linkers[LANGUAGE]} - {each[0] for each in nodes} == set()
+    assert TYPES.keys() - {name for each in nodes if each[0] == "isinstance" for name in each[2]} == set()
