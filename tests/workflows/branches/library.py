@@ -69,6 +69,9 @@ class _VirtualLoop(asyncio.BaseEventLoop):
         self._now_s += timeout
         return []
 
+    def _write_to_self(self):
+        """It never blocks, so nothing has to wake it."""
+
     def _process_events(self, events):
         pass
 
