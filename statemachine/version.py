@@ -263,6 +263,8 @@ SWITCHES: Final = Change(4)
 """A WfSpec can have a rule by which its live runs take a later version at the start of a round of a loop."""
 JOINT_PERMITS: Final = Change(4)
 """A call or a block with several limits gives its permits back while it waits for another."""
+COMPARED_REPETITIONS: Final = Change(4)
+"""The answer to a start or an event that repeats an id says if the values differ. A key keeps a digest for that."""
 PAUSED_LIMITS: Final = Change(4)
 """An override that pauses a limit also pauses the keys that have their own."""
 TAGGED_VALUES: Final = Change(4)

@@ -60,7 +60,7 @@ class CorrelatedEventConfig(_message.Message):
     def __init__(self, ttl_seconds: _Optional[int] = ..., delete_after_first_correlation: bool = ..., queue_limit: _Optional[int] = ...) -> None: ...
 
 class CorrelatedEvent(_message.Message):
-    __slots__ = ("id", "created_at", "content", "external_events", "events_ahead", "arrival", "guid", "repeated")
+    __slots__ = ("id", "created_at", "content", "external_events", "events_ahead", "arrival", "guid", "repeated", "content_differs")
     ID_FIELD_NUMBER: _ClassVar[int]
     CREATED_AT_FIELD_NUMBER: _ClassVar[int]
     CONTENT_FIELD_NUMBER: _ClassVar[int]
@@ -69,6 +69,7 @@ class CorrelatedEvent(_message.Message):
     ARRIVAL_FIELD_NUMBER: _ClassVar[int]
     GUID_FIELD_NUMBER: _ClassVar[int]
     REPEATED_FIELD_NUMBER: _ClassVar[int]
+    CONTENT_DIFFERS_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.CorrelatedEventId
     created_at: _timestamp_pb2.Timestamp
     content: _values_pb2.VariableValue
@@ -77,7 +78,8 @@ class CorrelatedEvent(_message.Message):
     arrival: bytes
     guid: str
     repeated: bool
-    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., external_events: _Optional[_Iterable[_Union[_ids_pb2.ExternalEventId, _Mapping]]] = ..., events_ahead: _Optional[int] = ..., arrival: _Optional[bytes] = ..., guid: _Optional[str] = ..., repeated: bool = ...) -> None: ...
+    content_differs: bool
+    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., external_events: _Optional[_Iterable[_Union[_ids_pb2.ExternalEventId, _Mapping]]] = ..., events_ahead: _Optional[int] = ..., arrival: _Optional[bytes] = ..., guid: _Optional[str] = ..., repeated: bool = ..., content_differs: bool = ...) -> None: ...
 
 class ExternalEventRetentionPolicy(_message.Message):
     __slots__ = ("seconds_after_put",)

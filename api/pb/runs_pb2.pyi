@@ -99,7 +99,7 @@ class AwaitWorkflowEventsRequest(_message.Message):
     def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., event_def_id: _Optional[_Union[_ids_pb2.WorkflowEventDefId, _Mapping]] = ..., after: _Optional[str] = ..., no_wait: bool = ...) -> None: ...
 
 class WorkflowEventBatch(_message.Message):
-    __slots__ = ("results", "is_last")
+    __slots__ = ("results", "is_last", "missed")
     class Item(_message.Message):
         __slots__ = ("event", "cursor")
         EVENT_FIELD_NUMBER: _ClassVar[int]
@@ -109,6 +109,8 @@ class WorkflowEventBatch(_message.Message):
         def __init__(self, event: _Optional[_Union[_workflow_event_pb2.WorkflowEvent, _Mapping]] = ..., cursor: _Optional[str] = ...) -> None: ...
     RESULTS_FIELD_NUMBER: _ClassVar[int]
     IS_LAST_FIELD_NUMBER: _ClassVar[int]
+    MISSED_FIELD_NUMBER: _ClassVar[int]
     results: _containers.RepeatedCompositeFieldContainer[WorkflowEventBatch.Item]
     is_last: bool
-    def __init__(self, results: _Optional[_Iterable[_Union[WorkflowEventBatch.Item, _Mapping]]] = ..., is_last: bool = ...) -> None: ...
+    missed: int
+    def __init__(self, results: _Optional[_Iterable[_Union[WorkflowEventBatch.Item, _Mapping]]] = ..., is_last: bool = ..., missed: _Optional[int] = ...) -> None: ...

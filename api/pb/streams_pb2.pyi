@@ -23,20 +23,22 @@ class ReadStreamRequest(_message.Message):
 class StreamPieces(_message.Message):
     __slots__ = ("items", "is_last")
     class Item(_message.Message):
-        __slots__ = ("name", "task_guid", "json", "is_reset", "missed", "cursor")
+        __slots__ = ("name", "task_guid", "json", "is_reset", "missed", "has_failed", "cursor")
         NAME_FIELD_NUMBER: _ClassVar[int]
         TASK_GUID_FIELD_NUMBER: _ClassVar[int]
         JSON_FIELD_NUMBER: _ClassVar[int]
         IS_RESET_FIELD_NUMBER: _ClassVar[int]
         MISSED_FIELD_NUMBER: _ClassVar[int]
+        HAS_FAILED_FIELD_NUMBER: _ClassVar[int]
         CURSOR_FIELD_NUMBER: _ClassVar[int]
         name: str
         task_guid: str
         json: str
         is_reset: bool
         missed: int
+        has_failed: bool
         cursor: str
-        def __init__(self, name: _Optional[str] = ..., task_guid: _Optional[str] = ..., json: _Optional[str] = ..., is_reset: bool = ..., missed: _Optional[int] = ..., cursor: _Optional[str] = ...) -> None: ...
+        def __init__(self, name: _Optional[str] = ..., task_guid: _Optional[str] = ..., json: _Optional[str] = ..., is_reset: bool = ..., missed: _Optional[int] = ..., has_failed: bool = ..., cursor: _Optional[str] = ...) -> None: ...
     ITEMS_FIELD_NUMBER: _ClassVar[int]
     IS_LAST_FIELD_NUMBER: _ClassVar[int]
     items: _containers.RepeatedCompositeFieldContainer[StreamPieces.Item]
@@ -72,18 +74,20 @@ class StreamGrant(_message.Message):
 class StreamCursor(_message.Message):
     __slots__ = ("buffers", "outputs", "retries", "has_forgotten")
     class Output(_message.Message):
-        __slots__ = ("id", "attempt_number", "offset", "is_complete", "name")
+        __slots__ = ("id", "attempt_number", "offset", "is_complete", "name", "has_failed")
         ID_FIELD_NUMBER: _ClassVar[int]
         ATTEMPT_NUMBER_FIELD_NUMBER: _ClassVar[int]
         OFFSET_FIELD_NUMBER: _ClassVar[int]
         IS_COMPLETE_FIELD_NUMBER: _ClassVar[int]
         NAME_FIELD_NUMBER: _ClassVar[int]
+        HAS_FAILED_FIELD_NUMBER: _ClassVar[int]
         id: int
         attempt_number: int
         offset: int
         is_complete: bool
         name: str
-        def __init__(self, id: _Optional[int] = ..., attempt_number: _Optional[int] = ..., offset: _Optional[int] = ..., is_complete: bool = ..., name: _Optional[str] = ...) -> None: ...
+        has_failed: bool
+        def __init__(self, id: _Optional[int] = ..., attempt_number: _Optional[int] = ..., offset: _Optional[int] = ..., is_complete: bool = ..., name: _Optional[str] = ..., has_failed: bool = ...) -> None: ...
     class BuffersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]

@@ -342,6 +342,7 @@ export interface CorrelatedEvent {
   arrival?: string;
   guid?: string;
   repeated?: boolean;
+  contentDiffers?: boolean;
 }
 
 export interface CorrelatedEventConfig {
@@ -2284,6 +2285,7 @@ export interface StreamPieces_Item {
   json?: string;
   isReset?: boolean;
   missed?: string;
+  hasFailed?: boolean;
   cursor?: string;
 }
 
@@ -3134,6 +3136,8 @@ export interface WfRun {
   pendingSwitch?: PendingSwitch;
   startArrival?: string;
   hasBeenIdle?: boolean;
+  differingInputs?: string[];
+  eventContentDiffers?: boolean;
 }
 
 export interface WfRunId {
@@ -3217,6 +3221,7 @@ export interface WorkflowEvent {
 export interface WorkflowEventBatch {
   results?: WorkflowEventBatch_Item[];
   isLast?: boolean;
+  missed?: number;
 }
 
 export interface WorkflowEventBatch_Item {
