@@ -111,7 +111,10 @@ class Writer:
     def indented(self, header, site=None):
         self.line(header, site)
         self._depth += 1
+        length = len(self._function)
         yield
+        if len(self._function) == length:
+            self.line("pass")
         self._depth -= 1
 
     def block(self, sites):
