@@ -48,3 +48,15 @@ def test_a_finally_without_steps_may_come_or_go_once_the_run_compensates(order):
     comparison = replayed(Case(versions, script), [KEY], scripts.close)
     assert [violation for _, violation in comparison.failures] == []
     assert comparison.counts["moved"] == 1
+
+
+def test_a_handler_keeps_its_hold_when_the_body_gives_up_its_step():
+    handler = "@interrupt(poked)\ndef on_poked(content: str) -> None:\n    paid.wait(key, timeout=timedelta(minutes=1))"
+    bodies = (f"{handler}\n{each}" for each in ("own.wait(key)", ""))
+    versions = tuple(version(each, "hold_failures=timedelta(hours=1)") for each in bodies)
+    comparison = replayed(
+        Case(versions, ((60, "interrupt", "poked", "text"), (180, MOVE))), [KEY], lambda cluster: None
+    )
+    assert [violation for _, violation in comparison.failures] == []
+    assert comparison.counts["moved with consent"] == 1
+    assert comparison.cluster.run().threads_held == 1

@@ -5,6 +5,7 @@ from itertools import islice
 from konik.api.pb.enums_pb2 import ERROR, RUNNING
 from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.retracing_pb2 import TraceCursor
+from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live import handover, holds, rescue, wakeups
 from konik.statemachine.engines.python.live.control import abort, deadline, failure_holds
@@ -82,6 +83,10 @@ def move(compared: VersionComparison) -> None:
     installation.install(new, present)
     if isinstance(compared, IdentityComparison):
         compared.keep_seeds()
+    # A hold looks at the NodeRuns above it, and the abandoned one of a handler's parent is still of the old version.
+    has_holds = (run.wf_run.threads_held or retimed) and version.WHOLE_REQUESTS.is_active(run.context.txn)
+    early = [thread for thread in continuing if thread.number == 0 and has_holds]
+    _continue(run, early, cursors)
     installation.carry_over(lasts, compared.own, new)
     for held in retimed:
         installation.retime_hold(held, held.run.plan.hold_ms)
@@ -89,9 +94,7 @@ def move(compared: VersionComparison) -> None:
         failure_holds.lift(history.last_record(held.run, held.thread))
         if held.run is not run:
             wakeups.wake(held.run, held.thread.number)
-    for thread in continuing:
-        installation.continue_thread(run, thread, cursors[thread.number])
-        cleanups.mark(history.last_record(run, thread), cursors[thread.number].cut)
+    _continue(run, continuing[len(early) :], cursors)
     if continuing and run.wf_run.status == ERROR:
         rescue.resume(run, continuing)
     elif run.wf_run.status == ERROR:
@@ -102,3 +105,9 @@ def move(compared: VersionComparison) -> None:
             wakeups.wake(run, thread.number)
     if run.wf_run.status not in TERMINAL and (len(present) > 1 or run.threads[0].halt_reasons):
         deadline.watch(run, is_overdue=is_overdue)
+
+
+def _continue(run: Run, threads: list[ThreadRun], cursors: dict[int, TraceCursor]) -> None:
+    for thread in threads:
+        installation.continue_thread(run, thread, cursors[thread.number])
+        cleanups.mark(history.last_record(run, thread), cursors[thread.number].cut)
