@@ -24,8 +24,16 @@ def to_value(value: object, declared: Any = object) -> VariableValue:
 
 
 def within_struct(value: object) -> VariableValue:
-    """The VariableValue of a StructDef's field. A list is an ARRAY there, and a dict is a MAP."""
-    return _encode(value, object, Dialect.STRUCT)
+    """The VariableValue of a StructDef's field. A list is an ARRAY there, and a dict is a MAP.
+
+    It has no tags, so that an unchanged class keeps the StructDef that an earlier release has registered.
+    """
+    parts = [_encode(value, object, Dialect.STRUCT)]
+    for part in parts:
+        part.ClearField("tags")
+        parts += [*part.array.items, *(each.value for each in part.map.entries)]
+        parts += [each.value for each in part.struct.struct.fields.values()]
+    return parts[0]
 
 
 def within_json(value: object, declared: Any) -> VariableValue:

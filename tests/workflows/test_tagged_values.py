@@ -10,9 +10,10 @@ import pytest
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk import Stream, ValueConversionError, from_value, task, to_value
+from konik.sdk.values.conversion import within_struct
 from konik.statemachine.programs.meter import Meter
 from konik.testing import Cluster
-from tests.unit.values.specimens import ID, SCALARS
+from tests.unit.values.specimens import ID, LEAVES, SCALARS
 from tests.unit.values.test_types import Charge, Note, Refund
 from tests.unit.values.trips import Program, fails
 from tests.workflows.retracing.library import deploy, findings, paid, started
@@ -119,6 +120,11 @@ def test_a_default_that_was_read_correctly_gets_no_tag():
     request = flow_of(PRELUDE, f"a: UUID | str = 'x', b: UUID | str = '{ID}'", "return ''").compiled.request
     declared = request.thread_specs["entrypoint"].variable_defs
     assert {each.var_def.name for each in declared if each.var_def.default_value.tags} == {"b"}
+
+
+def test_a_default_in_a_struct_def_has_no_tags():
+    (booking,) = LEAVES["struct"].values
+    assert "tags" in str(to_value(booking)) and "tags" not in str(within_struct({"a": [booking]}))
 
 
 @pytest.mark.parametrize("tags", ["{", "1", "[1]", "[[0]]", '[[[],"fold",1]]'])
