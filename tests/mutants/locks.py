@@ -3,42 +3,43 @@
 from tests.mutants.mutant import Mutant
 
 ENGINE = "konik.statemachine.engines.python"
-BLOCKS, LOCKS, STALLS = (f"{ENGINE}.live.{each}" for each in ("blocks", "locks", "stalls"))
+BLOCKS, STALLS = (f"{ENGINE}.live.{each}" for each in ("blocks", "stalls"))
+IDLENESS, LOCKS = (f"{ENGINE}.live.control.{each}" for each in ("idleness", "locks"))
 UNDO = "konik.sdk.compiler.constructs.compensation"
 TEST = "workflows/test_locks.py::test_"
 
 MUTANTS = (
     Mutant(
         "locks: a held thread keeps its lock",
-        BLOCKS,
+        IDLENESS,
         "each.limit.name in needed",
         "False",
         TEST + "a_held_run_keeps_its_lock_and_the_incident_says_who_waits[plain]",
     ),
     Mutant(
         "locks: a group of held branches returns its permits",
-        BLOCKS,
+        IDLENESS,
         "0 < group.idle ==",
         "0 > group.idle ==",
         TEST + "a_held_run_returns_its_permits_and_its_rescue_waits_for_them[parallel]",
     ),
     Mutant(
         "locks: a group with a working branch keeps its permits",
-        BLOCKS,
+        IDLENESS,
         "group.idle == group.started",
         "group.idle <= group.started",
         TEST + "a_held_run_returns_its_permits_and_its_rescue_waits_for_them[nested]",
     ),
     Mutant(
         "locks: the parent of a held child returns its permits",
-        BLOCKS,
+        IDLENESS,
         "child.threads[0].is_idle",
         "False",
         TEST + "a_held_run_returns_its_permits_and_its_rescue_waits_for_them[child]",
     ),
     Mutant(
         "locks: the permits outside a kept lock stay",
-        BLOCKS,
+        IDLENESS,
         "return kept > 0",
         "return False",
         TEST + "a_held_branch_keeps_the_permits_outside_its_lock_and_returns_those_inside",

@@ -38,6 +38,7 @@ from konik.statemachine.engines.python.live.control import (
     deadline,
     discarding,
     failure_holds,
+    idleness,
     interrupts,
     termination,
 )
@@ -163,7 +164,7 @@ def _on_at_step(turn: ThreadTurn) -> Next:
     at = turn.at
     output = _outcome(at)
     if at.run.wf_run.has_been_idle and STEPS[at.plan.kind].has_children:
-        blocks.on_hold_changed(at)
+        idleness.review(at)
     if output is not None:
         node_runs.complete(at)
         if at.plan.kind == "exit":

@@ -16,8 +16,8 @@ from konik.api.pb.limits_pb2 import LimitKey
 from konik.api.pb.permits_pb2 import Permit
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
-from konik.statemachine.engines.python.live import blocks, node_runs, threads, wakeups
-from konik.statemachine.engines.python.live.control import failure_holds, interrupts
+from konik.statemachine.engines.python.live import node_runs, threads, wakeups
+from konik.statemachine.engines.python.live.control import failure_holds, interrupts, locks
 from konik.statemachine.engines.python.live.steps import child_wf, task
 from konik.statemachine.plan.compiled import limits_of
 from konik.statemachine.plan.conditions import Place
@@ -106,7 +106,7 @@ def _awaited(at: At) -> list[Permit]:
     if at.plan.kind == "task":
         task_run = task.task_of(at).task_run
         return list(task_run.permits) if task_run.status == TASK_PENDING else []
-    asked = blocks.claimed(at.run, at.thread) if at.plan.kind in ("acquire", "entrypoint") else []
+    asked = locks.claimed(at.run, at.thread) if at.plan.kind in ("acquire", "entrypoint") else []
     return [each for each in asked if not each.is_granted]
 
 
@@ -115,7 +115,7 @@ def _taken_limits(waiting: list[At]) -> set[str] | None:
 
     The override of a key is stored in another home, and is not considered.
     """
-    granted = (each.limit for at in waiting for each in blocks.claimed(at.run, at.thread) if each.is_granted)
+    granted = (each.limit for at in waiting for each in locks.claimed(at.run, at.thread) if each.is_granted)
     held, taken = Counter((each.name, each.key) for each in granted), set[str]()
     for at in waiting:
         wanted = [each.limit for each in _awaited(at)]

@@ -19,13 +19,14 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import PendingSwitch, ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.engines.python.kernel import flow, requests
-from konik.statemachine.engines.python.live import kept, locks, threads, timeouts, transitions, wakeups
+from konik.statemachine.engines.python.live import kept, threads, timeouts, transitions, wakeups
 from konik.statemachine.engines.python.live.control import (
     abort,
     deadline,
     failure_holds,
     handler_failures,
     interrupts,
+    locks,
     pause,
 )
 from konik.statemachine.engines.python.live.evaluation import evaluator

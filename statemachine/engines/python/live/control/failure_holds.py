@@ -21,8 +21,8 @@ from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.kernel import flow, task_groups
-from konik.statemachine.engines.python.live import blocks, node_runs, threads, turns, wakeups
-from konik.statemachine.engines.python.live.control import abort, deadline, handler_failures, interrupts
+from konik.statemachine.engines.python.live import node_runs, threads, turns, wakeups
+from konik.statemachine.engines.python.live.control import abort, deadline, handler_failures, idleness, interrupts
 from konik.statemachine.plan.compiled import PYTHON, NodePlan, Plan
 from konik.statemachine.runs import failures, wf_runs
 from konik.statemachine.runs.incidents import holds, steps
@@ -164,7 +164,7 @@ def begin(at: At, *, rescuable: bool, since_ms: int = 0) -> None:
     run.save()
     timers.start(run.context, until_ms, _timer_owner(at), Timer(failure_hold=at.node_run.id))
     holds.join(at, rescuable=rescuable)
-    blocks.on_hold_changed(at)
+    idleness.review(at)
 
 
 def _until_ms(at: At, since_ms: int) -> int:
@@ -253,7 +253,7 @@ def _close(at: At, outcome: FailureHold.Outcome) -> None:
     run.wf_run.threads_held -= 1
     run.save()
     if at.thread.is_idle:
-        blocks.on_hold_changed(at)
+        idleness.review(at)
 
 
 def _timer_owner(at: At) -> bytes:

@@ -11,13 +11,14 @@ from itertools import islice
 from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.permits_pb2 import Permit
-from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live import threads
 from konik.statemachine.engines.python.live.control import pause
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.incidents import membership, records
+from konik.statemachine.runs.node_type import At, at_node, current_node
 from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.tasks import task_runs
 from konik.statemachine.runs.wf_runs import Run
@@ -32,6 +33,25 @@ def is_lock(run: Run, name: str) -> bool:
 def around(run: Run, step: NodePlan) -> set[str]:
     """Returns the names of the locks that the step's own thread holds for it."""
     return {each.limit for block in step.node.blocks for each in block.permits if is_lock(run, each.limit)}
+
+
+def claimed(run: Run, thread: ThreadRun) -> list[Permit]:
+    claim = claims.find(run.context, run.id_of(thread))
+    return [] if claim is None else list(claim.permits)
+
+
+def ancestors(run: Run, thread: ThreadRun) -> Iterator[At]:
+    """Yields the steps that wait for the thread, innermost first. Nothing waits for a handler."""
+    while True:
+        above = None
+        if thread.type == CHILD:
+            above = current_node(run, run.thread(thread.parent_thread_id))
+        elif thread.number == 0 and wf_runs.awaiting_parent(run) is not None:
+            above = at_node(run.context, run.wf_run.parent_trigger.waiting_node_run)
+        if above is None or above.run.plan.semantics is not run.plan.semantics:
+            return
+        yield above
+        run, thread = above.run, above.thread
 
 
 def abandon(run: Run, thread: ThreadRun, permits: Iterable[Permit]) -> None:
@@ -71,8 +91,7 @@ def may_resume(run: Run, thread: ThreadRun, step: NodePlan) -> bool:
 
 def _lost(run: Run, thread: ThreadRun) -> set[str]:
     """Returns the abandoned locks in the thread's claim that others may have had since."""
-    claim = claims.find(run.context, run.id_of(thread))
-    names = {each.limit.name for each in (() if claim is None else claim.permits) if not each.is_regained}
+    names = {each.limit.name for each in claimed(run, thread) if not each.is_regained}
     return names.intersection(thread.abandoned_locks)
 
 
