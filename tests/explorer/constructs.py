@@ -221,6 +221,8 @@ class Block(Compound):
     def write(self, site, to):
         with to.indented(f"with {', '.join(f'{each}(key)' for each in self.limits)}:", site):
             to.block(site.blocks[0])
+            if not site.blocks[0]:
+                to.line("pass")
 
 
 class Pooled(Block):

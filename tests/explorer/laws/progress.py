@@ -65,7 +65,7 @@ def stuck_run_is_an_incident(t):
     is_alone = not after.orphans and not after.open_attempts
     if any(each.kind != "wait_for_condition" and not (each.kind == "acquire" and is_alone) for each in waits):
         return
-    is_locked_out = any(each.kind == "acquire" and each.site.blocks[0][0].is_a(Release) for each in waits)
+    is_locked_out = any(each.kind == "acquire" and each.site.within[-1].is_a(Release) for each in waits)
     if waits and _can_be_released(after) and not is_locked_out:
         return
     with t.cluster.fork():
