@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from types import NoneType
 from typing import Any, Final, Generic, NoReturn, ParamSpec, Protocol, TypeVar, cast, overload
+from weakref import WeakValueDictionary
 
 from konik.sdk.errors import TaskException, TaskFailed, WorkflowError
 from konik.sdk.language import rehearsal
@@ -169,6 +170,16 @@ class Callee:
 
     def __init__(self, name: str, function: Callable[..., Any]) -> None:
         self.name, self.function = name, function
+        _CALLEES[id(self)] = self
+
+
+_CALLEES = WeakValueDictionary[int, Callee]()
+
+
+def workflows_named(name: str) -> list[Callee]:
+    """Returns this process's definitions of a workflow. A test of a deploy has several."""
+    alive = (each() for each in _CALLEES.valuerefs())  # This is a copy, so other threads can define workflows.
+    return [each for each in alive if each and each.name == name and not isinstance(each, CurrentVersion)]
 
 
 class CurrentVersion(Callee, Generic[P, R]):

@@ -35,7 +35,9 @@ async def _of_workflow(client: ApiClient, destination: Destination) -> list[str]
         return [f"{name} was not checked for a step that has crossed a wait: {error}"] if is_exposed else []
     if not (crossed := [each for each in preview.switches if each.refusals]):
         return []
-    live = [each.spec for each in await specs.in_use(client, ()) if not each.is_idle]
+    live = [
+        each.spec for each in await specs.in_use(client, (), "steps that live runs would repeat") if not each.is_idle
+    ]
     return [
         f'live runs of {name} {specs.version_text(spec.id)} get this code by `restart` or `version="current"`, '
         f"and {each.text}{f' ({each.place})' if each.place else ''}. To avoid that, keep the old order of the steps"

@@ -26,7 +26,7 @@ async def sufficient(
     own, needed = retention_of(event), _longest(declared)
     stored = await stored_event(client, event.name)
     if stored is not None and _longest([needed, present := retention_of(stored)]) != needed:
-        for version in await in_use(client, replaced):
+        for version in await in_use(client, replaced, f"workflows that need the event {event.name} kept"):
             if ("event", event.name) in (contract := Contract.of(version.spec)).types:
                 queue, seconds = contract.retention.get(event.name, present)
                 if version.spec.id.name in replaced:  # Its runs need a queue, but their workflow has chosen the rest.

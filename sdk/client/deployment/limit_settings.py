@@ -6,15 +6,20 @@ Each version of a workflow records what it declares, from language version 4 on.
 import json
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
+from typing import Any, cast
 
 from google.protobuf.json_format import MessageToDict, ParseDict
 
 from konik.api.pb.limits_pb2 import LimitSettings, PutLimitRequest
 from konik.sdk.client import limits
-from konik.sdk.client.deployment.specs import Spec, in_use, nodes_of, task_calls
+from konik.sdk.client.deployment.specs import Spec, in_use, latest_version, nodes_of, skipped_if_denied, task_calls
 from konik.sdk.client.machine_version import LIMITS
-from konik.sdk.errors import DeployError, PermissionDenied, abridged
+from konik.sdk.errors import DeployError, WorkflowError, abridged
+from konik.sdk.language.primitives import workflows_named
+from konik.sdk.logs import logger
 from konik.sdk.transport.interfaces import ApiClient
+
+log = logger(__name__)
 
 Declarations = Mapping[str, Sequence[PutLimitRequest]]
 """The limits that each workflow declares, by the workflow's name."""
@@ -44,25 +49,57 @@ def agreed(declarations: Declarations) -> dict[str, tuple[str, LimitSettings]]:
     return found
 
 
-async def refusals(client: ApiClient, declarations: Declarations, together: Collection[str]) -> list[str]:
-    """Returns a refusal for each limit that would change for a workflow outside `together` that can still run."""
+async def refusals(
+    client: ApiClient, declarations: Declarations, together: Collection[str], *, is_rollback: bool = False
+) -> list[str]:
+    """Returns a refusal for each limit that would change for a workflow outside `together` that can still run.
+
+    A program may register a limit's workflows one by one, so its own code of the others decides. If that is not
+    conclusive, the change causes a warning. A rollback restores stored code, about which this process knows nothing.
+    """
     found, versions = list[str](), None
     for name, (workflow, wanted) in agreed(declarations).items():
         if (stored := await _stored(client, name)) is None or stored == wanted:
             continue
         if versions is None:
-            versions = [each.spec for each in await in_use(client, together) if each.spec.id.name not in together]
-        if others := sorted({each.id.name for each in versions if _expects_other(each, name, wanted)}):
+            versions = [each.spec for each in await in_use(client, together, "other declarations of a limit")]
+        others = {each.id.name for each in versions if _expects_other(each, name, wanted)}.difference(together)
+        agreements = {each: [False] if is_rollback else _agreements(each, name, wanted) for each in sorted(others)}
+        if not (doubtful := {other: each for other, each in agreements.items() if not (each and all(each))}):
+            continue
+        conflict = (
+            f"{workflow} declares the limit {name} with {_text(wanted)}, but it has {_text(stored)} for "
+            f"{abridged(', '.join(doubtful))}"
+        )
+        # A workflow that already shares the limit may be the first of several programs to get the new settings.
+        is_user = await _is_used_by(client, declarations, name, wanted)
+        if all(any(each) if each else is_user for each in doubtful.values()):
+            log.warning("%s. The new settings apply to all of them. Declare it alike, or rename one limit", conflict)
+        else:
             found.append(
-                f"{workflow} declares the limit {name} with {_text(wanted)}, but it has {_text(stored)} for "
-                f"{abridged(', '.join(others))}. Declare it once and deploy these workflows together, give one limit "
+                f"{conflict}. Declare it once and deploy these workflows together, give one limit "
                 "another name, or force the change for all of them"
             )
     return found
 
 
+def _agreements(workflow: str, name: str, wanted: LimitSettings) -> list[bool]:
+    """For each definition of the workflow in this process that has the limit, whether it has these settings."""
+    found = list[bool]()
+    for defined in workflows_named(workflow):
+        with suppress(WorkflowError):  # Its own registration reports why it does not compile.
+            found += (each.settings == wanted for each in cast(Any, defined).compiled.limits if each.name == name)
+    return found
+
+
+async def _is_used_by(client: ApiClient, workflows: Collection[str], name: str, wanted: LimitSettings) -> bool:
+    """Whether the current version of one of the workflows has the limit, with other settings than `wanted`."""
+    current = [await latest_version(client, each) for each in workflows]
+    return any(each is not None and _expects_other(each, name, wanted) for each in current)
+
+
 async def _stored(client: ApiClient, name: str) -> LimitSettings | None:
-    with suppress(PermissionDenied):
+    with skipped_if_denied(f"other declarations of the limit {name}"):
         return next((each.limit.declared for each in await limits.summaries(client, name)), None)
     return None
 

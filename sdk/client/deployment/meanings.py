@@ -29,7 +29,7 @@ from konik.sdk.client.deployment.descriptions import Described, DetailedDescribe
 from konik.sdk.client.deployment.signatures import Signature
 from konik.sdk.client.deployment.specs import InUse, nodes_of, task_calls, version_text
 from konik.sdk.client.deployment.tasks import stored_revision
-from konik.sdk.errors import InvalidArgument, NotFound, PermissionDenied
+from konik.sdk.errors import InvalidArgument, NotFound
 from konik.sdk.language.primitives import Failure
 from konik.sdk.language.tasks import Task
 from konik.sdk.transport.interfaces import ApiClient
@@ -73,7 +73,7 @@ async def refusals(client: ApiClient, candidates: Sequence[Candidate], replaced:
         await change.read_revisions(client)
         if not await change.concerns_others(client):
             continue
-        in_use = await specs.in_use(client, replaced) if in_use is None else in_use
+        in_use = await specs.in_use(client, replaced, "changed types in live runs") if in_use is None else in_use
         pairs = [pair for version in in_use for pair in change.against(version)]
         pairs += change.against_followers(in_use)
         pairs += [pair async for pair in change.against_stored_events(client)]
@@ -288,7 +288,7 @@ def _failures_near(tasks: Sequence[Task[Any]]) -> Mapping[Key, Described]:
 
 
 async def stored_event(client: ApiClient, name: str) -> ExternalEventDef | None:
-    with suppress(NotFound, PermissionDenied):
+    with suppress(NotFound), specs.skipped_if_denied(f"other declarations of the event {name}"):
         return await client.call("GetExternalEventDef", ExternalEventDefId(name=name), ExternalEventDef)
     return None
 
@@ -296,7 +296,7 @@ async def stored_event(client: ApiClient, name: str) -> ExternalEventDef | None:
 async def _writers(client: ApiClient, workflow: str, event: str) -> AsyncIterator[WfSpec]:
     """Yields the workflow's versions, latest first, back to the one under which the oldest waiting event was sent."""
     replaced_at = None
-    with suppress(PermissionDenied):
+    with specs.skipped_if_denied(f"waiting events named {event}"):
         for id in reversed(await specs.versions(client, workflow)):
             if not await _has_stored_events(client, event, replaced_at):
                 return
@@ -308,7 +308,7 @@ async def _writers(client: ApiClient, workflow: str, event: str) -> AsyncIterato
 async def _has_stored_events(client: ApiClient, name: str, until: Timestamp | None) -> bool:
     """Whether an event of this name was sent that no run has taken yet."""
     id = ExternalEventDefId(name=name)
-    with suppress(InvalidArgument, PermissionDenied):  # The first stands for an event without a definition.
+    with suppress(InvalidArgument):  # The event has no definition.
         by_key = SearchCorrelatedEventRequest(external_event_def_id=id, latest_start=until, limit=1)
         if (await client.call("SearchCorrelatedEvent", by_key, CorrelatedEventIdList)).results:
             return True

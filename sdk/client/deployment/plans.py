@@ -185,7 +185,7 @@ async def plan_rollback(client: ApiClient, name: str, to: str | None = None) -> 
     values = shared_types.unrestored_events(restored, current)
     values = values or [each.text for each in await meanings.refusals(client, candidates, [name])]
     values += await child_rules.refusals(client, restored, current)
-    values += await limit_settings.refusals(client, {name: _restored_limits(change)}, [name])
+    values += await limit_settings.refusals(client, {name: _restored_limits(change)}, [name], is_rollback=True)
     return target, replace(change, unrestored=values)
 
 

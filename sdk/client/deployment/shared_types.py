@@ -13,7 +13,7 @@ from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
 from konik.sdk.client import definitions
 from konik.sdk.client.deployment.registration import CompiledWorkflow
-from konik.sdk.client.deployment.specs import live_runs
+from konik.sdk.client.deployment.specs import live_runs, skipped_if_denied
 from konik.sdk.errors import NotFound, PermissionDenied
 from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.typedefs import LATEST, struct_definition
@@ -45,7 +45,7 @@ async def retyped_events(client: ApiClient, workflows: Sequence[CompiledWorkflow
             id, name = ExternalEventDefId(name=local.name), workflow.request.name
             stored = await _stored(client, "GetExternalEventDef", id, ExternalEventDef)
             reasons = [] if stored is None else definitions.external_event_def_differences(local, stored)
-            with suppress(PermissionDenied):
+            with skipped_if_denied(f"live runs that need the event {local.name}"):
                 if reasons and await live_runs(client, name):
                     found.append(
                         f"live runs of {name} could no longer receive the event {local.name}: {reasons[0]}. "

@@ -1,7 +1,7 @@
 """Finds the stored versions of workflows, and those of them that can still run."""
 
-from collections.abc import Collection, Iterator
-from contextlib import suppress
+from collections.abc import Collection, Generator, Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import Final
 
@@ -15,7 +15,10 @@ from konik.api.pb.wf_spec_pb2 import Node, Restart, WfSpec
 from konik.sdk.client.schedules import list_schedules
 from konik.sdk.client.searches import every_page
 from konik.sdk.errors import NotFound, PermissionDenied
+from konik.sdk.logs import logger
 from konik.sdk.transport.interfaces import ApiClient
+
+log = logger(__name__)
 
 COUNTED_RUNS_MAX: Final = 1_000
 
@@ -23,6 +26,15 @@ Spec = PutWfSpecRequest | WfSpec
 
 ANNOTATIONS: Final = ("places", "source", "defaults", "action_defaults")
 """The fields of a Node that only describe its source code. The SDK cannot import the state machine's list."""
+
+
+@contextmanager
+def skipped_if_denied(check: str) -> Generator[None]:
+    """A caller may be allowed to register code, but not to read what a check needs. It then gets a warning."""
+    try:
+        yield
+    except PermissionDenied as error:
+        log.warning("the check for %s was skipped, because %s was denied: %s", check, error.request, error.message)
 
 
 async def versions(client: ApiClient, name: str) -> list[WfSpecId]:
@@ -79,14 +91,14 @@ class InUse:
     """It gets a run only if a client starts one, so none of its values is stored yet."""
 
 
-async def in_use(client: ApiClient, replaced: Collection[str]) -> list[InUse]:
+async def in_use(client: ApiClient, replaced: Collection[str], check: str) -> list[InUse]:
     """Returns the versions that can still run after the workflows `replaced` have got new ones.
 
     These are the versions that have live runs or a schedule of their own, the current versions of other workflows, and
-    the children of all these. Those that the caller may not read are left out.
+    the children of all these. A caller who may not list the workflows gets none, and a warning that names the `check`.
     """
     by_name: dict[str, list[WfSpecId]] = {}
-    with suppress(PermissionDenied):
+    with skipped_if_denied(check):
         for id in await every_page(client, "SearchWfSpec", SearchWfSpecRequest(), WfSpecIdList):
             by_name.setdefault(id.name, []).append(id)
     busy, idle = list[tuple[WfSpecId, str, bool]](), list[tuple[WfSpecId, str, bool]]()

@@ -95,7 +95,7 @@ async def register_task(
 
 
 async def _has_callers(client: ApiClient, name: str, replaced: Collection[str]) -> bool:
-    specs = (each.spec for each in await in_use(client, replaced) if not each.is_idle)
+    specs = (each.spec for each in await in_use(client, replaced, f"callers of {name}") if not each.is_idle)
     return any(call.task_def_id.name == name for spec in specs for node in nodes_of(spec) for call in task_calls(node))
 
 
@@ -182,7 +182,8 @@ async def _change(client: ApiClient, task: Task[Any], signature: Signature, stor
 async def _misread_calls(client: ApiClient, task: Task[Any]) -> list[Problem]:
     """A signature of release 0.2.0 lacks the names of enum members, but the workflows that call the task have them."""
     signature = Signature.by(task, DetailedDescriber(with_subclasses=False))
-    calls = (called_signatures(version.spec).get(task.name) for version in await in_use(client, replaced=()))
+    versions = await in_use(client, (), f"changed enums in calls of {task.name}")
+    calls = (called_signatures(version.spec).get(task.name) for version in versions)
     found = (problem for called in calls if called for problem in compatibility.call_problems(called, signature))
     return [each for each in found if each.is_silent]
 
