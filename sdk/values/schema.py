@@ -27,6 +27,7 @@ from konik.sdk.values.codec.shape import Dialect, Shape, TypeJson, type_name, wa
 from konik.sdk.values.codec.tags import split
 from konik.sdk.values.codec.wrappers import Wrapper
 from konik.sdk.values.markers import Marking
+from konik.sdk.values.narrowing import class_of
 from konik.sdk.values.records import MISSING, STRUCTS, Field, is_record, library_of, record_of
 
 ClassId = Callable[[type], str]
@@ -74,7 +75,7 @@ def warn_of_problem(annotation: Any, subject: str, file: str, line: int) -> None
 
 def warn_of_unset_fields(annotation: Any, subject: str, code: types.CodeType) -> None:
     """Issues a warning if a function receives a pydantic model with defaults, and asks which fields were set."""
-    keywords = (name for each in code.co_consts if isinstance(each, tuple) for name in each)
+    keywords = (name for each in code.co_consts if class_of(each) is tuple for name in each)
     if {"exclude_unset", "model_fields_set"}.isdisjoint((*code.co_names, *keywords)):
         return
     for shape in walk(shape_of(annotation, Dialect.VARIABLE)):

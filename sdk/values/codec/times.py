@@ -64,7 +64,7 @@ def with_tags(document: object, value: datetime | time) -> object:
     if isinstance(zone, timezone):
         if zone is not UTC and zone.tzname(None) != timezone(zone.utcoffset(None)).tzname(None):
             document = Tagged(document, "tzname", zone.tzname(None))
-    elif isinstance(zone, ZoneInfo) and zone.key is not None:
+    elif isinstance(zone, ZoneInfo) and zone.key:
         if isinstance(value, time) and zone.key != "UTC":
             document = Tagged(document, "zone", zone.key)
     elif zone is not None and zone.utcoffset(None) is None:  # Its offset depends on the date.
