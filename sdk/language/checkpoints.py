@@ -6,6 +6,7 @@ has a label, which is JSON in its `logs`, so that any server stores it. A part i
 1. Its key.
 2. Its position among the parts without a key, while the order of the calls is the same in every attempt. That ends when
    a part fails, when one of several concurrent parts ends, or when another thread or asyncio task calls one.
+   If the stored part at that position was another call, and the same call is stored elsewhere, rule 3 applies.
 3. Its function and arguments, and how often they have occurred. If equal ones come from different threads or asyncio
    tasks, nothing tells them apart, and a retry fails instead of guessing.
 
@@ -111,7 +112,9 @@ class _Saved:
     label: dict[str, Any]
     value: VariableValue
     is_taken: bool = False
-    """Whether a part of this attempt has got it by its position."""
+    """Whether a part of this attempt has got it by its position, or after a change of the order."""
+    is_guessed: bool = False
+    """Whether that part had only its position, and another function or other arguments."""
 
 
 class Parts:
@@ -132,6 +135,8 @@ class Parts:
         self._repeats: dict[str, int] = {}
         self._callers: dict[str, object] = {}
         self._ambiguous: set[str] = set()
+        self._reordered: set[str] = set()
+        """The functions whose parts have turned out to come in another order, so that positions say nothing."""
         self._nested: dict[str, list[str]] = {}
         """The names of the stored parts without a key, by the place of each part around them."""
 
@@ -249,8 +254,7 @@ class Parts:
 
     def _find(self, part: Part) -> _Saved | None:
         saved = self._saved or {}
-        if (found := saved.get(("position", part.position))) is not None:
-            found.is_taken = True
+        if (found := self._at_position(part)) is not None:
             return found
         if ("number", part.number) in saved and not part.has_key:
             if self._unfinished > 1:
@@ -261,10 +265,40 @@ class Parts:
         if part.name in self._ambiguous and ("any of", part.name) in saved:
             raise WorkerError(f"{_twins(part)}, so their stored results cannot be told apart. {_ADVICE}")
         found = saved.get(("name", part.name, part.repeat))
-        return None if found is None or found.is_taken else found
+        if found is not None and found.is_guessed:
+            raise WorkerError(
+                "the order of the checkpoints has changed since an earlier attempt, so another part has got the "
+                f"result of {_function(part.call)}. {_ADVICE}"
+            )
+        if found is None or found.is_taken:
+            return None
+        found.is_taken = _function(part.call) in self._reordered
+        return found
+
+    def _at_position(self, part: Part) -> _Saved | None:
+        """Returns the checkpoint at the part's position, unless that is known to belong to another part."""
+        saved, function = self._saved or {}, _function(part.call)
+        if (found := saved.get(("position", part.position))) is None:
+            return None
+        is_other = found.label["name"] != part.name
+        if is_other and ("name", part.name, part.repeat) in saved:
+            self._reordered.add(function)
+        if found.is_taken or function in self._reordered:
+            part.position = None  # Two stored parts must not share one.
+            return None
+        if is_other:  # Its arguments may only have a later time, and then running it would repeat its effect.
+            log.warning(
+                "A checkpoint of %s in %s gets the result of the part at its position in an earlier attempt, which "
+                "had another function or other arguments. %s",
+                function,
+                self._scheduled.task_def_id.name,
+                _ADVICE,
+            )
+        found.is_taken, found.is_guessed = True, is_other
+        return found
 
     async def _save(self, part: Part, result: object, streamed: pieces.Recording) -> _Saved:
-        encode = partial(_encoded, result, _returns(part))
+        encode = partial(_encoded, result, _returns(part), _function(part.call))
         value, inferred = await converted_in(self._scheduled, self._checkpoints, encode)
         known = {
             "repeat": part.repeat or None,
@@ -369,7 +403,7 @@ def _returns(part: Part) -> Any:
     return object if declared is Any else declared
 
 
-def _encoded(result: object, declared: Any) -> tuple[VariableValue, inference.Description | None]:
+def _encoded(result: object, declared: Any, function: str) -> tuple[VariableValue, inference.Description | None]:
     """Returns the value to store, and its inferred type unless it can be read as the declared one."""
     value = to_value(result, declared)
     if declared is not object:
@@ -381,9 +415,23 @@ def _encoded(result: object, declared: Any) -> tuple[VariableValue, inference.De
     with suppress(ValueConversionError):
         inferred = inference.describe(result)
         annotation = inference.annotation(inferred)
-        from_value(typed := to_value(result, annotation), annotation)
+        typed = to_value(result, annotation)
+        _warn_of_lost_classes(function, result, from_value(typed, annotation))
         return typed, inferred
+    _warn_of_lost_classes(function, result, from_value(value))
     return value, inference.ANY
+
+
+def _warn_of_lost_classes(function: str, result: object, restored: object) -> None:
+    def classes(root: object) -> set[str]:
+        return {text.partition(" ")[0] for text in islice(_contents(root), DIGESTED_VALUES_MAX)}
+
+    if lost := sorted(classes(result) - classes(restored)):
+        log.warning(
+            "The checkpoint of %s returns plain data in place of %s. Give it a return annotation that fits its result",
+            function,
+            ", ".join(lost),
+        )
 
 
 def _result(part: Part, saved: _Saved) -> Any:

@@ -263,3 +263,31 @@ def test_a_result_that_storing_changes_is_changed_in_the_first_attempt_too():
 
     results = Attempts(lambda save, _: (save(prices), save(mixed))).results
     assert results == [({"tea": "2.50"}, ["1", [2]])] * 2
+
+
+@pytest.mark.parametrize("later", ["cba", "bca", "acb", "bc", "cdab", "baa"])
+def test_parts_whose_order_changes_keep_their_results(later):
+    attempts = Attempts(lambda save, attempt: "".join(save(post, key) for key in (later if attempt else "abc")))
+    assert attempts.results == ["abc", later] and len(done) == 3 + (later in ("cdab", "baa"))
+
+
+def test_a_part_that_gets_the_result_of_another_call_is_reported(caplog):
+    assert Attempts(lambda save, attempt: save(post, str(attempt))).results == ["0", "0"]
+    assert "another function or other arguments" in caplog.text
+
+
+def test_a_retry_fails_once_it_shows_that_a_part_has_got_the_wrong_result():
+    attempts = Attempts(lambda save, attempt: [save(post, key) for key in ("ba" if attempt else "a")])
+    with pytest.raises(RunFailed, match="order of the checkpoints has changed"):
+        _ = attempts.run.result
+
+
+def test_a_result_that_loses_its_class_is_reported(caplog):
+    @dataclass
+    class Local:
+        number: int
+
+    Attempts(lambda save, _: save(lambda: [1, "a", {"b": None}]))
+    assert "return annotation" not in caplog.text
+    Attempts(lambda save, _: save(lambda: [Local(1)]))
+    assert "return annotation" in caplog.text
