@@ -184,7 +184,7 @@ class Run(Generic[R]):
         for item in self._client.written(ReadStreamRequest(wf_run_id=self.id, name=stream.name)).items:
             if item.is_reset:
                 items = [each for each in items if each.task_guid != item.task_guid]
-            elif not item.missed:
+            elif item.HasField("json"):
                 items.append(item)
         return [decode(stream, each.json) for each in items]
 

@@ -3,8 +3,9 @@
 from collections import Counter
 from collections.abc import Callable
 
+from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SUCCESS
 from konik.api.pb.streams_pb2 import ReadStreamRequest, StreamPieces
-from konik.api.pb.task_requests_pb2 import ScheduledTask
+from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.worker_pb2 import StreamChunk
 from konik.sdk.ids import wf_run_id_text
@@ -38,6 +39,17 @@ class Streams:
         if scheduled.attempt_number:  # A worker also starts a retry with a chunk without a name.
             write("", 0)
         return write
+
+    def on_report(self, report: ReportTaskRun, run: Callable[[], WfRun | None]) -> None:
+        """Ends each stream to which a failed attempt has written, as a worker does."""
+        if report.status in (TASK_SUCCESS, TASK_RUNNING) or not self._chunks or (found := run()) is None:
+            return
+        chunks, task, attempt = self._chunks.get(_identity(found), []), report.task_run_id, report.attempt_number
+        names = {
+            each.name for each in chunks if each.name and (each.task_run_id, each.attempt_number) == (task, attempt)
+        }
+        for name in sorted(names):
+            chunks.append(StreamChunk(task_run_id=task, attempt_number=attempt, name=name, has_failed=True))
 
     def read(self, run: WfRun, request: ReadStreamRequest) -> StreamPieces:
         """Returns the items after the request's cursor. Raises Rejection."""

@@ -164,6 +164,7 @@ class InProcessWorker:
         self._releases.merge(report.error.origins)
         for cause in (*report.exception.causes, *report.error.causes):
             self._releases.merge(cause.origins)
+        self._engine.streams.on_report(report, lambda: self._run_of(attempt.scheduled))
         self._engine.call("ReportTask", report)
         return True
 

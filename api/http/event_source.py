@@ -126,6 +126,8 @@ async def _encoded(request: ReadStreamRequest, messages: AsyncIterator[StreamPie
                 events.append(f"event: task\ndata: {task}\n\n")
             if item.is_reset:
                 events.append(f"event: reset\ndata: {task}\nid: {item.cursor}\n\n")
+            elif item.has_failed:
+                events.append(f"event: failed\ndata: {task}\nid: {item.cursor}\n\n")
             elif item.missed:
                 events.append(f"event: gap\ndata: {item.missed}\nid: {item.cursor}\n\n")
             else:  # Valid JSON means the same without line ends, and anything else must not add fields.

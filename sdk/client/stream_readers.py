@@ -47,6 +47,8 @@ class StreamReader(Generic[T]):
         """The position after the latest piece. `run.stream(tokens, after=cursor)` continues there, in any process."""
         self.missed = 0
         """How many pieces are known to have been dropped before this reader got them."""
+        self.failed: set[str] = set()
+        """The idempotency keys of the tasks whose pieces are from a failed attempt, and so may break off."""
         self._client, self._run, self._stream = client, run, stream
         self._timeout, self._on_reset, self._check = timeout, on_reset, check
         self._batches: AsyncGenerator[StreamPieces] | None = None
@@ -73,8 +75,13 @@ class StreamReader(Generic[T]):
                 self._task_guid = item.task_guid
                 return decode(self._stream, item.json)
             self.missed += item.missed
-            if item.is_reset and self._on_reset is not None:
-                self._on_reset(self._key(item.task_guid))
+            task = self._key(item.task_guid)
+            if item.has_failed:
+                self.failed.add(task)
+            elif item.is_reset:
+                self.failed.discard(task)
+                if self._on_reset is not None:
+                    self._on_reset(task)
 
     async def _receive(self) -> None:
         batches, self._batches = self._batches, None  # An exception ends the call, and the next try makes a new one.
@@ -112,6 +119,11 @@ class SyncStreamReader(Generic[T]):
     def missed(self) -> int:
         """How many pieces are known to have been dropped before this reader got them."""
         return self._reader.missed
+
+    @property
+    def failed(self) -> set[str]:
+        """The idempotency keys of the tasks whose pieces are from a failed attempt, and so may break off."""
+        return self._reader.failed
 
     @property
     def task(self) -> str | None:

@@ -21,6 +21,8 @@ CHECKPOINT_BYTES_MAX: Final = 750_000
 """A checkpoint's result and pieces together. Sealing adds a third, and the whole must fit into one stored object."""
 
 _sink: ContextVar[Sink | None] = ContextVar("sink", default=None)
+_attempts: set[object] = set()
+"""Has an item for each attempt that runs in this process."""
 
 
 def current_sink() -> Sink | None:
@@ -36,6 +38,24 @@ def sent_to(sink: Sink | None) -> Generator[None]:
         yield
     finally:
         _sink.reset(token)
+
+
+@contextmanager
+def of_attempt(sink: Sink | None) -> Generator[None]:
+    """Like `sent_to`, for a whole attempt."""
+    token = object()
+    if sink is not None:
+        _attempts.add(token)
+    try:
+        with sent_to(sink):
+            yield
+    finally:
+        _attempts.discard(token)
+
+
+def has_attempts() -> bool:
+    """Returns whether any thread of this process runs an attempt."""
+    return bool(_attempts)
 
 
 @contextmanager

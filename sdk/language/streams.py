@@ -5,16 +5,30 @@ import warnings
 from typing import Any, Final, Generic, TypeVar, cast, overload
 
 from konik.sdk.errors import ValueConversionError, WorkflowError
-from konik.sdk.language.pieces import current_sink
+from konik.sdk.language.pieces import current_sink, has_attempts
+from konik.sdk.language.task_context import has_masked_input
+from konik.sdk.logs import logger
 from konik.sdk.names import is_a_name
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect
 from konik.sdk.values.codec.tags import split
+from konik.sdk.values.schema import holds_envelope
+
+log = logger(__name__)
 
 T = TypeVar("T")
 
 NAME_CHARACTERS_MAX: Final = 128
 PIECE_BYTES_MAX: Final = 64 << 10
+
+_UNMASKED: Final = (
+    "The pieces of the stream %s are not masked, although their task has a masked input. Every reader of the run can "
+    "see them, so keep that input out of them, or make them Sealed"
+)
+_DROPPED: Final = (
+    "A piece of the stream %s is dropped, because it was written outside a task's context. Run the function of a "
+    "thread through contextvars.copy_context().run"
+)
 
 
 class Stream(Generic[T]):
@@ -35,6 +49,7 @@ class Stream(Generic[T]):
                 f"{name!r} is not a valid stream name; use at most {NAME_CHARACTERS_MAX} letters, digits and hyphens"
             )
         self.name, self.content = name, content
+        self._warned: set[str] = set()
 
     def __repr__(self) -> str:
         return f"Stream({self.name!r})"
@@ -47,6 +62,15 @@ class Stream(Generic[T]):
         text = _encode(self, piece)
         if (sink := current_sink()) is not None:
             sink(self.name, text)
+            if has_masked_input() and not holds_envelope(self.content):
+                self._warn_once(_UNMASKED)
+        elif has_attempts():
+            self._warn_once(_DROPPED)
+
+    def _warn_once(self, message: str) -> None:
+        if message not in self._warned:
+            self._warned.add(message)
+            log.warning(message, self.name)
 
 
 def _encode(stream: Stream[T], piece: T) -> str:

@@ -16,7 +16,7 @@ from konik.sdk.errors import WorkerError
 from konik.sdk.ids import task_run_id_text, wf_run_id_text
 from konik.sdk.language.checkpoints import Checkpoints, Parts
 from konik.sdk.language.completion import Traits, token_of
-from konik.sdk.language.pieces import Sink, sent_to
+from konik.sdk.language.pieces import Sink, of_attempt
 from konik.sdk.values.envelopes import has_sealed
 from konik.sdk.values.schema import holds_envelope, holds_sealed
 
@@ -237,10 +237,15 @@ def activate(context: TaskContext) -> Generator[None]:
     """Makes `task_context()` return this context inside the block."""
     token = _current.set(context)
     try:
-        with sent_to(context._sink):  # pyright: ignore[reportPrivateUsage]
+        with of_attempt(context._sink):  # pyright: ignore[reportPrivateUsage]
             yield
     finally:
         _current.reset(token)
+
+
+def has_masked_input() -> bool:
+    """Returns whether the current attempt has a masked input."""
+    return any(each.masked for each in task_context()._scheduled.variables)  # pyright: ignore[reportPrivateUsage]
 
 
 def task_context() -> TaskContext:

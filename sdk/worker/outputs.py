@@ -14,6 +14,7 @@ from contextlib import suppress
 from itertools import islice
 from typing import Final, NamedTuple
 
+from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SUCCESS, TaskStatus
 from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.api.pb.worker_pb2 import StreamChunk
 from konik.sdk.errors import WorkerError
@@ -46,7 +47,8 @@ class Output:
         self._kept = deque[_Piece]()
         self._counts: dict[str, int] = {}
         self._bytes = self._unsent = 0
-        self._is_announced = self._is_closed = self._is_complete = self.is_reported = False
+        self._is_announced = self._is_closed = self.is_reported = False
+        self._status: TaskStatus = TASK_RUNNING
         self._is_retry = self._is_reset_unsent = scheduled.attempt_number > 0
 
     @property
@@ -79,10 +81,10 @@ class Output:
             with suppress(RuntimeError):  # The event loop is closed, so the program is exiting.
                 self._loop.call_soon_threadsafe(self._on_written, self)
 
-    def close(self, *, is_complete: bool) -> None:
-        """Ends the output. `is_complete` says that no retry follows."""
+    def close(self, status: TaskStatus) -> None:
+        """Ends the output with the status of the attempt's report. That of a task that completes later is RUNNING."""
         with self._lock:
-            self._is_closed, self._is_complete = True, is_complete
+            self._is_closed, self._status = True, status
 
     def rewind(self) -> None:
         """Counts every kept piece as unsent."""
@@ -104,11 +106,13 @@ class Output:
                 filled = 0
             chunk.pieces.append(text)
             filling[name] = chunk, filled + size
-        if self._is_complete:
-            chunks += [self._chunk(name, count, is_complete=True) for name, count in self._counts.items()]
+        if self._status != TASK_RUNNING:
+            for name, count in self._counts.items():
+                chunks.append(last := self._chunk(name, count))
+                last.is_complete, last.has_failed = self._status == TASK_SUCCESS, self._status != TASK_SUCCESS
         return chunks
 
-    def _chunk(self, name: str, offset: int, *, is_complete: bool = False) -> StreamChunk:
+    def _chunk(self, name: str, offset: int) -> StreamChunk:
         scheduled = self._scheduled
         return StreamChunk(
             task_run_id=scheduled.task_run_id,
@@ -116,5 +120,4 @@ class Output:
             scheduled_at=scheduled.created_at,
             name=name,
             offset=offset,
-            is_complete=is_complete,
         )

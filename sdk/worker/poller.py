@@ -13,7 +13,6 @@ from typing import Any, NamedTuple
 
 import grpc
 
-from konik.api.pb.enums_pb2 import TASK_SUCCESS
 from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.task_requests_pb2 import PollTaskRequest, RegisterTaskWorkerRequest, ReportTaskRun, ScheduledTask
 from konik.api.pb.worker_pb2 import HeldAttempt, HeldAttempts
@@ -269,7 +268,7 @@ class Poller:
             report = attempts.unfinished(scheduled, why)
         if self._task_metrics is not None:
             self._task_metrics.ended(report.status, lease.elapsed_s)
-        output.close(is_complete=report.status == TASK_SUCCESS)
+        output.close(report.status)
         if output.is_used:
             self._outputs.send(stream, output)
             self._report(report, stream, lease.expires_at).add_done_callback(lambda _: self._outputs.forget(output))

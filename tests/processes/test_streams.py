@@ -132,6 +132,14 @@ async def test_a_retry_that_writes_nothing_resets_its_task(cluster):
         async for piece in run.stream(tokens, on_reset=lambda task: seen.append("reset")):
             seen.append(piece)
         assert seen == ["cached", "reset"]
+        url = await run.stream_url(tokens, f"http://{next(iter(cluster.http.values()))}")
+        assert [each[0] for each in await asyncio.to_thread(events, url)] == [
+            "task",
+            "message",
+            "failed",
+            "reset",
+            "end",
+        ]
 
 
 @pytest.mark.asyncio

@@ -1,8 +1,10 @@
 """Streams in the test kit. `tests/processes/test_streams.py` has them on real nodes."""
 
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import timedelta
 from decimal import Decimal
+from typing import Annotated
 
 import pytest
 
@@ -11,6 +13,7 @@ from konik.sdk import (
     InvalidArgument,
     Stream,
     ValueConversionError,
+    Var,
     WorkflowError,
     WorkflowSyntaxError,
     parallel,
@@ -121,3 +124,39 @@ def test_a_workflow_is_told_to_write_from_a_task():
 
     with pytest.raises(WorkflowSyntaxError, match="task"):
         Cluster(direct)
+
+
+@pytest.mark.parametrize("retries", [False, True])
+def test_the_reader_names_a_failed_task_until_it_is_retried(retries):
+    run = Cluster(talk, retries=retries).sync_client().start(talk, "a", "b crash")
+    reader = run.stream(tokens)
+    assert list(reader)[:2] == ["a", "b"]
+    assert reader.failed == (set() if retries else {reader.task})
+    resumed = run.stream(tokens, after=reader.cursor)
+    assert (list(resumed), resumed.failed) == ([], set())
+
+
+def test_a_piece_from_a_thread_without_the_context_is_reported(caplog):
+    def write_in_thread(text):
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(lost.write, text))
+
+    lost, cluster = Stream("lost", str), Cluster(talk)
+    write_in_thread("outside a worker")
+    assert not caplog.text
+    cluster.replace(say, write_in_thread)
+    cluster.start(talk, "a", "b")
+    assert "copy_context" in caplog.text
+
+
+@workflow
+def whisper(secret: Annotated[str, Var(masked=True)]) -> None:
+    say(secret)
+
+
+def test_the_pieces_of_a_task_with_a_masked_input_are_reported(caplog):
+    cluster = Cluster(talk, whisper)
+    cluster.start(talk, "a", "b")
+    assert not caplog.text
+    cluster.start(whisper, "a b")
+    assert caplog.text.count("stream tokens are not masked") == 1

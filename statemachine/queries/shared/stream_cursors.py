@@ -92,7 +92,8 @@ class StreamPosition:
 
     def _read(self, chunk: StreamChunk, output: StreamCursor.Output, into: StreamPieces) -> None:
         if chunk.attempt_number > output.attempt_number:
-            output.attempt_number, output.offset, output.is_complete = chunk.attempt_number, 0, False
+            output.attempt_number, output.offset = chunk.attempt_number, 0
+            output.is_complete = output.has_failed = False
             self._item(chunk, into).is_reset = True
         if (missed := chunk.offset - output.offset) > 0:
             output.offset = chunk.offset
@@ -100,6 +101,9 @@ class StreamPosition:
         for piece in chunk.pieces[output.offset - chunk.offset :]:
             output.offset += 1
             self._item(chunk, into).json = piece
+        if chunk.has_failed and not output.has_failed:
+            output.has_failed = True
+            self._item(chunk, into).has_failed = True
         output.is_complete |= chunk.is_complete
 
     def _output(self, chunk: StreamChunk) -> StreamCursor.Output:

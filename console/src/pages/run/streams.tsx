@@ -91,7 +91,8 @@ function add(texts: Texts, item: StreamPieces_Item): void {
 }
 
 /** Strings are joined, as a model's tokens are. Any other piece gets a line of its own. */
-function textOf({ json, missed }: StreamPieces_Item): string {
+function textOf({ json, missed, hasFailed }: StreamPieces_Item): string {
+  if (hasFailed) return "\n[the attempt has failed]\n";
   if (json === undefined) return `[${missed} pieces were dropped]\n`;
   try {
     if (json.startsWith('"')) return JSON.parse(json) as string;
