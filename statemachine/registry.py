@@ -84,6 +84,8 @@ class StoredAnswer(NamedTuple):
 
     table: Table[Any]
     key: bytes
+    additions: bytes = b""
+    """Serialised fields that only the answer has."""
 
 
 METHODS: dict[str, Method] = {}

@@ -29,7 +29,7 @@ from konik.sdk import (
     WorkflowFunction,
 )
 from konik.sdk.arguments import require_event, require_workflow
-from konik.sdk.client import jobs, migrations, open_forms, owners
+from konik.sdk.client import jobs, migrations, open_forms, owners, repetitions
 from konik.sdk.client.deployment import rollouts
 from konik.sdk.client.deployment.registration import register_served, register_workflows
 from konik.sdk.client.deployment.specs import nodes_of, task_calls
@@ -39,7 +39,7 @@ from konik.sdk.client.migration_reports import MigrationReport
 from konik.sdk.client.open_forms import FormId, OpenForm
 from konik.sdk.client.repairs import Step
 from konik.sdk.client.runs import TypedWorkflow, namespace_of, require_run_of
-from konik.sdk.client.schedules import Repeated, ScheduleStatus, put_schedule, schedule_request
+from konik.sdk.client.schedules import Repeated, ScheduleStatus, put_schedule, schedule_request, warn_of_other_workflow
 from konik.sdk.client.searches import RunFilters, every_page
 from konik.sdk.ids import wf_run_id
 from konik.sdk.language.forms import form_name
@@ -313,6 +313,7 @@ class Cluster:
     def schedule(self, workflow: WorkflowFunction[..., R], id: str) -> Schedule[R]: ...
     def schedule(self, workflow: WorkflowFunction[..., Any], id: str) -> Schedule[Any]:
         """Returns the handle of a workflow's schedule."""
+        finish(warn_of_other_workflow(self._client, id, workflow))
         return self._schedule(workflow, workflow.name, id)
 
     def schedules(self, workflow: WorkflowFunction[..., Any] | None = None) -> list[ScheduleStatus]:
@@ -370,6 +371,7 @@ class Cluster:
         """
         message = finish(owners.for_run(self._client, run.id, lambda: put_request(run.id, request, content, id)))
         sent = self._do(self._client.call("PutRequest", message, ExternalEvent))
+        repetitions.on_requested(message, sent)
         try:
             handler = finish(self._client.call("AwaitReply", sent.id, ThreadRun))
         except DeadlineExceeded as error:

@@ -28,7 +28,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
 from konik.sdk.arguments import require_event, require_incident, require_workflow
-from konik.sdk.client import changes, completion, incidents, jobs, limits, migrations, open_forms, owners
+from konik.sdk.client import changes, completion, incidents, jobs, limits, migrations, open_forms, owners, repetitions
 from konik.sdk.client.changes import Change, Kind, SubscriptionStatus
 from konik.sdk.client.definitions import missing_masks, task_def_differences, workflow_event_def_differences
 from konik.sdk.client.deployment import plans, rollouts
@@ -43,7 +43,7 @@ from konik.sdk.client.open_forms import OpenForm
 from konik.sdk.client.repairs import Step
 from konik.sdk.client.runs import Run
 from konik.sdk.client.schedules import Repeated, Schedule, ScheduleStatus, list_schedules, status_of
-from konik.sdk.client.searches import RunFilters, matching_ids, search_request
+from konik.sdk.client.searches import RunFilters, matching_ids, search_request, with_members
 from konik.sdk.client.starts import WithOptions, set_id, start_run
 from konik.sdk.clock import Clock
 from konik.sdk.deprecation import warn_deprecated
@@ -372,6 +372,8 @@ class Client(Connection):
         """
         require_workflow(workflow)
         require_searchable(workflow, filters.get("where") or ())
+        if where := filters.get("where"):
+            filters["where"] = with_members(workflow.function, where)
         request = search_request(workflow.name, **filters)
         returns = workflow.returns
         return (Run(self, id, returns, workflow) async for id in matching_ids(self, request))
@@ -435,7 +437,7 @@ class Client(Connection):
         or one of another user, and NotFound if the run has no such form.
 
         Without `id`, it takes a form of this class that is open now, preferably the user's own. A repeated call may
-        then answer the run's next form.
+        then answer the run's next form, and logs a warning if it seems to have done so.
         """
         await open_forms.answer(self, wf_run_id(run if isinstance(run, str) else run.id), form, user, id)
 
@@ -612,7 +614,10 @@ class Client(Connection):
             if not request.guid:
                 raise WorkflowError(f"the id of the event {event} is empty. Pass None to send it without one")
             await require_version(self, "sending an event with an id", needed=3)
-        return await self.call("PutCorrelatedEvent", request, CorrelatedEvent)
+        sent = await self.call("PutCorrelatedEvent", request, CorrelatedEvent)
+        if sent.content_differs:
+            repetitions.on_other_content(event, request.guid, request.content)
+        return sent
 
     async def register_task_worker(self, request: RegisterTaskWorkerRequest) -> RegisterTaskWorkerResponse:
         """Sends a worker's heartbeat. The response lists the nodes that the worker should poll."""

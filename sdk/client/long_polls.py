@@ -17,17 +17,20 @@ from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.ids_pb2 import ExternalEventDefId, WfRunId, WorkflowEventDefId
 from konik.api.pb.runs_pb2 import AwaitWorkflowEventsRequest, PutRequestRequest, WorkflowEventBatch
 from konik.api.pb.wf_run_pb2 import ThreadRun
-from konik.sdk.client import owners
+from konik.sdk.client import owners, repetitions
 from konik.sdk.client.failures import Namespace, cause_of, handler_failed
 from konik.sdk.client.machine_version import require_version
 from konik.sdk.errors import ClientClosed, DeadlineExceeded, Unavailable, ValueConversionError, WorkflowError
 from konik.sdk.ids import id_text, wf_run_id_text
 from konik.sdk.language.primitives import Request
+from konik.sdk.logs import logger
 from konik.sdk.values.conversion import from_value, to_value
 
 if TYPE_CHECKING:
     from konik.sdk.language.primitives import WorkflowEvent
     from konik.sdk.transport.interfaces import ApiClient
+
+log = logger(__name__)
 
 Response = TypeVar("Response", bound=Message)
 
@@ -97,6 +100,7 @@ async def send_request(client: "ApiClient", message: PutRequestRequest, timeout:
     await require_version(client, "a request to a run")
     limit = timeout if timeout is not None and 0 < timeout.total_seconds() < _wait_s(client) else None
     sent = await client.call("PutRequest", message, ExternalEvent, timeout_s=limit)
+    repetitions.on_requested(message, sent)
     handler = await long_poll(client, "AwaitReply", sent.id, ThreadRun, run, deadline)
     if handler is None:
         name = message.external_event_def_id.name
@@ -149,6 +153,13 @@ async def stream(
     request = events_request(run, event.name, after)
     while True:
         batch = await _next_batch(client, request, timeout if follow else timedelta())
+        if batch.missed:
+            log.warning(
+                "The reader of %s has missed %d of the events %s, because keep_steps or a restart has dropped them",
+                wf_run_id_text(run),
+                batch.missed,
+                event.name,
+            )
         for item in batch.results:
             each = await owners.converted(client, partial(published, item, event))
             request.after = each.cursor

@@ -17,14 +17,14 @@ from konik.api.pb.queries_pb2 import (
     UserTaskRunIdList,
     UserTaskRunList,
 )
-from konik.api.pb.user_task_pb2 import ASSIGNED, UNASSIGNED, CompleteUserTaskRunRequest, UserTaskDef, UserTaskRun
+from konik.api.pb.user_task_pb2 import ASSIGNED, DONE, UNASSIGNED, CompleteUserTaskRunRequest, UserTaskDef, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.client.machine_version import NAMED_FORMS, require_version
 from konik.sdk.client.owners import tenant_of
 from konik.sdk.client.searches import every_page, pages
-from konik.sdk.errors import FailedPrecondition, InvalidArgument, NotFound, PermissionDenied, abridged
+from konik.sdk.errors import FailedPrecondition, InvalidArgument, NotFound, PermissionDenied, RequestError, abridged
 from konik.sdk.ids import wf_run_id, wf_run_id_text
-from konik.sdk.language.forms import form_name, form_results
+from konik.sdk.language.forms import form_name, form_results, lost_fields
 from konik.sdk.logs import logger
 from konik.sdk.values import transfers
 from konik.sdk.values.codec.enclosure import content_of, marking_of_envelope
@@ -41,6 +41,9 @@ log = logger(__name__)
 
 SEPARATOR: Final = "~"
 """No run's id has it, and a URL needs no escape for it."""
+
+DOUBLE_CLICK_MS: Final = 30_000
+"""An equal answer within this time may be a double click or a retried request."""
 
 _ID: Final = re.compile(r"([ -}]+)~([ -}]+)~([0-9]{1,14})")
 _METHOD: Final = "CompleteUserTaskRun"
@@ -91,8 +94,11 @@ class FormId(NamedTuple):
 
 async def of_run(client: "ApiClient", run: WfRunId) -> list[UserTaskRun]:
     """Returns the forms that a run waits for, the oldest first."""
-    found = await every_page(client, "ListUserTaskRuns", ListUserTaskRunRequest(wf_run_id=run), UserTaskRunList)
-    return _open_among(found)
+    return _open_among(await _stored(client, run))
+
+
+async def _stored(client: "ApiClient", run: WfRunId) -> list[UserTaskRun]:
+    return await every_page(client, "ListUserTaskRuns", ListUserTaskRunRequest(wf_run_id=run), UserTaskRunList)
 
 
 async def _search(client: "ApiClient", user: str | None, group: str | None) -> list[UserTaskRun]:
@@ -154,6 +160,39 @@ async def answer(client: "ApiClient", run: WfRunId, form: object, user: str, id:
     elif (named := FormId.parse(id)).run != wf_run_id_text(run):
         raise _not_found(f"the form {id} does not belong to the run {wf_run_id_text(run)}")
     await complete(client, named, form, user)
+    if id is None:
+        await warn_of_repetition(client, named)
+
+
+async def warn_of_repetition(client: "ApiClient", id: FormId) -> None:
+    """Call it after an answer that has named only the run. It compares the cluster's times, and not the caller's.
+
+    Such an answer cannot be refused, because a program that answers form after form makes exactly the same calls.
+    """
+    with suppress(RequestError):  # The answer is stored, and an error would make the caller repeat it.
+        done = {str(FormId.of(each)): each for each in await _stored(client, id.task.wf_run_id) if each.status == DONE}
+        if (form := done.pop(str(id), None)) and any(_repeats(form, each) for each in done.values()):
+            log.warning(
+                "The form %s has got the same answer as another form of its run seconds before. If that was a "
+                "double click, nobody has seen this form. Pass the id of the form that the user has seen",
+                id,
+            )
+
+
+def _repeats(form: UserTaskRun, other: UserTaskRun) -> bool:
+    def answered_ms(each: UserTaskRun) -> int:
+        return max((event.time.ToMilliseconds() for event in each.events if event.HasField("completed")), default=0)
+
+    def comparable(each: UserTaskRun) -> dict[str, VariableValue]:
+        return {name: value for name, value in each.results.items() if not any(envelopes_in(value))}
+
+    return (
+        form.user_task_def_id.name == other.user_task_def_id.name
+        and 0 <= answered_ms(form) - answered_ms(other) <= DOUBLE_CLICK_MS
+        and comparable(form) == comparable(other)
+        # A colleague may have had the same page open, unless the forms were open at once, as in a vote.
+        and (form.user_id == other.user_id or form.node_run_id.thread_run_number == other.node_run_id.thread_run_number)
+    )
 
 
 async def complete(client: "ApiClient", id: FormId, form: object, user: str) -> None:
@@ -167,6 +206,8 @@ async def complete(client: "ApiClient", id: FormId, form: object, user: str) -> 
             raise InvalidArgument(_METHOD, grpc.StatusCode.INVALID_ARGUMENT, message)
         with suppress(NotFound):  # The command reports it.
             definition = await client.call("GetUserTaskDef", asked.user_task_def_id, UserTaskDef)
+    if definition is not None and (lost := lost_fields(form, definition)):
+        log.warning("The form %s is from another version of its class, so its run does not get %s", id, ", ".join(lost))
 
     async def owner() -> Owner:
         return transfers.run_owner(tenant_of(client), run)

@@ -84,10 +84,15 @@ def _remove_types(value: VariableValue) -> None:
         _remove_types(part)
 
 
+def is_derived(stored: ScheduledWfRun) -> bool:
+    """Whether the cluster has derived the schedule's id."""
+    return re.fullmatch(f"{re.escape(stored.wf_spec_id.name)}-[0-9a-f]{{16}}", stored.id.id) is not None
+
+
 def _is_like(stored: ScheduledWfRun, request: ScheduleWfRequest) -> bool:
     """Whether the schedule has a derived id, and the request's times and names of inputs."""
     return (
-        re.fullmatch(f"{re.escape(request.wf_spec_name)}-[0-9a-f]{{16}}", stored.id.id) is not None
+        is_derived(stored)
         and stored.cron_expression.upper().split() == request.cron_expression.upper().split()
         and stored.options.time_zone.name == request.options.time_zone.name
         and set(stored.variables) == set(request.variables)

@@ -6,7 +6,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, cast, get_args
+from typing import TYPE_CHECKING, Any, Final, Generic, Literal, ParamSpec, cast, get_args
 
 from google.protobuf.empty_pb2 import Empty
 from typing_extensions import TypeVar
@@ -23,8 +23,8 @@ from konik.api.pb.schedules_pb2 import ScheduleOptions, ScheduleState, TimeZone
 from konik.sdk.client import owners, schedule_ids, time_zones
 from konik.sdk.client.machine_version import require_version
 from konik.sdk.client.runs import Run, TypedWorkflow
-from konik.sdk.client.searches import every_page
-from konik.sdk.errors import PermissionDenied, WorkflowError
+from konik.sdk.client.searches import every_page, pages
+from konik.sdk.errors import NotFound, PermissionDenied, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.logs import logger
 from konik.sdk.values.codec.containers import INSTEAD
@@ -37,6 +37,9 @@ if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import ApiClient
 
 log = logger(__name__)
+
+SIBLINGS_MAX: Final = 100
+"""A workflow with more schedules has many on purpose, and listing them at each registration would be slow."""
 
 Overlap = Literal["allow", "skip", "queue", "replace"]
 Cause = Literal["cron", "trigger", "backfill"]
@@ -258,7 +261,35 @@ async def put_schedule(
     if workflow is not None and schedule_ids.may_change(request):
         with suppress(PermissionDenied):
             schedule_ids.keep(request, await list_schedules(client, request.wf_spec_name), workflow.function)
-    return await client.call("ScheduleWf", request, ScheduledWfRun)
+    is_derived = request.HasField("options") and not request.HasField("id")
+    earlier = await _derived_ids(client, request.wf_spec_name) if is_derived else []
+    stored = await client.call("ScheduleWf", request, ScheduledWfRun)
+    if earlier and stored.id.id not in earlier:
+        log.warning(
+            "The schedule %s is new, and those with other times or inputs keep firing: %s. Stop any that it "
+            "replaces with `konik schedule stop ID`, and give schedules an id to update them",
+            stored.id.id,
+            abridged(", ".join(earlier)),
+        )
+    return stored
+
+
+async def _derived_ids(client: "ApiClient", workflow: str) -> list[str]:
+    found: list[ScheduledWfRun] = []
+    with suppress(PermissionDenied):
+        async for page in pages(client, "ListSchedules", ListSchedulesRequest(wf_spec_name=workflow), ScheduleList):
+            found += (each.schedule for each in page.results)
+            if len(found) > SIBLINGS_MAX:
+                return []
+    return [each.id.id for each in found if schedule_ids.is_derived(each)]
+
+
+async def warn_of_other_workflow(client: "ApiClient", id: str, workflow: TypedWorkflow) -> None:
+    """It is no error, because a program may end the schedule that its workflow had under an earlier name."""
+    with suppress(NotFound, PermissionDenied):
+        stored = await client.call("GetScheduledWfRun", ScheduledWfRunId(id=id), ScheduledWfRun)
+        if stored.wf_spec_id.name != workflow.name:
+            log.warning("The schedule %s starts %s, not %s. Check its id", id, stored.wf_spec_id.name, workflow.name)
 
 
 async def _in_thread(function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
@@ -292,6 +323,7 @@ class Schedule(Generic[R]):
         """`scheduled` is the stored schedule or its id."""
         self._client, self._workflow = client, workflow
         self._id = ScheduledWfRunId(id=scheduled) if isinstance(scheduled, str) else scheduled.id
+        self._is_checked = not isinstance(scheduled, str)
 
     @property
     def id(self) -> str:
@@ -300,17 +332,17 @@ class Schedule(Generic[R]):
 
     async def status(self) -> ScheduleStatus:
         """Returns the schedule's settings, its next time, its counts and its latest firings."""
-        await self._require_version()
+        await self._check()
         return status_of(await self._client.call("GetScheduledWfRun", self._id, ScheduledWfRun))
 
     async def pause(self) -> None:
         """Skips every scheduled time until `resume()`. Runs that have started continue."""
-        await self._require_version()
+        await self._check()
         await self._client.call("PauseSchedule", self._id, ScheduleState)
 
     async def resume(self) -> None:
         """Continues at the next scheduled time. `backfill` starts the times that the pause has skipped."""
-        await self._require_version()
+        await self._check()
         await self._client.call("ResumeSchedule", self._id, ScheduleState)
 
     async def trigger(self) -> Run[R]:
@@ -318,7 +350,7 @@ class Schedule(Generic[R]):
 
         Raises FailedPrecondition if the schedule does not allow overlap and one of its runs has not finished.
         """
-        await self._require_version()
+        await self._check()
         firing = await self._client.call("TriggerSchedule", self._id, schedules_pb2.Firing)
         returns = object if self._workflow is None else self._workflow.returns
         return Run(self._client, firing.wf_run_id, returns, self._workflow)
@@ -329,13 +361,13 @@ class Schedule(Generic[R]):
         Both ends are inclusive. The runs start one after the other, and the call does not wait for them. Raises
         InvalidArgument for a period with no times or more than 1,000, and FailedPrecondition during another backfill.
         """
-        await self._require_version()
+        await self._check()
         state = await self._client.call("BackfillSchedule", backfill_request(self._id, start, end), ScheduleState)
         return state.backfill_total
 
     async def cancel_backfill(self) -> None:
         """Drops the times of a backfill whose runs have not started."""
-        await self._require_version()
+        await self._check()
         await self._client.call("CancelBackfill", self._id, ScheduleState)
 
     async def refresh_timezone(self) -> str | None:
@@ -352,7 +384,14 @@ class Schedule(Generic[R]):
 
     async def end(self) -> None:
         """Deletes the schedule, if it still exists. Runs that have already started continue."""
+        await self._check_workflow()
         await self._client.call("DeleteScheduledWfRun", DeleteScheduledWfRunRequest(id=self._id), Empty)
 
-    async def _require_version(self) -> None:
+    async def _check(self) -> None:
         await require_version(self._client, f"controlling the schedule {self.id}")
+        await self._check_workflow()
+
+    async def _check_workflow(self) -> None:
+        if self._workflow is not None and not self._is_checked:
+            await warn_of_other_workflow(self._client, self.id, self._workflow)
+            self._is_checked = True

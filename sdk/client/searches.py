@@ -1,10 +1,23 @@
 """Reads searches and lists page by page, and finds runs by their workflow, status, inputs and start time."""
 
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, TypedDict, TypeVar
+from enum import Enum
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    Final,
+    Literal,
+    TypeAlias,
+    TypedDict,
+    TypeVar,
+    get_args,
+    get_origin,
+    get_type_hints,
+)
 
 from google.protobuf.message import Message
+from typing_extensions import is_typeddict
 
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, HALTED, HALTING, RUNNING, STARTING, LHStatus
 from konik.api.pb.ids_pb2 import WfRunId
@@ -13,6 +26,7 @@ from konik.sdk.client.machine_version import require_version
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.codec.times import require_aware
 from konik.sdk.values.conversion import to_value
+from konik.sdk.values.records import is_record, record_of
 
 if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import ApiClient, SearchClient
@@ -89,6 +103,34 @@ def search_request(
     if until is not None:
         request.latest_start.FromDatetime(require_aware(until))
     return request
+
+
+def with_members(function: Callable[..., Any], where: Mapping[str, object]) -> dict[str, object]:
+    """Replaces the name of an enum's member with that member, unless the input can also have the name as its value."""
+    hints, found = get_type_hints(function), dict(where)
+    for path, text in where.items():
+        name, *fields = path.split(".")
+        kinds = list(_types_at(hints.get(name), fields))
+        if isinstance(text, str) and str not in kinds:
+            members = {key: each for kind in kinds if issubclass(kind, Enum) for key, each in kind.__members__.items()}
+            if all(each.value != text for each in members.values()):
+                found[path] = members.get(text, text)
+    return found
+
+
+def _types_at(hint: Any, fields: Sequence[str]) -> Iterator[Any]:
+    """Yields the alternatives for the type at a path of field names and keys."""
+    if arguments := get_args(hint):
+        if get_origin(hint) in (dict, Mapping):
+            arguments, fields = arguments[1:], fields[1:]
+        for each in arguments:
+            yield from _types_at(each, fields)
+    elif not fields:
+        yield hint if isinstance(hint, type) else type(hint)  # The arguments of a Literal are values.
+    elif is_typeddict(hint):
+        yield from _types_at(get_type_hints(hint).get(fields[0]), fields[1:])
+    elif is_record(hint) and (field := record_of(hint).fields.get(fields[0])):
+        yield from _types_at(field.type, fields[1:])
 
 
 async def matching_ids(client: "SearchClient", request: SearchWfRunRequest) -> AsyncIterator[WfRunId]:

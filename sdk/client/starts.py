@@ -18,7 +18,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import tracing
 from konik.sdk.arguments import require_event
-from konik.sdk.client import owners
+from konik.sdk.client import owners, repetitions
 from konik.sdk.client.machine_version import HEADERS, require_version
 from konik.sdk.client.runs import Run, TypedWorkflow
 from konik.sdk.errors import WorkflowError
@@ -105,7 +105,9 @@ async def _start(client: "ApiClient", request: RunWfRequest) -> WfRun:
             request.trace_parent = f"{tracing.VERSION}{context}"
         elif context is not None:
             request.id = context
-        return await client.call("RunWf", request, WfRun)
+        run = await client.call("RunWf", request, WfRun)
+    repetitions.on_started(request, run)
+    return run
 
 
 class WithOptions(Generic[P, R]):

@@ -13,7 +13,7 @@ from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect, walk
 from konik.sdk.values.conversion import to_value, within_json
 from konik.sdk.values.records import library_of, record_of
-from konik.sdk.values.schema import require_sendable
+from konik.sdk.values.schema import constant_default, require_sendable
 from konik.sdk.values.typedefs import type_definition
 
 
@@ -60,3 +60,10 @@ def form_results(answer: object, asked: UserTaskDef | None = None) -> dict[str, 
             if types is not None and types[key] == DOUBLE and results[key].HasField("int"):
                 results[key].double = results[key].int
     return results
+
+
+def lost_fields(answer: object, asked: UserTaskDef) -> list[str]:
+    """The fields that `form_results` leaves out, although they do not have their defaults."""
+    known = {each.name for each in asked.fields}
+    unknown = (each for each in record_of(type(answer)).fields.values() if each.written not in known)
+    return [each.name for each in unknown if getattr(answer, each.name) != constant_default(each)]

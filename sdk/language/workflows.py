@@ -19,17 +19,22 @@ from konik.sdk.arguments import require_workflow
 from konik.sdk.client.runs import Run, TypedWorkflow
 from konik.sdk.client.schedules import Overlap, Repeated, Timing
 from konik.sdk.client.starts import IfExists, WithOptions, for_start, set_id, start_run
-from konik.sdk.errors import WorkflowError
+from konik.sdk.errors import ValueConversionError, WorkflowError
 from konik.sdk.language import rehearsal, source_files
 from konik.sdk.language.primitives import Callee, CurrentVersion, timeout
 from konik.sdk.language.tasks import Task
+from konik.sdk.logs import logger
 from konik.sdk.names import dashed, is_a_name, prefixed
 from konik.sdk.options import takes_options
+from konik.sdk.values.codec.compiler import shape_of
+from konik.sdk.values.codec.shape import Dialect
 from konik.sdk.values.conversion import to_value
 
 if TYPE_CHECKING:
     from konik.sdk.compiler.compiled import Compiled
     from konik.sdk.transport.interfaces import ApiClient, MetadataClient
+
+log = logger(__name__)
 
 P = ParamSpec("P")
 R = TypeVar("R", covariant=True)
@@ -151,9 +156,16 @@ class WorkflowFunction(Callee, Generic[P, R]):
 
     def request(self, *args: P.args, **kwargs: P.kwargs) -> RunWfRequest:
         """The request that starts a run with these arguments."""
-        given = inspect.signature(self.function).bind(*args, **kwargs).arguments
+        signature = inspect.signature(self.function)
+        given = signature.bind(*args, **kwargs).arguments
         hints = typing.get_type_hints(self.function, include_extras=True)
         variables = {name: to_value(value, hints.get(name, object)) for name, value in given.items()}
+        for name, value in given.items():
+            if value is None and signature.parameters[name].default is not None:
+                try:
+                    shape_of(hints.get(name, object), Dialect.JSON).read(None, exact=False)
+                except ValueConversionError:
+                    log.warning("%s is started with None for %s, whose type does not allow None", self.name, name)
         return RunWfRequest(wf_spec_name=self.name, variables=variables)
 
     async def start(self, client: "ApiClient", *args: P.args, **kwargs: P.kwargs) -> Run[R]:

@@ -17,6 +17,7 @@ from konik.api.pb.runs_pb2 import PutRequestRequest
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, RUN
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
+from konik.statemachine.commands.repetitions import content_digest
 from konik.statemachine.context import Context
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.queries.shared.masks import visible
@@ -87,10 +88,11 @@ def put_correlated_event(context: Context, request: PutCorrelatedEventRequest) -
     event.id.external_event_def_id.CopyFrom(request.external_event_def_id)
     event.content.CopyFrom(_content(context, event_def, request.content))
     set_timestamp(event.created_at, context.now_ms)
-    if guids.is_known(context, event.id, event.guid):
-        event.repeated = True
+    digest = content_digest(context, event_def, event.content) if event.guid else b""
+    if (known := guids.digest_of(context, event.id, event.guid)) is not None:
+        event.repeated, event.content_differs = True, bool(known and digest) and known != digest
         return visible(event)
-    guids.retain(context, event.id, event.guid)
+    guids.retain(context, event.id, event.guid, digest)
     config = event_def.correlated_event_config
     if (config.queue_limit or config.delete_after_first_correlation) and version.HELD_EVENTS.is_active(context.txn):
         event.arrival = context.next_arrival()
@@ -212,12 +214,24 @@ def has_start_event(request: RunWfRequest) -> bool:
     return False
 
 
-def has_delivered_start_event(run: Run, request: RunWfRequest) -> bool:
-    """Returns whether an earlier request has given the run an event with this request's guid."""
+def delivered_start_event(run: Run, request: RunWfRequest) -> ExternalEvent | None:
+    """Returns the event with this request's guid that an earlier request has given the run."""
     if not request.HasField("event_guid"):
-        return False
+        return None
     id = ExternalEventId(wf_run_id=run.wf_run.id, external_event_def_id=request.event_def_id, guid=request.event_guid)
-    return run.context.load(EXTERNAL_EVENTS, external_event_key(run.context.tenant, id)) is not None
+    return run.context.load(EXTERNAL_EVENTS, external_event_key(run.context.tenant, id))
+
+
+def start_event_differs(run: Run, request: RunWfRequest) -> bool:
+    """Returns whether the run already has the request's event, but with other content."""
+    if (first := delivered_start_event(run, request)) is None:
+        return False
+    try:
+        event_def = _require_def(run.context, request.event_def_id.name)
+        content = _content(run.context, event_def, request.event_content)
+    except Rejection:
+        return True
+    return content_digest(run.context, event_def, content) != content_digest(run.context, event_def, first.content)
 
 
 def deliver_start_event(run: Run, request: RunWfRequest) -> ExternalEvent | None:
@@ -227,7 +241,7 @@ def deliver_start_event(run: Run, request: RunWfRequest) -> ExternalEvent | None
     """
     name, id = request.event_def_id.name, run.wf_run.id
     run.context.require((ACL_EXTERNAL_EVENT, RUN), name)
-    if has_delivered_start_event(run, request):
+    if delivered_start_event(run, request) is not None:
         return None
     if not _takes(run.plan, name):
         spec = run.plan.spec.id

@@ -20,7 +20,7 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, RUN, WRITE_METADATA
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine import limits, version
-from konik.statemachine.commands import events
+from konik.statemachine.commands import events, repetitions
 from konik.statemachine.context import Context
 from konik.statemachine.definitions import latest_key
 from konik.statemachine.names import is_name
@@ -60,8 +60,7 @@ def run_wf(context: Context, request: RunWfRequest) -> StoredAnswer | WfRun:
     if (existing := context.load(WF_RUNS, wf_run_key(context.tenant, id))) is not None:
         _require_reusable(request, existing)
         if _uses(context, request, existing):
-            answer = _started(context, request, existing.id, is_first=False)
-            return answer if _may_read(context, request) else _without_data(existing)
+            return _use(context, request, existing)
     inherited = _start(context, request, plan, wf_run, existing)
     return _started(context, request, id, is_first=not inherited)
 
@@ -121,7 +120,18 @@ def _uses(context: Context, request: RunWfRequest, existing: WfRun) -> bool:
     if request.if_exists != IF_EXISTS_USE_RUNNING:
         return request.if_exists == IF_EXISTS_USE
     is_running = existing.status not in wf_runs.TERMINAL
-    return is_running or events.has_delivered_start_event(wf_runs.require(context, existing.id), request)
+    return is_running or events.delivered_start_event(wf_runs.require(context, existing.id), request) is not None
+
+
+def _use(context: Context, request: RunWfRequest, existing: WfRun) -> StoredAnswer | WfRun:
+    """Answers with the existing run, and tells a caller that may read it which of its values are ignored."""
+    may_read, ignored = _may_read(context, request), WfRun()
+    if may_read and version.COMPARED_REPETITIONS.is_active(context.txn):
+        run = wf_runs.require(context, existing.id)
+        ignored.differing_inputs.extend(repetitions.differing_inputs(run, request.variables))
+        ignored.event_content_differs = events.start_event_differs(run, request)
+    answer = _started(context, request, existing.id, is_first=False)
+    return answer._replace(additions=ignored.SerializeToString()) if may_read else _without_data(existing)
 
 
 def _may_read(context: Context, request: RunWfRequest) -> bool:

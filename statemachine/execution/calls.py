@@ -111,7 +111,7 @@ class CallRunner:
         if found is None:
             raise AssertionError(f"the answer to a command is missing from the state: {answer.key!r}")
         shown: bytes = visible(answer.table.parse(found)).SerializeToString(deterministic=True)
-        return shown
+        return shown + answer.additions
 
     def _method(self, name: str) -> Method:
         registered = self._transactions.release.methods.get(name)

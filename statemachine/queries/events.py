@@ -190,15 +190,20 @@ def await_workflow_events(reader: Reader, request: AwaitWorkflowEventsRequest) -
     identity = prefix + keys.long(milliseconds(wf_run.start_time)) + keys.number(wf_run.generation)
     stream = blake2b(identity + wf_run.incarnation.encode(), digest_size=6).hexdigest()
     batch, size = WorkflowEventBatch(is_last=wf_run.status in TERMINAL), 0
-    for _, raw in reader.scan(prefix + keys.number(_first_number(request.after, stream)), keys.after(prefix)):
+    first = end = _first_number(request.after, stream)
+    for _, raw in reader.scan(prefix + keys.number(first), keys.after(prefix)):
         size += len(raw)
         if len(batch.results) == PAGE_RESULTS_DEFAULT or size > PAGE_BYTES_MAX:
             batch.is_last = False
             break
         event = WORKFLOW_EVENTS.parse(raw)
         batch.results.add(event=event, cursor=f"{stream}-{event.id.number}")
+        end = event.id.number + 1
     if not (batch.results or batch.is_last or request.no_wait):
         raise not_yet(run, "no further WorkflowEvent has been thrown")
+    if batch.is_last or not batch.results:  # The reader stops here, so no later batch would count the rest.
+        end = max(end, int.from_bytes(reader.txn.get(run + keys.PART_EVENTS_THROWN + keys.text(name)) or b"", "big"))
+    batch.missed = end - first - len(batch.results)
     return visible(batch)
 
 

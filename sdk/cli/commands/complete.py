@@ -42,7 +42,10 @@ def complete(
     """Complete a form. With a form's id, repeating the command does nothing."""
 
     async def fill_in(client: Client) -> None:
-        await _complete(client, await _asked(client, run, user), inputs_of(fields), user)
+        asked = await _asked(client, run, user)
+        await _complete(client, asked, inputs_of(fields), user)
+        if open_forms.SEPARATOR not in run:
+            await open_forms.warn_of_repetition(client, FormId.of(asked))
 
     ask_cluster(server, certificates, fill_in)
 

@@ -20,7 +20,7 @@ from konik.sdk.cli.output import Format, Output, as_dict, print_all, print_one, 
 from konik.sdk.client import schedule_ids, time_zones
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.machine_version import require_version
-from konik.sdk.client.schedules import Schedule, Timing, list_schedules, schedule_owner
+from konik.sdk.client.schedules import Schedule, Timing, list_schedules, put_schedule, schedule_owner
 from konik.sdk.errors import NotFound, PermissionDenied, WorkflowError
 from konik.sdk.values.transfers import owned_by
 
@@ -85,7 +85,7 @@ def start(
             with suppress(PermissionDenied):
                 if schedule_ids.keep_rounded(request, await list_schedules(client, request.wf_spec_name)):
                     typer.echo(KEEPS_ROUNDED, err=True)
-        return await client.call("ScheduleWf", request, ScheduledWfRun)
+        return await put_schedule(client, request, None)
 
     typer.echo(printable(ask_cluster(server, certificates, put).id.id))
 

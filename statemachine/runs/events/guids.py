@@ -2,6 +2,7 @@
 
 The key counts the references to a guid: one for the event while the key has it, and one for each NodeRun that has
 consumed it. Messages can overtake each other, so a count can be negative for a moment.
+A digest of the event's content may follow the count.
 """
 
 from konik.api.pb.external_event_pb2 import CorrelatedEvent
@@ -16,12 +17,14 @@ from konik.statemachine.storage.tables import event_queue_key
 _COUNT_BYTES = 8
 
 
-def is_known(context: Context, id: CorrelatedEventId, guid: str) -> bool:
-    return bool(guid) and context.txn.get(_key(context, id, guid)) is not None
+def digest_of(context: Context, id: CorrelatedEventId, guid: str) -> bytes | None:
+    """Returns the digest that `retain` was given, or None if the key does not know the guid."""
+    stored = context.txn.get(_key(context, id, guid)) if guid else None
+    return None if stored is None else stored[_COUNT_BYTES:]
 
 
-def retain(context: Context, id: CorrelatedEventId, guid: str) -> None:
-    _count(context, id, guid, 1)
+def retain(context: Context, id: CorrelatedEventId, guid: str, digest: bytes = b"") -> None:
+    _count(context, id, guid, 1, digest)
 
 
 def on_event_removed(context: Context, event: CorrelatedEvent) -> None:
@@ -42,12 +45,13 @@ def _on_release(context: Context, released: SentGuid) -> None:
     _count(context, released.id, released.guid, -1)
 
 
-def _count(context: Context, id: CorrelatedEventId, guid: str, change: int) -> None:
+def _count(context: Context, id: CorrelatedEventId, guid: str, change: int, digest: bytes = b"") -> None:
     if not guid:
         return
     key = _key(context, id, guid)
-    if count := int.from_bytes(context.txn.get(key) or b"", "big", signed=True) + change:
-        context.txn.put(key, count.to_bytes(_COUNT_BYTES, "big", signed=True))
+    stored = context.txn.get(key) or b""
+    if count := int.from_bytes(stored[:_COUNT_BYTES], "big", signed=True) + change:
+        context.txn.put(key, count.to_bytes(_COUNT_BYTES, "big", signed=True) + (digest or stored[_COUNT_BYTES:]))
     else:
         context.txn.delete(key)
 

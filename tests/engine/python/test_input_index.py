@@ -182,7 +182,7 @@ class Payment:
         (bool, True, "", [True, "TRUE"], False),
         (UUID, TOKEN, "", [TOKEN, str(TOKEN).upper(), TOKEN.hex], UUID(int=1)),
         (date, date(2026, 1, 2), "", [date(2026, 1, 2), "2026-01-02"], date(2026, 1, 3)),
-        (Tier, Tier.GOLD, "", [Tier.GOLD, "gold"], "GOLD"),
+        (Tier, Tier.GOLD, "", [Tier.GOLD, "gold", "GOLD"], "Gold"),
         (Address, Address("Rome", 10**30), ".zip", [10**30, str(10**30)], 10**30 + 1),
         (Order, Order("o", "Ada", address=Address("Rome")), ".address.city", ["Rome"], "Oslo"),
         (Model, Model(customerName="Ada", rank=Rank.FIRST), ".customer_name", ["Ada"], "Bob"),

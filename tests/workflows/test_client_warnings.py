@@ -1,0 +1,176 @@
+"""A call that the cluster accepts, but that does not do what its caller may think, is reported."""
+
+from dataclasses import dataclass, make_dataclass
+from datetime import timedelta
+from decimal import Decimal
+from enum import Enum
+from typing import Annotated
+
+import pytest
+
+from konik.sdk import Event, Request, Var, WorkflowEvent, ask, interrupt, sleep, workflow
+from konik.testing import Cluster
+from tests.unit.sdk.cli.terminal import connect, konik
+
+
+class Tier(Enum):
+    GOLD = "g"
+    SILVER = "IRON"
+    IRON = "i"
+
+
+@dataclass
+class Order:
+    price: Decimal
+    tier: Tier | None = None
+
+
+@dataclass
+class Approval:
+    approved: bool
+
+
+Pin = Annotated[str, Var(masked=True)]
+ORDER = Order(Decimal(5))
+paid, unlocked = Event("paid", Order, queue=5), Event("unlocked", Pin, queue=5)
+quote, counted = Request("quote", int, reply=int), WorkflowEvent("counted", int)
+
+
+@workflow
+def buy(order: Order, count: int = 1, pin: Pin = "") -> None:
+    @interrupt(quote)
+    def on_quote(amount: int) -> int:
+        return amount
+
+    count += 1
+    order.price += 1
+    paid.wait("key")
+    unlocked.wait("key")
+
+
+@workflow
+def review(note: str | None = "") -> None:
+    while True:
+        ask(Approval, group="all")
+
+
+@workflow(keep_steps=10)
+def count_up(naps: int) -> None:
+    for number in range(15):
+        counted.throw(number)
+    for _ in range(naps):
+        sleep(timedelta(seconds=1))
+
+
+@pytest.fixture
+def cluster():
+    return Cluster(buy, review, count_up)
+
+
+@pytest.mark.parametrize("policy", ["use", "use-running"])
+def test_a_start_that_uses_a_run_names_the_arguments_that_it_ignores(cluster, caplog, policy):
+    start = buy.options(id="a", if_exists=policy)
+    for pin in ("1", "1", "2"):  # A warning would let the caller guess a masked value.
+        cluster.start(start, ORDER, 3, pin)
+    assert not caplog.text
+    cluster.start(start, Order(Decimal(5000)))
+    assert "other values of count, order," in caplog.text
+
+
+@pytest.mark.parametrize("route", ["waiting", "taken", "start", "request"])
+def test_an_id_that_is_repeated_with_other_content_is_reported(cluster, caplog, route):
+    start = buy.options(id="a", if_exists="use")
+    run = cluster.start(start, ORDER)
+
+    def send(amount):
+        if route == "request":
+            assert cluster.request(run, quote, amount, id="x") == 5
+        elif route == "start":
+            cluster.start(start.with_event(paid, Order(Decimal(amount)), id="x"), ORDER)
+        else:
+            cluster.send(paid, "key" if route == "taken" else "other", Order(Decimal(amount)), id="x")
+
+    send(5)
+    send(5)
+    assert not caplog.text
+    send(5000)
+    assert "with other content" in caplog.text
+
+
+def test_masked_content_cannot_be_guessed_by_repeating_its_id(cluster, caplog):
+    for pin in "12":
+        cluster.send(unlocked, "other", pin, id="x")
+        cluster.start(buy.options(id="a", if_exists="use").with_event(unlocked, pin, id="x"), ORDER)
+    assert not caplog.text
+
+
+def test_none_for_a_parameter_that_is_not_optional_is_reported(cluster, caplog):
+    cluster.start(review, None)
+    assert not caplog.text
+    cluster.start(count_up, None)
+    assert "None for naps" in caplog.text
+
+
+@pytest.mark.parametrize("naps", [0, 12])
+def test_a_reader_learns_how_many_published_events_were_dropped(cluster, caplog, naps):
+    run = cluster.start(count_up, naps)
+    cluster.skip(timedelta(minutes=1))
+    kept = run.events(counted)
+    if kept:
+        run.events(counted, after=kept[0].cursor)
+    (message,) = caplog.messages
+    assert f"missed {15 - len(kept)} " in message
+
+
+def test_a_search_takes_the_name_of_an_enum_member_unless_that_is_a_value(cluster):
+    ids = {tier: cluster.start(buy, Order(Decimal(1), tier)).id for tier in Tier}
+    for text, tier in (("GOLD", Tier.GOLD), ("g", Tier.GOLD), ("IRON", Tier.SILVER)):
+        assert [run.id for run in cluster.runs(buy, where={"order.tier": text})] == [ids[tier]]
+
+
+def test_the_handle_of_a_schedule_reports_another_workflow(cluster, caplog):
+    cluster.start(review.every("0 8 * * *", id="daily"))
+    cluster.schedule(review, "daily").pause()
+    assert not caplog.text
+    cluster.schedule(buy, "daily").resume()
+    cluster.sync_client().schedule(buy, "daily").end()
+    cluster.schedule(buy, "daily").end()
+    assert caplog.text.count("starts review, not buy") == 2
+
+
+@pytest.mark.parametrize(("cron", "note"), [("0 9 * * *", "a"), ("0 8 * * *", "b")])
+def test_a_new_schedule_without_an_id_names_those_that_keep_firing(cluster, caplog, cron, note):
+    cluster.start(review.every("0 7 * * *", id="chosen"), "a")
+    old = cluster.start(review.every("0 8 * * *"), "a")
+    for _ in range(2):
+        cluster.start(review.every(cron), note)
+    (message,) = caplog.messages
+    assert old.id in message
+
+
+@pytest.mark.parametrize("is_command", [False, True])
+def test_an_answer_without_an_id_that_looks_like_a_double_click_is_reported(cluster, caplog, monkeypatch, is_command):
+    client = connect(monkeypatch, cluster).sync_client()
+    run = client.start(review)
+
+    def is_reported(approved):
+        if is_command:
+            shown = konik("complete", run.id, f"approved={approved}").stderr
+            return "double click" in shown + caplog.text
+        client.answer(run, Approval(approved), "bob")
+        return "double click" in caplog.text
+
+    assert not is_reported(False) and not is_reported(True)
+    client.answer(run, Approval(True), "bob", id=client.forms()[0].id)
+    cluster.skip(timedelta(minutes=1))
+    assert not is_reported(True)
+    assert is_reported(True)
+
+
+def test_an_answer_names_the_filled_in_fields_that_an_older_form_lacks(cluster, caplog):
+    newer = make_dataclass("Approval", [("approved", bool), ("up_to", int, 0)])
+    cluster.start(review)
+    cluster.answer(newer(True))
+    assert not caplog.text
+    cluster.answer(newer(True, 50))
+    assert "does not get up_to" in caplog.text
