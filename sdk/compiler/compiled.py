@@ -27,6 +27,7 @@ from konik.sdk.compiler.constant_listing import constant_lines
 from konik.sdk.compiler.constructs import blocks, calls, compensation, deadlines, members, names, patterns, restarts
 from konik.sdk.compiler.constructs.concurrency import exit_step
 from konik.sdk.compiler.constructs.functions import new_scope
+from konik.sdk.compiler.exposed_secrets import warn_of_secrets
 from konik.sdk.compiler.factory_digests import factory_digests
 from konik.sdk.compiler.identity import Identities
 from konik.sdk.compiler.input_index import input_index
@@ -148,6 +149,8 @@ def compile_source(
     request = assembler.request(name)
     request.input_index.CopyFrom(input_index(request, {each.name: each.type for each in inputs}, searchable))
     found = to.definitions
+    if is_corrected:
+        warn_of_secrets(source, request, found)
     constants = constant_lines(source, request, found)
     request.sources.extend(source_texts([source, *found.sources], found.declarations, constants))
     # Last, so that the number and the paths disclose no constant.

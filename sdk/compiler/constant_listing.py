@@ -8,10 +8,11 @@ import ast
 import enum
 import inspect
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
+from itertools import islice
 from pathlib import PurePath
 from types import MappingProxyType
 from typing import Any, Final, cast
@@ -33,21 +34,46 @@ _PARTS_MAX: Final = 500
 """A larger constant is not listed, nor is one that contains itself."""
 
 _UNKNOWN: Final = object()
-_MASKED: Final = object()
 _NUMBERS: Final = (int, float, bool)
 _PUBLIC: Final = (Decimal, timedelta, date, time, datetime, ZoneInfo, range, type(None))
 
 
+class _Masked:
+    """The value of a masked field."""
+
+    def __init__(self, value: object) -> None:
+        self.value = value
+
+
 def constant_lines(workflow: Source, request: PutWfSpecRequest, used: Definitions) -> list[str]:
     listing, places = _Listing(request, used), dict[str, str]()
-    for source in (workflow, *used.sources):
+    for source, node, value in constants_read([workflow, *used.sources]):
+        for line in listing.lines(ast.unparse(node), value):
+            places.setdefault(line, f"{PurePath(source.file).name}:{node.lineno}")
+    lines = [f"{line}  # {place}" for line, place in places.items()]
+    return sorted([*lines, *(line for limit in used.limits.values() for line in _limit_lines(limit))])
+
+
+def constants_read(sources: Iterable[Source]) -> Iterator[tuple[Source, ast.expr, object]]:
+    for source in sources:
         local = {*bindings_of(body_of(source.tree)), *parameters_of(source.tree)}
         outside = {name: value for name, value in source.outside.items() if name not in local}
         for node, value in sorted(_reads(source.tree, outside), key=lambda read: read[0].lineno):
-            for line in listing.lines(ast.unparse(node), value):
-                places.setdefault(line, f"{PurePath(source.file).name}:{node.lineno}")
-    lines = [f"{line}  # {place}" for line, place in places.items()]
-    return sorted([*lines, *(line for limit in used.limits.values() for line in _limit_lines(limit))])
+            yield source, node, value
+
+
+def strings_in(value: object) -> Iterator[tuple[str, bool]]:
+    """Yields the strings of a constant, without the keys of dicts, and whether each is inside a masked field."""
+    pending: list[tuple[Any, bool]] = [(value, False)]
+    for each, is_masked in islice(pending, _PARTS_MAX):
+        kind = type(cast(object, each))
+        if kind is str:
+            yield each, is_masked
+        elif kind is _Masked:
+            pending.append((each.value, True))
+        else:
+            parts = each.values() if kind in (dict, MappingProxyType) else _parts(each)
+            pending += ((part, is_masked) for part in parts)
 
 
 def _limit_lines(limit: PutLimitRequest) -> Iterator[str]:
@@ -78,7 +104,7 @@ def _value_of(node: ast.AST, outside: Mapping[str, object]) -> object:
             found: Any = _value_of(owner, outside)
         case _:
             return _UNKNOWN
-    if found is _UNKNOWN or found is _MASKED:
+    if found is _UNKNOWN or type(found) is _Masked:
         return found
     if isinstance(node, ast.Attribute):
         if issubclass(type(found), enum.Enum) and node.attr == "value":
@@ -96,7 +122,9 @@ def _fields(value: object) -> dict[str, object]:
     with suppress(Exception):  # An annotation can be any expression, and the workflow may not need this class.
         if is_record(type(value)):
             return {
-                name: _MASKED if schema.is_masked(field.type) else getattr(value, name, _UNKNOWN)
+                name: _Masked(getattr(value, name, None))
+                if schema.is_masked(field.type)
+                else getattr(value, name, _UNKNOWN)
                 for name, field in record_of(type(value)).fields.items()
             }
     return {}
@@ -119,15 +147,19 @@ def _elements(code: object) -> list[Any]:
 
 
 def _secrets(request: PutWfSpecRequest, used: Definitions) -> set[str]:
-    """The literals that reach masked parameters, those of masked variables, and the strings of masked code."""
+    """The `masked_literals`, and the strings of masked code."""
+    programs = [json.loads(node.nop.program) for node in nodes_of(request) if node.nop.masked]
+    return masked_literals(request, used) | {each for each in _elements(programs) if isinstance(each, str)}
+
+
+def masked_literals(request: PutWfSpecRequest, used: Definitions) -> set[str]:
+    """The literals that reach masked parameters, and those of masked variables."""
     found, arguments, masked = set[str](), list[Any](), list[str]()
     for each in request.thread_specs[request.entrypoint_thread_name].variable_defs:
         if each.var_def.type_def.masked:
             found.update(str(value) for _, value in each.var_def.default_value.ListFields())
             masked.append(each.var_def.name)
     for node in nodes_of(request):
-        if node.nop.masked:
-            found.update(each for each in _elements(json.loads(node.nop.program)) if isinstance(each, str))
         for call in task_calls(node):
             pairs = zip(call.variables, used.tasks[call.task_def_id.name].definition().input_vars, strict=False)
             arguments += [json.loads(given.program or "[]") for given, wanted in pairs if wanted.type_def.masked]
@@ -136,7 +168,7 @@ def _secrets(request: PutWfSpecRequest, used: Definitions) -> set[str]:
             names = (name for name in inputs if schema.is_masked(hints.get(name, object)))
             arguments += [json.loads(inputs[name].program or "[]") for name in names]
     assigned, pending = _assignments(request) if arguments or masked else {}, _elements(arguments)
-    pending += (code for name in masked for code in assigned.get(name, ()) if type(code) in _NUMBERS)
+    pending += (code for name in masked for code in assigned.get(name, ()) if type(code) in (str, *_NUMBERS))
     while pending:
         match pending.pop():
             case ["var" | "local", str(name)]:
@@ -188,7 +220,7 @@ class _Listing:
         if type(value) in _NUMBERS:
             return json.dumps(value).encode() in self._compiled
         is_empty = type(value) in (dict, list, tuple, set, frozenset)
-        return value is _MASKED or is_empty or type(value) in _PUBLIC or issubclass(type(value), enum.Enum)
+        return type(value) is _Masked or is_empty or type(value) in _PUBLIC or issubclass(type(value), enum.Enum)
 
     def _is_secret(self, text: str) -> bool:
         """The compiler may have joined it with other strings. A short text would be found in those by chance."""
@@ -213,7 +245,7 @@ class _Listing:
     def _text(self, value: Any) -> str:
         """Like `repr`, but with masks, with sets in order, and without a `__repr__` of the user."""
         kind = type(cast(object, value))
-        if value is _MASKED or (kind in (str, int, float, Decimal, UUID) and self._is_secret(str(value))):
+        if kind is _Masked or (kind in (str, int, float, Decimal, UUID) and self._is_secret(str(value))):
             return _MASK
         if isinstance(value, enum.Enum):
             return f"{kind.__name__}.{value.name}"

@@ -117,6 +117,7 @@ def test_literals_defaults_and_options_are_shown_with_both_values(versions, part
         ("PRO = Tariff(1, 'hunter71')", "log_in(PRO.token)"),
     ],
 )
+@pytest.mark.filterwarnings("ignore:.*is part of the compiled code")
 def test_a_masked_constant_is_not_shown_but_its_change_is(versions, parts):
     old, new = versions(*parts)
     shown = "\n".join(workflow_difference(old, new))
@@ -128,6 +129,7 @@ def test_a_number_in_a_masked_variable_is_not_shown(versions):
     assert "PIN = *****" in str(new.sources)
 
 
+@pytest.mark.filterwarnings("ignore:.*is part of the compiled code")
 def test_the_listing_of_an_earlier_release_is_compared_without_its_secrets(versions):
     old, new = versions("TOKEN, PRICE, FEE = 'hunter71', 71, 5", "log_in(TOKEN); charge(PRICE + FEE)")
     old.sources[-1].text = "FEE = 5\nPRICE = 71\nTOKEN = 'hunter71'"
