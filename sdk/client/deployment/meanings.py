@@ -8,7 +8,7 @@ error is a problem even if nothing is in use, because old and new clients overla
 import inspect
 from collections.abc import AsyncIterator, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final, NamedTuple
 
 from google.protobuf.timestamp_pb2 import Timestamp
@@ -32,8 +32,11 @@ from konik.sdk.client.deployment.tasks import stored_revision
 from konik.sdk.errors import InvalidArgument, NotFound
 from konik.sdk.language.primitives import Failure
 from konik.sdk.language.tasks import Task
+from konik.sdk.logs import logger
 from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.records import hints_of
+
+log = logger(__name__)
 
 _WAYS_OUT: Final = {
     "input": "Keep the old type, or give the parameter a new name",
@@ -64,6 +67,11 @@ class Refusal(NamedTuple):
     misreads_runs: bool = False
     """A value of a live or scheduled run, or a stored event, would arrive as another one without an error."""
 
+    @property
+    def warning(self) -> str:
+        """The text for a change that is made anyway."""
+        return self.text.removesuffix(", or force the change")
+
 
 async def refusals(client: ApiClient, candidates: Sequence[Candidate], replaced: Collection[str]) -> list[Refusal]:
     """Returns one for each value whose meaning would change. `replaced` names all workflows of the deploy."""
@@ -81,7 +89,32 @@ async def refusals(client: ApiClient, candidates: Sequence[Candidate], replaced:
         for key, refusal in pairs:
             if key not in found or refusal.misreads_runs > found[key].misreads_runs:
                 found[key] = refusal
+        if candidate.current is not None:
+            await _warn_of_failed_runs(client, change, found)
     return list(found.values())
+
+
+async def _warn_of_failed_runs(client: ApiClient, change: "_Change", refused: Collection[Key]) -> None:
+    """Most failed runs are never rescued, so they refuse no deploy."""
+    name, found = change.candidate.name, dict[Key, Refusal]()
+    with specs.skipped_if_denied(f"failed runs of {name}"):
+        for id in await specs.failed_versions(client, name):
+            if (spec := await specs.readable(client, id)) is not None:
+                found.update(change.against(InUse(spec, f"failed runs of {name} {version_text(id)}")))
+    for key in (key for key in found if key not in refused):
+        log.warning("in case of a rescue, %s", found[key].warning)
+
+
+async def warn_of_registered(client: ApiClient, candidate: Candidate) -> None:
+    """Compares code that is already current with the older live runs. A worker registers more than a deploy allows."""
+    name, current = candidate.name, candidate.current or WfSpec()
+    with specs.skipped_if_denied(f"live runs of {name}"):
+        for id, _ in await specs.live_versions(client, name):
+            if id != current.id and (spec := await specs.readable(client, id)) is not None:
+                change = _Change(replace(candidate, current=spec))
+                await change.read_revisions(client)
+                for _, refusal in change.against(InUse(spec, f"live runs of {name} {version_text(id)}")):
+                    log.warning("this code is already registered, but %s", refusal.warning)
 
 
 class _Change:

@@ -81,11 +81,7 @@ class WorkflowChange:
 
     @property
     def refusals(self) -> list[str]:
-        return self.unrestored + [
-            f"the schedule {id} could no longer start {self.name}: {reason}. Keep the old inputs until the schedule "
-            "is updated, delete the schedule, or force the change and update the schedule afterwards"
-            for id, reason in self.stranded.items()
-        ]
+        return self.unrestored + [schedule_inputs.refusal(id, self.name, why) for id, why in self.stranded.items()]
 
 
 @dataclass(frozen=True)
@@ -140,6 +136,9 @@ async def plan_deploy(client: ApiClient, workflows: Sequence[WorkflowFunction[..
     values = await shared_types.retyped_events(client, compiled)
     values = values or [each.text for each in await meanings.refusals(client, candidates, names)]
     values += await limit_settings.refusals(client, limits_of(compiled), names)
+    for fitting, planned in zip(compiled, changes, strict=True):
+        if not planned.is_changed:
+            await meanings.warn_of_registered(client, candidate(fitting, planned.current, compiled, refused))
     return DeployPlan(every, changes, changed_tasks, values)
 
 

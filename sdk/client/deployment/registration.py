@@ -7,6 +7,7 @@ A new version gets the newest language version that the cluster has. The fingerp
 the cluster or of the SDK changes no workflow. Only a deploy moves unchanged code to a newer language version.
 """
 
+import copy
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Protocol
@@ -19,7 +20,14 @@ from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_pb2 import UserTaskDef
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk.client.deployment import event_retention, limit_order, limit_settings, meanings
+from konik.sdk.client.deployment import (
+    crossings,
+    event_retention,
+    limit_order,
+    limit_settings,
+    meanings,
+    schedule_inputs,
+)
 from konik.sdk.client.deployment.contracts import Contract, retention_of
 from konik.sdk.client.deployment.signatures import Signature, digest
 from konik.sdk.client.deployment.specs import (
@@ -27,6 +35,7 @@ from konik.sdk.client.deployment.specs import (
     latest_version,
     nodes_of,
     required_inputs,
+    skipped_if_denied,
     task_calls,
     version_text,
 )
@@ -42,6 +51,8 @@ from konik.sdk.client.machine_version import (
     require_version,
     with_language,
 )
+from konik.sdk.client.migrations import Destination
+from konik.sdk.client.schedules import list_schedules
 from konik.sdk.errors import DeployError, PermissionDenied, WorkflowError, abridged
 from konik.sdk.language.named_limits import named_limits
 from konik.sdk.language.tasks import Task
@@ -95,6 +106,7 @@ async def register_workflows(
         if conflicts := await limit_settings.refusals(client, new, marks):
             raise DeployError("\n".join(f"{each} with `konik deploy --force`" for each in conflicts))
         await _require_same_meanings(client, workflows, [name for name in marks if versions[name] is None])
+        await _warn_of_effects(client, [each for each in workflows if each.request.name in new], language, marks)
     for workflow in workflows:
         name = workflow.request.name
         known = versions.get(name)
@@ -188,6 +200,33 @@ async def _require_same_meanings(client: ApiClient, every: Sequence[CompiledWork
         raise DeployError("\n".join(f"{each} with `konik deploy --force`" for each in misread))
     for refusal in refusals:
         log.warning("`konik deploy` would refuse this code: %s", refusal.text)
+
+
+async def _warn_of_effects(
+    client: ApiClient, new: Sequence[CompiledWorkflow], language: int, marks: Mapping[str, str]
+) -> None:
+    """Warns of schedules that do not fit the new code, and of steps that live runs would repeat or skip."""
+    families, destinations = dict[str, dict[str, PutWfSpecRequest]](), list[Destination]()
+    for workflow in new:
+        name, request = workflow.request.name, copy.deepcopy(workflow.request)
+        request.module, request.fingerprint = stored_module(workflow, language), marks[name]
+        children: dict[str, PutWfSpecRequest] = {}
+        for node in nodes_of(request):
+            children |= families.get(node.run_child_wf.wf_spec_name, {})
+        families[name] = children | {name: request}
+        with skipped_if_denied(f"changes from the current version of {name}"):
+            if (current := await latest_version(client, name)) is not None:
+                destinations.append(Destination(current.id, request, tuple(children.values())))
+                await _warn_of_schedules(client, request)
+    for warning in await crossings.warnings(client, destinations):
+        log.warning("%s", warning)
+
+
+async def _warn_of_schedules(client: ApiClient, request: PutWfSpecRequest) -> None:
+    for schedule in await list_schedules(client, request.name):
+        is_pinned = schedule.state.HasField("major_version")
+        if not is_pinned and (reasons := await schedule_inputs.misfits(client, schedule, request)):
+            log.warning("%s", schedule_inputs.refusal(schedule.id.id, request.name, "; ".join(reasons)))
 
 
 async def _register_events(

@@ -33,6 +33,13 @@ async def misfits(
     return [] if writer is None else list(_misread(schedule, Contract.of(writer), Contract.of(spec), hints))
 
 
+def refusal(schedule: str, workflow: str, reason: str) -> str:
+    return (
+        f"the schedule {schedule} could no longer start {workflow}: {reason}. Keep the old inputs until the schedule "
+        "is updated, delete the schedule, or force the change and update the schedule afterwards"
+    )
+
+
 def _unreadable(schedule: ScheduledWfRun, spec: Spec, hints: Mapping[str, Any]) -> Iterator[str]:
     declared = {each.var_def.name: each for each in spec.thread_specs[spec.entrypoint_thread_name].variable_defs}
     inputs = set(json.loads(spec.module).get("inputs", ())) if spec.module else set(declared)

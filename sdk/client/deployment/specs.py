@@ -5,7 +5,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import Final
 
-from konik.api.pb.enums_pb2 import HALTED, RUNNING
+from konik.api.pb.enums_pb2 import ERROR, HALTED, RUNNING, LHStatus
 from konik.api.pb.expressions_pb2 import TaskNode
 from konik.api.pb.ids_pb2 import WfRunId, WfSpecId
 from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest, PutWfSpecRequest
@@ -58,24 +58,36 @@ async def readable(client: ApiClient, id: WfSpecId) -> WfSpec | None:
 
 async def live_runs(client: ApiClient, name: str, version: WfSpecId | None = None) -> list[WfRunId]:
     """Returns the running and paused runs of a workflow, or of one version, up to COUNTED_RUNS_MAX."""
+    return await _runs(client, name, version, (RUNNING, HALTED), COUNTED_RUNS_MAX)
+
+
+async def _runs(
+    client: ApiClient, name: str, version: WfSpecId | None, statuses: Collection[LHStatus], limit: int
+) -> list[WfRunId]:
     found = list[WfRunId]()
-    for status in (RUNNING, HALTED):
-        request = SearchWfRunRequest(wf_spec_name=name, status=status, limit=COUNTED_RUNS_MAX)
+    for status in statuses:
+        request = SearchWfRunRequest(wf_spec_name=name, status=status, limit=limit)
         if version is not None:
             request.wf_spec_major_version, request.wf_spec_revision = version.major_version, version.revision
-        while len(found) < COUNTED_RUNS_MAX:
+        while len(found) < limit:
             page = await client.call("SearchWfRun", request, WfRunIdList)
             found += page.results
             if not page.HasField("bookmark"):
                 break
             request.bookmark = page.bookmark
-    return found[:COUNTED_RUNS_MAX]
+    return found[:limit]
 
 
 async def live_versions(client: ApiClient, name: str) -> list[tuple[WfSpecId, int]]:
     """Returns the versions of a workflow that have live runs, newest first, each with the number of `live_runs`."""
     ids = await versions(client, name) if await live_runs(client, name) else []
     return [(id, count) for id in reversed(ids) if (count := len(await live_runs(client, name, id)))]
+
+
+async def failed_versions(client: ApiClient, name: str) -> list[WfSpecId]:
+    """Returns the versions of a workflow with runs that an error has failed. A rescue makes such a run live again."""
+    ids = await versions(client, name) if await _runs(client, name, None, [ERROR], limit=1) else []
+    return [id for id in ids if await _runs(client, name, id, [ERROR], limit=1)]
 
 
 @dataclass(frozen=True)

@@ -1,0 +1,75 @@
+"""What a deploy or a registration allows, but reports."""
+
+import pytest
+
+from konik.sdk.worker.executors import run_blocking
+from konik.testing import Cluster
+from konik.testing.client import EngineClient
+from tests.workflows.shop import edited, release
+from tests.workflows.switches.test_periods import act_with, chain, in_advance, in_arrears, repriced, started
+from tests.workflows.test_changed_types import APPENDED, DAILY, TYPES
+
+REVIEW = """
+decided = Event("decided", Action)
+
+@task
+def prepare(count: int) -> float:
+    return 1 / count
+
+@workflow
+def review(count: int) -> str:
+    prepare(count)
+    ask(Scope, group="staff")
+    return decided.wait("o-1").name
+"""
+
+
+@pytest.fixture
+def load(tmp_path):
+    return lambda *pairs: release(edited(TYPES + REVIEW, *pairs), tmp_path).review
+
+
+def register(cluster, flow):
+    return run_blocking(flow.register(EngineClient(cluster.engine)))
+
+
+@pytest.mark.parametrize("body", [in_advance, repriced])
+def test_a_registration_warns_if_a_restart_would_repeat_a_step(body, caplog):
+    register(started(chain(in_arrears)), chain(body))
+    assert ("charge now comes before the wait" in caplog.text) == (body is in_advance)
+
+
+def test_a_registration_warns_of_a_schedule_that_no_longer_fits(load, caplog):
+    cluster = Cluster(old := load())
+    cluster.start(old.every(DAILY, id="daily"), 1)
+    register(cluster, load(("review(count: int", "review(count: int, reason: str = ''")))
+    assert "daily" not in caplog.text
+    register(cluster, load(("review(count: int", "review(count: int, reason: str")))
+    assert "the schedule daily could no longer start review" in caplog.text
+
+
+def test_a_deploy_reports_what_a_worker_has_already_registered(load, caplog):
+    cluster = Cluster(old := load())
+    cluster.start(old, 1)
+    register(cluster, new := load(APPENDED))
+    caplog.clear()
+    cluster.deploy(new)
+    assert "already registered, but the event decided has changed incompatibly for live runs" in caplog.text
+
+
+@pytest.mark.parametrize("pair", [APPENDED, ("region: str", "region: str\n    reason: str")], ids=["event", "form"])
+def test_a_deploy_warns_of_failed_runs_that_a_rescue_would_bring_back(load, pair, caplog):
+    cluster = Cluster(old := load())
+    assert cluster.start(old, 0).status == "ERROR"
+    cluster.deploy(load(("1 / count", "2 / count"), ("o-1", "o-2")))
+    assert "failed runs" not in caplog.text
+    cluster.deploy(load(pair))
+    assert "incompatibly for failed runs of review 0.0" in caplog.text
+
+
+def test_a_caller_who_may_only_write_is_told_what_was_not_checked(load, caplog):
+    cluster = Cluster(load())
+    act_with(cluster, {"resources": ["ACL_ALL_RESOURCES"], "allowed_actions": ["WRITE_METADATA"]})
+    assert register(cluster, load(APPENDED)).id.revision == 1
+    assert "changes from the current version of review was skipped" in caplog.text
+    assert "other declarations of the event decided was skipped" in caplog.text
