@@ -234,14 +234,13 @@ def test_workflows_that_are_deployed_together_must_agree():
 
 
 @pytest.mark.thorough
-def test_all_users_change_a_limit_together_and_a_rollback_restores_it():
+def test_all_users_change_a_limit_together_and_a_rollback_restores_it(caplog):
     desk = Desk(old := user("books", 1), user("reports", 1))
     desk.start(old)
     desk.deploy(user("books", 5), user("reports", 5))
     desk.api.register(old)  # A process with the old code restarts.
-    with pytest.raises(DeployError, match="books declares the limit ledger with concurrent=1.* for reports"):
-        desk.api.rollback("books")
+    desk.api.rollback("books")
+    assert "does not restore concurrent=1 for the limit ledger, because of reports" in caplog.text
     assert desk.api.limit("ledger").concurrent == 5
-    desk.api.rollback("books", force=True)
     desk.api.rollback("reports")
     assert desk.api.limit("ledger").concurrent == 1

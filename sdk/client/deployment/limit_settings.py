@@ -10,7 +10,7 @@ from typing import Any, cast
 
 from google.protobuf.json_format import MessageToDict, ParseDict
 
-from konik.api.pb.limits_pb2 import LimitSettings, PutLimitRequest
+from konik.api.pb.limits_pb2 import LimitDef, LimitSettings, PutLimitRequest
 from konik.sdk.client import limits
 from konik.sdk.client.deployment.specs import Spec, in_use, latest_version, nodes_of, skipped_if_denied, task_calls
 from konik.sdk.client.machine_version import LIMITS
@@ -49,13 +49,24 @@ def agreed(declarations: Declarations) -> dict[str, tuple[str, LimitSettings]]:
     return found
 
 
-async def refusals(
-    client: ApiClient, declarations: Declarations, together: Collection[str], *, is_rollback: bool = False
-) -> list[str]:
+async def restore(client: ApiClient, workflow: str, limit: PutLimitRequest, *, force: bool) -> None:
+    """Declares a limit as the target of a rollback did, unless another workflow still expects other settings."""
+    versions = [] if force else await in_use(client, [workflow], "other declarations of a limit")
+    users = {each.spec.id.name for each in versions if _expects_other(each.spec, limit.name, limit.settings)}
+    if others := sorted(users - {workflow}):
+        log.warning(
+            "the rollback of %s does not restore %s for the limit %s, because of %s. `konik limit set` changes it",
+            *(workflow, _text(limit.settings), limit.name, abridged(", ".join(others))),
+        )
+    else:
+        await client.call("PutLimit", limit, LimitDef)
+
+
+async def refusals(client: ApiClient, declarations: Declarations, together: Collection[str]) -> list[str]:
     """Returns a refusal for each limit that would change for a workflow outside `together` that can still run.
 
     A program may register a limit's workflows one by one, so its own code of the others decides. If that is not
-    conclusive, the change causes a warning. A rollback restores stored code, about which this process knows nothing.
+    conclusive, the change causes a warning.
     """
     found, versions = list[str](), None
     for name, (workflow, wanted) in agreed(declarations).items():
@@ -64,7 +75,7 @@ async def refusals(
         if versions is None:
             versions = [each.spec for each in await in_use(client, together, "other declarations of a limit")]
         others = {each.id.name for each in versions if _expects_other(each, name, wanted)}.difference(together)
-        agreements = {each: [False] if is_rollback else _agreements(each, name, wanted) for each in sorted(others)}
+        agreements = {each: _agreements(each, name, wanted) for each in sorted(others)}
         if not (doubtful := {other: each for other, each in agreements.items() if not (each and all(each))}):
             continue
         conflict = (

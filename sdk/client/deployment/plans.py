@@ -11,7 +11,7 @@ import grpc
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.ids_pb2 import WfSpecId
-from konik.api.pb.limits_pb2 import LimitDef, PutLimitRequest
+from konik.api.pb.limits_pb2 import PutLimitRequest
 from konik.api.pb.metadata_requests_pb2 import DeleteWfSpecRequest, PutWfSpecRequest
 from konik.api.pb.overview_pb2 import MachineVersion
 from konik.api.pb.wf_spec_pb2 import WfSpec
@@ -61,7 +61,7 @@ class WorkflowChange:
     stranded: dict[str, str]
     """The schedules that could no longer start the workflow, each with the reason."""
     unrestored: list[str] = field(default_factory=list[str])
-    """In a rollback, a refusal for each misread value, child that would still switch, and conflict over a limit."""
+    """In a rollback, a refusal for each misread value, and for each child that would still switch."""
 
     @property
     def name(self) -> str:
@@ -184,7 +184,6 @@ async def plan_rollback(client: ApiClient, name: str, to: str | None = None) -> 
     values = shared_types.unrestored_events(restored, current)
     values = values or [each.text for each in await meanings.refusals(client, candidates, [name])]
     values += await child_rules.refusals(client, restored, current)
-    values += await limit_settings.refusals(client, {name: _restored_limits(change)}, [name], is_rollback=True)
     return target, replace(change, unrestored=values)
 
 
@@ -205,7 +204,7 @@ async def roll_back(client: MetadataClient, change: WorkflowChange, *, force: bo
     if change.current is not None and not change.is_changed:
         return change.current
     for limit in _restored_limits(change):
-        await client.call("PutLimit", limit, LimitDef)
+        await limit_settings.restore(client, change.request.name, limit, force=force)
     return await client.put_wf_spec(change.request)
 
 
