@@ -132,7 +132,7 @@ class RetracingProgress(_message.Message):
     def __init__(self, purpose: _Optional[bytes] = ..., steps: _Optional[int] = ..., threads: _Optional[_Mapping[int, RetracingProgress.Place]] = ..., last_thread: _Optional[int] = ..., last_repair: _Optional[int] = ..., unraised: _Optional[_Iterable[int]] = ..., traces: _Optional[_Iterable[_Union[Trace, _Mapping]]] = ..., findings: _Optional[_Iterable[_Union[_repairs_pb2.Finding, _Mapping]]] = ..., target: _Optional[int] = ..., variables: _Optional[_Union[_repairs_pb2.StepVariables, _Mapping]] = ..., is_rewound: bool = ..., new_seed: _Optional[_Union[Seeds.Range, _Mapping]] = ..., still_failing: _Optional[_Iterable[int]] = ..., refusal: _Optional[_Union[_repairs_pb2.Verdict, _Mapping]] = ..., has_skipped: bool = ..., mismatches: _Optional[_Iterable[_Union[RetracingProgress.Mismatch, _Mapping]]] = ..., compensations: _Optional[_Iterable[_Union[RetracingProgress.Compensation, _Mapping]]] = ..., digests: _Optional[_Mapping[str, bytes]] = ..., changed_by_body: _Optional[_Iterable[str]] = ..., changed_from_outside: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Trace(_message.Message):
-    __slots__ = ("cursors", "failures", "assigned", "draws")
+    __slots__ = ("cursors", "failures", "assigned", "draws", "returned_events")
     class Draws(_message.Message):
         __slots__ = ("first", "checksum")
         FIRST_FIELD_NUMBER: _ClassVar[int]
@@ -172,14 +172,16 @@ class Trace(_message.Message):
     FAILURES_FIELD_NUMBER: _ClassVar[int]
     ASSIGNED_FIELD_NUMBER: _ClassVar[int]
     DRAWS_FIELD_NUMBER: _ClassVar[int]
+    RETURNED_EVENTS_FIELD_NUMBER: _ClassVar[int]
     cursors: _containers.MessageMap[int, TraceCursor]
     failures: _containers.MessageMap[int, _node_run_pb2.Failure]
     assigned: _containers.ScalarMap[str, str]
     draws: _containers.MessageMap[str, Trace.Draws]
-    def __init__(self, cursors: _Optional[_Mapping[int, TraceCursor]] = ..., failures: _Optional[_Mapping[int, _node_run_pb2.Failure]] = ..., assigned: _Optional[_Mapping[str, str]] = ..., draws: _Optional[_Mapping[str, Trace.Draws]] = ...) -> None: ...
+    returned_events: int
+    def __init__(self, cursors: _Optional[_Mapping[int, TraceCursor]] = ..., failures: _Optional[_Mapping[int, _node_run_pb2.Failure]] = ..., assigned: _Optional[_Mapping[str, str]] = ..., draws: _Optional[_Mapping[str, Trace.Draws]] = ..., returned_events: _Optional[int] = ...) -> None: ...
 
 class TraceCursor(_message.Message):
-    __slots__ = ("thread_spec", "node", "state", "position", "failure", "alarms", "cut", "has_crashed", "request", "replaces")
+    __slots__ = ("thread_spec", "node", "state", "position", "failure", "alarms", "cut", "has_crashed", "request", "replaces", "batch_size")
     class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         AT_STEP: _ClassVar[TraceCursor.State]
@@ -254,6 +256,7 @@ class TraceCursor(_message.Message):
     HAS_CRASHED_FIELD_NUMBER: _ClassVar[int]
     REQUEST_FIELD_NUMBER: _ClassVar[int]
     REPLACES_FIELD_NUMBER: _ClassVar[int]
+    BATCH_SIZE_FIELD_NUMBER: _ClassVar[int]
     thread_spec: str
     node: str
     state: TraceCursor.State
@@ -264,4 +267,5 @@ class TraceCursor(_message.Message):
     has_crashed: bool
     request: _wf_spec_pb2.Node
     replaces: bool
-    def __init__(self, thread_spec: _Optional[str] = ..., node: _Optional[str] = ..., state: _Optional[_Union[TraceCursor.State, str]] = ..., position: _Optional[int] = ..., failure: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., alarms: _Optional[_Iterable[_Union[TraceCursor.Alarm, _Mapping]]] = ..., cut: _Optional[_Union[TraceCursor.Cut, _Mapping]] = ..., has_crashed: bool = ..., request: _Optional[_Union[_wf_spec_pb2.Node, _Mapping]] = ..., replaces: bool = ...) -> None: ...
+    batch_size: int
+    def __init__(self, thread_spec: _Optional[str] = ..., node: _Optional[str] = ..., state: _Optional[_Union[TraceCursor.State, str]] = ..., position: _Optional[int] = ..., failure: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., alarms: _Optional[_Iterable[_Union[TraceCursor.Alarm, _Mapping]]] = ..., cut: _Optional[_Union[TraceCursor.Cut, _Mapping]] = ..., has_crashed: bool = ..., request: _Optional[_Union[_wf_spec_pb2.Node, _Mapping]] = ..., replaces: bool = ..., batch_size: _Optional[int] = ...) -> None: ...

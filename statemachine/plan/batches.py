@@ -4,6 +4,7 @@ The compiler writes a first wait, and then a loop around a wait that `gives_way`
 then returns to its queue, which loses nothing.
 """
 
+import json
 from collections.abc import Callable, Collection, Iterator
 from functools import cached_property
 from itertools import takewhile
@@ -29,6 +30,13 @@ class CollectCall:
         """The steps at which a failure that is pending after the batch can be raised."""
         nodes = self._nodes
         return [each for each in self._following if not nodes[each].HasField("nop") and not nodes[each].shielded]
+
+    @cached_property
+    def reading(self) -> str:
+        """An expression that decodes the event of a later wait as the loop does, and changes nothing."""
+        code = self._code(self._nodes[self.later].outgoing_edges[0].sink_node_name)
+        output = next((each for each in lists_in(code) if each[:1] == ["output"]), None)
+        return json.dumps(["encode", ["compare", "is", output, None], "bool"])
 
     @cached_property
     def _holders(self) -> set[str]:

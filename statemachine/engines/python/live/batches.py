@@ -13,10 +13,12 @@ from konik.api.pb.node_run_pb2 import Failure
 from konik.statemachine import version
 from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.live.control import abort, handler_failures
+from konik.statemachine.engines.python.live.evaluation import evaluator
 from konik.statemachine.plan.batches import CollectCall
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.runs import failures, node_type
 from konik.statemachine.runs.events import open_batches
+from konik.statemachine.runs.events.external_events import Unclaimed
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.storage.encoding import milliseconds
@@ -28,6 +30,17 @@ def require_time(at: At) -> None:
     if flow.gives_way(at.plan) and (batch := _batch(at)) is not None and open_batches.size(at):
         if _is_overdue(at, batch) and not _survives_deadline(at, batch):
             raise failures.NodeFailed(failures.not_in_time(at.plan.node))
+
+
+def require_readable(at: At, event: Unclaimed) -> None:
+    """Ends a batch before an event that does not fit its type. That event then fails the next wait, and only itself."""
+    if flow.gives_way(at.plan) and (batch := _batch(at)) is not None and open_batches.size(at):
+        with evaluator(at.run, at.thread.number) as programs:
+            programs.host.step_output = event.load(at.run).content
+            try:
+                programs.evaluate(VariableAssignment(program=batch.reading))
+            except failures.NodeFailed:
+                raise failures.NodeFailed(failures.not_in_time(at.plan.node)) from None
 
 
 def on_taken(at: At, arrival: bytes) -> None:

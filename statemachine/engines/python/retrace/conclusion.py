@@ -83,6 +83,7 @@ def conclude(compared: VersionComparison) -> bool:
         compared.add(finding)
     for last, _ in held_failures.newly_caught(lasts, compared.own, compared.new):
         compared.add(findings.change("the new code catches the held failure", findings.place_of(last.plan)))
+    _check_batches(compared, lasts)
     _compare_interrupts(compared)
     _compare_values(compared, present)
     return True
@@ -263,6 +264,19 @@ def _is_inside_caught(compared: VersionComparison, thread: ThreadRun) -> bool:
     return parent is not None and (
         compared.new.cursors[parent.number].HasField("cut") or _is_inside_caught(compared, parent)
     )
+
+
+def _check_batches(compared: VersionComparison, lasts: list[PastStep]) -> None:
+    """The events that return to their queue must be those that the new code gives up, or they are lost or repeated."""
+    if compared.own.trace.returned_events != compared.new.trace.returned_events:
+        raise Untraceable("the new code would have returned other events of a batch to their queue")
+    for last in lasts:
+        had, has = (each.batch_size(each.cursors[last.thread.number]) for each in compared.tracers)
+        is_kept = had == has and not compared.new.cursors[last.thread.number].HasField("cut")
+        is_ended = not has and not last.node_run.external_event.returned_batch  # The new code has all its events.
+        if not is_kept and not is_ended:
+            text = "the new code would be in another batch of events; try again when this one has ended"
+            raise Untraceable(text, findings.place_of(last.plan))
 
 
 def _compare_interrupts(compared: VersionComparison) -> None:

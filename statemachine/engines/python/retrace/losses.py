@@ -33,9 +33,6 @@ def _of_step(step: PastStep, who: str, *, keeps_run_id: bool) -> Iterator[Findin
     context, node_run, name = step.run.context, step.node_run, label(step.plan.node).name
     if node_run.external_event.HasField("external_event_id"):
         yield Finding(text=f"{who} has received {name}, and would wait for another", consent=f"discard:{name}")
-    elif node_run.external_event.returned_batch:
-        text = f"{who} has returned a batch of {name} to its queue, and would get those events again"
-        yield Finding(text=text, consent=f"again:{name}")
     elif node_run.user_task.HasField("user_task_run_id"):
         if user_tasks.require(context, node_run.user_task.user_task_run_id).status == DONE:
             yield Finding(text=f"{who} has an answer to {name}, and would ask again", consent=f"discard:{name}")

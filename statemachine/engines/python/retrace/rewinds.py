@@ -17,7 +17,7 @@ from konik.api.pb.repairs_pb2 import Finding, RepairAction, RepairResult
 from konik.api.pb.retracing_pb2 import KeptRepair, RetracingProgress, TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import PendingSwitch, ThreadRun
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import flow, requests
 from konik.statemachine.engines.python.live import kept, threads, timeouts, transitions, wakeups
 from konik.statemachine.engines.python.live.control import (
@@ -270,11 +270,18 @@ def _target(run: Run, request: RepairAction.Rewind) -> int:
         raise _refusal(reason.text) from None
     if not _is_step(found):
         raise invalid(f"position {found.position} is no step that the workflow's code has asked for")
+    if _is_inside_batch(found):
+        raise _refusal(f"position {found.position} is inside a batch of events; rewind to the batch's first wait")
     return found.position - (found.plan.kind == "wait_for_child_wf")
 
 
 def _is_step(record: PastStep) -> bool:
     return record.plan.kind not in ("nop", "entrypoint", "exit") and not record.plan.node.compensates
+
+
+def _is_inside_batch(record: PastStep) -> bool:
+    """The code would have events there that may have returned to their queue, and that cannot return any more."""
+    return flow.gives_way(record.plan) and version.RETURNED_BATCHES.is_active(record.run.context.txn)
 
 
 def _latest(run: Run, name: str) -> PastStep:
@@ -288,7 +295,7 @@ def _latest(run: Run, name: str) -> PastStep:
             )
         found = history.record(run, main, position)
         run.context.fuel += limits.FUEL_PER_WAKEUP
-        if _is_step(found):
+        if _is_step(found) and not _is_inside_batch(found):
             step = steps.describe(run.context, found.node_run)
             if name in (step.name, step.label, label(found.plan.node).name):
                 return found

@@ -263,6 +263,8 @@ class Tracer:
     def _leave(self, record: PastStep, cursor: TraceCursor, turn: Turn) -> tuple[str, int] | None:
         """Moves the cursor to what follows its step. Returns the clause that is to catch a handler's failure."""
         step, node = history.record(self.run, record.thread, cursor.position), self.node(cursor)
+        if version.RETURNED_BATCHES.is_active(self.run.context.txn):
+            self._count_batch(step, cursor)
         node = flow.failed_step(self.plan, cursor.thread_spec, node, step.node_run)
         cursor.node = node.name
         self.host.has_result = node.kind in ("task", "wait_for_child_wf")
@@ -283,6 +285,18 @@ class Tracer:
         if outcomes.was_skipped(step):
             cursor.node = flow.after_skip(self.plan.threads[cursor.thread_spec].nodes, node).edges[0].sink
         return None
+
+    def batch_size(self, cursor: TraceCursor) -> int:
+        """Returns how many events the thread has taken for the batch in which it stands."""
+        return cursor.batch_size if flow.gives_way(self.node(cursor)) else 0
+
+    def _count_batch(self, step: PastStep, cursor: TraceCursor) -> None:
+        size, wait = self.batch_size(cursor), step.node_run.external_event
+        # A batch that the new code gives up at a failure is counted too, although the old code had none to return.
+        if wait.returned_batch or (step.failure is not None and "NotInTime" not in step.failure.classes):
+            self.trace.returned_events += size
+        has_grown = step.failure is None and cursor.node in self.plan.batches[cursor.thread_spec]
+        cursor.batch_size = size + 1 if has_grown else 0
 
     def _clause(self, handler: int, step: NodePlan, cursor: TraceCursor) -> tuple[str, int] | None:
         if handler not in self.trace.failures:

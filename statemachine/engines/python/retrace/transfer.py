@@ -7,6 +7,7 @@ from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits, version
+from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.live import handover, holds, rescue, wakeups
 from konik.statemachine.engines.python.live.control import abort, deadline, failure_holds
 from konik.statemachine.engines.python.retrace import (
@@ -22,6 +23,7 @@ from konik.statemachine.engines.python.retrace.history import PastStep
 from konik.statemachine.engines.python.retrace.identity import IdentityComparison
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.runs import repairs
+from konik.statemachine.runs.events import open_batches
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
 
@@ -72,6 +74,8 @@ def move(compared: VersionComparison) -> None:
     retimed = held_failures.of_children_with_new_times(lasts, compared.own, new)
     undisturbed = {last.thread.number for last in lasts if _must_not_wake(last, cursors[last.thread.number])}
     for last in lasts:
+        if flow.gives_way(last.plan) and not new.batch_size(cursors[last.thread.number]):
+            open_batches.close(last)
         if cursors[last.thread.number].HasField("cut"):
             installation.abandon(last, cursors[last.thread.number].cut)
     continuing = [thread for thread in present if cursors[thread.number].HasField("cut")]

@@ -135,6 +135,7 @@ def _claim_event(at: At) -> bool:
         turns.request(at)
         return False
     batches.require_time(at)
+    batches.require_readable(at, found)
     at.work = events.claim(at.run, at.node_run, found)
     batches.on_taken(at, found.arrival)
     return True
