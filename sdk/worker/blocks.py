@@ -9,6 +9,7 @@ from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, field
+from functools import cached_property
 from graphlib import CycleError, TopologicalSorter
 from weakref import WeakKeyDictionary
 
@@ -17,7 +18,8 @@ from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.sdk.errors import WorkerError
 from konik.sdk.language.limits import permits_of
 from konik.sdk.language.retries import RetryAfter
-from konik.sdk.language.task_context import CANCELLED
+from konik.sdk.language.task_context import CANCELLED, is_sealed, task_context
+from konik.sdk.worker import block_checks
 from konik.sdk.worker.attempts import Cancellation
 
 _OVER = "the attempt is over, so it gets no further permit"
@@ -101,8 +103,17 @@ class Blocks(ABC):
             self._end(block)
             raise
 
+    @cached_property
+    def _plain_texts(self) -> set[str] | None:
+        """The keys and shares that the task may use, or None if it has no sealed value."""
+        return block_checks.plain_texts(self.scheduled) if is_sealed(task_context()) else None
+
     def _begin(self, manager: object) -> Block:
         (permit,), around = permits_of(manager), [each for each in _around.get() if each in self._open]
+        if self._plain_texts is not None:
+            block_checks.require_plain(permit, self._plain_texts)
+        for outer in permits_of([each.manager for each in around]):
+            block_checks.warn_of_order(self.scheduled.task_def_id.name, outer, permit)
         request = AcquireTaskPermitRequest(
             id=TaskBlockId(task_run_id=self.scheduled.task_run_id, attempt_number=self.scheduled.attempt_number),
             limit=permit.limit.name,

@@ -4,7 +4,7 @@ A claim asks for its permits one after the other. Those that it lacks are one jo
 (`joint.py`). The permits of blocks that the thread has entered are not part of it, and are never given back for it.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from itertools import takewhile
 from operator import attrgetter
 
@@ -34,6 +34,12 @@ def key_of(context: Context, owner: Owner) -> bytes:
 
 def find(context: Context, owner: Owner) -> Claim | None:
     return context.load(CLAIMS, key_of(context, owner))
+
+
+def of_threads(context: Context, run: bytes) -> Iterator[tuple[int, Claim]]:
+    """Yields the number and the claim of each thread that has one. `run` is the prefix of their WfRun."""
+    prefix = run + keys.PART_CLAIM + b"\1"
+    return ((keys.last_number(key), CLAIMS.parse(raw)) for key, raw in context.scan(prefix, keys.after(prefix)))
 
 
 def require(context: Context, owner: Owner, wanted: Sequence[Permit], *, may_ask: bool = True) -> bool:

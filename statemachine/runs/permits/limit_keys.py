@@ -121,6 +121,8 @@ class Key:
         """Grants or queues a permit. One that is already granted has lost its row in a recovery."""
         txn, state = self._context.txn, self.state
         state.masked |= permit.masked
+        if permit.prepaid_by and not permit.is_granted:
+            self._refund(permit.prepaid_by, permit.cost)
         is_busy = state.waiters or state.in_lanes
         if (held := txn.get(self._holder(permit.id))) is not None:
             self._context.send(protocol.GRANT, PermitGrant(permit=Permit.FromString(held)))
@@ -139,6 +141,15 @@ class Key:
             waiters.add(self._context, permit)
             state.waiters += 1
 
+    def _refund(self, id: str, cost: int) -> None:
+        """Takes an attempt's start out of the window, once, because its first block pays at its own time."""
+        self.update(PermitUpdate(id=id, has_started=True))  # The block's request can overtake that message.
+        holder = Permit.FromString(self._context.txn.get(row := self._holder(id)) or b"")
+        if holder.started_ms:
+            windows.take_back(self.state.window, holder.started_ms, min(cost, holder.cost))
+            holder.started_ms = 0
+            self._context.txn.put(row, holder.SerializeToString(deterministic=True))
+
     def update(self, update: PermitUpdate) -> None:
         txn, state, row = self._context.txn, self.state, self._holder(update.id)
         if update.closes_until_ms > max(self._now_ms, milliseconds(state.closed_until)):
@@ -152,6 +163,7 @@ class Key:
             permit.has_started, taken = update.has_started, permit.cost if update.has_started else -permit.cost
             state.reserved -= taken
             self._spend(taken)
+            permit.started_ms = self._now_ms if taken > 0 and self._settings.rate.strict else 0
         if update.is_release:
             txn.delete(row)
             state.holders -= 1

@@ -3,7 +3,7 @@
 Its size is bounded by merging neighbouring starts under the later time. That can delay a grant, but never hastens one.
 """
 
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
 from typing import Final
 
 from konik.api.pb.limits_pb2 import LimitRate, RateWindow
@@ -24,6 +24,13 @@ def record(window: RateWindow, now_ms: int, cost: int, period_ms: int) -> None:
     if len(times) > 3 * _SLOTS:  # Only if an override has a shorter period than the one for which starts are kept.
         costs[1] += costs[0]
         del times[0], costs[0]
+
+
+def take_back(window: RateWindow, started_ms: int, cost: int) -> None:
+    """Removes a cost that was recorded at that time, unless it may have expired."""
+    if window.times_ms and window.times_ms[0] <= started_ms <= window.times_ms[-1]:
+        index = bisect_left(window.times_ms, started_ms)
+        window.costs[index] -= min(cost, window.costs[index])
 
 
 def expire(window: RateWindow, now_ms: int) -> None:

@@ -6,12 +6,14 @@ arrive after its release.
 If the call has a permit of the same key, one block at a time *borrows* it. The first borrower's cost is already paid.
 Later ones ask the key only for their cost, and never wait for `concurrent`. Other blocks wait like any call, and become
 the borrower in their turn. An attempt therefore never waits for itself, and its own permit covers it to its end.
+
+A strict rate must count the first borrower when it starts. That block asks for its cost, and the key refunds the call.
 """
 
 from collections.abc import Iterable
 
 from konik.api.pb.internal_pb2 import PermitUpdate
-from konik.api.pb.limits_pb2 import LimitKey
+from konik.api.pb.limits_pb2 import Claim, LimitKey
 from konik.api.pb.permits_pb2 import LimitId, Permit
 from konik.statemachine import limits
 from konik.statemachine.context import Context
@@ -49,7 +51,7 @@ def outer_limits(task: Task, wanted: LimitId, within: Iterable[int]) -> list[str
     context, name = task.context, wanted.name
     if not _counts_holders(context, name):
         return []
-    around = [*closures.of_blocks(task), *_permits(task, within)]
+    around = [*closures.of_blocks(task, past_handlers=True), *_permits(task, within)]
     if any(each.limit == wanted for each in around):
         raise failed_precondition(
             f"a block around this one, in the task or in its workflow, already holds the limit {name} with this key, "
@@ -81,6 +83,16 @@ def enter(task: Task, permit: Permit) -> None:
         _borrow(task, permit, own)
     else:
         _ask(task.context, permit)
+    _review_stalls(task)
+
+
+def _review_stalls(task: Task) -> None:
+    """Wakes the runs that may hold a permit until the task has finished, so that they check whether they are stuck."""
+    run, step = wf_runs.find(task.context, task.task_run.id.wf_run_id), task.node_run_id
+    while run is not None:
+        if run.plan.has_conditions and run.plan.has_blocks:
+            wf_runs.wake_thread(task.context, step)
+        run, step = wf_runs.awaiting_parent(run), run.wf_run.parent_trigger.waiting_node_run
 
 
 def _own_permit(task: Task, limit: LimitId) -> int | None:
@@ -95,12 +107,20 @@ def _permits(task: Task, blocks: Iterable[int]) -> Iterable[Permit]:
             yield permit
 
 
+def awaited(task: Task) -> list[Permit]:
+    """Returns the permits for which blocks of the attempt need a free slot."""
+    return [each for each in _permits(task, task.attempt.blocks.waiting) if not each.is_borrowed]
+
+
 def _borrow(task: Task, permit: Permit, own: int) -> None:
     blocks, permit.is_borrowed = task.attempt.blocks, True
     blocks.borrowing.append(permit.block)
     if own not in blocks.spent:
         blocks.spent.append(own)
-        permit.cost = max(permit.cost - task.task_run.permits[own].cost, 0)
+        claim = claims.find(task.context, task.task_run.id) or Claim()
+        permit.prepaid_by = next((x.id for x in claim.permits if x.limit == permit.limit and x.is_strict), "")
+        if not permit.prepaid_by:
+            permit.cost = max(permit.cost - task.task_run.permits[own].cost, 0)
         if not permit.cost:
             _start(task, permit)
             return
@@ -146,6 +166,7 @@ def leave(task: Task, block: int, closes_until_ms: int) -> None:
     if permit.is_granted:
         closures.on_block_left(task, permit, closes_until_ms)
     block_claims.remove(context, task.task_run, block)
+    _review_stalls(task)
     if permit.is_borrowed and (own := _own_permit(task, permit.limit)) is not None:
         following = next((each for each in _permits(task, blocks.waiting) if each.limit == permit.limit), None)
         if following is not None:

@@ -1,6 +1,7 @@
 """Closes the key of a limit on behalf of a task that was told to back off."""
 
 from collections.abc import Iterator
+from itertools import islice
 
 from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.internal_pb2 import PermitUpdate
@@ -11,6 +12,7 @@ from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.permits import claims, protocol
 from konik.statemachine.runs.tasks import block_claims
 from konik.statemachine.runs.tasks.task_runs import Task
+from konik.statemachine.runs.wf_runs import Run
 
 
 def close(task: Task, limit: str, until_ms: int) -> None:
@@ -36,16 +38,31 @@ def on_block_left(task: Task, permit: Permit, until_ms: int) -> None:
     recent.extend(kept[-limits.PERMITS_PER_REQUEST_MAX :])
 
 
-def of_blocks(task: Task) -> Iterator[Permit]:
-    """Yields the permits of the workflow's blocks around the call."""
+def of_blocks(task: Task, *, past_handlers: bool = False) -> Iterator[Permit]:
+    """Yields the permits of the workflow's blocks around the call.
+
+    `past_handlers` adds the blocks that wait for the call's handler: those that it pauses, and those around its run.
+    """
     context, number = task.context, task.node_run_id.thread_run_number
     run = wf_runs.find(context, task.task_run.id.wf_run_id)
     while run is not None and (thread := run.active_thread(number)) is not None:
         if (claim := claims.find(context, NodeRunId(wf_run_id=run.wf_run.id, thread_run_number=number))) is not None:
             yield from claim.permits
-        if number == 0:
-            number, run = run.wf_run.parent_trigger.waiting_node_run.thread_run_number, wf_runs.awaiting_parent(run)
-        elif thread.type == CHILD:
+        if thread.type == CHILD:
             number = thread.parent_thread_id
-        else:
+            continue
+        if number and not past_handlers:
             return
+        if number and number not in run.wf_run.concurrent_handlers:
+            yield from _of_body(run)
+        number, run = run.wf_run.parent_trigger.waiting_node_run.thread_run_number, wf_runs.awaiting_parent(run)
+
+
+def _of_body(run: Run) -> Iterator[Permit]:
+    """Yields the permits of thread 0 and its branches. A paused thread keeps its place, so the awaited ones count."""
+    for number, claim in islice(claims.of_threads(run.context, run.prefix), limits.THREADS_REVIEWED_MAX):
+        thread = run.active_thread(number)
+        while thread is not None and thread.type == CHILD:
+            thread = run.parent(thread)
+        if thread is not None and thread.number == 0:
+            yield from claim.permits

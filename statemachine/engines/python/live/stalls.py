@@ -25,6 +25,7 @@ from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.incidents import membership, records
 from konik.statemachine.runs.node_type import At, current_node
 from konik.statemachine.runs.permits import limit_keys
+from konik.statemachine.runs.tasks import blocks
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 
@@ -104,8 +105,8 @@ def _movable(run: Run) -> list[tuple[Run, int]]:
 def _awaited(at: At) -> list[Permit]:
     """Returns the permits without which the step cannot end."""
     if at.plan.kind == "task":
-        task_run = task.task_of(at).task_run
-        return list(task_run.permits) if task_run.status == TASK_PENDING else []
+        call = task.task_of(at)
+        return list(call.task_run.permits) if call.task_run.status == TASK_PENDING else blocks.awaited(call)
     asked = locks.claimed(at.run, at.thread) if at.plan.kind in ("acquire", "entrypoint") else []
     return [each for each in asked if not each.is_granted]
 
@@ -132,7 +133,8 @@ def _taken_limits(waiting: list[At]) -> set[str] | None:
 
 def _impassable(run: Run, waiting: list[At], taken: set[str]) -> set[Place]:
     """Returns the steps at which a further handler would be stuck too."""
-    stuck = (at for at in waiting if at.run is run and at.plan.kind in ("wait_for_condition", "wait_for_child_wf"))
+    kinds = "wait_for_condition", "wait_for_child_wf", "task"
+    stuck = (at for at in waiting if at.run is run and at.plan.kind in kinds)
     places = {(at.thread.thread_spec_name, at.plan.name) for at in stuck}
     for name, thread in run.plan.threads.items() if taken else ():
         places |= {(name, x.name) for x in thread.nodes.values() if limits_of(x.node) & taken and not x.has_time_limit}
