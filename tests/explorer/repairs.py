@@ -9,7 +9,7 @@ from konik.sdk import to_value
 from konik.testing.engine import Refused
 from tests.explorer.constructs import Child, Repairable, Switchable, Undo, Until
 from tests.explorer.exchanges import Collect
-from tests.explorer.ledger import MAIN, OK
+from tests.explorer.ledger import MAIN, OK, Mark
 from tests.explorer.stimuli import Stimulus, stimulus
 
 REPAIRS_MAX = 2
@@ -120,8 +120,6 @@ class Rewind(Stimulus):
 
     @staticmethod
     def _steps(ledger):
-        if ledger.program.find(Collect):
-            return []  # The ledger has no account of the events of a batch that a rewind discards in part.
         steps = [each for each in ledger.steps if each.thread == MAIN and each.site is not None]
         steps = [each for each in steps if each.position > max(ledger.first_position, ledger.repairs.switch_position)]
         return [each for each in steps if each.kind not in ("nop", "exit", "entrypoint", None)]
@@ -145,6 +143,14 @@ class Rewind(Stimulus):
             _rewind(cluster, position=step.position, compensate=self.compensate)
         except Refused as refused:
             return _with(ledger, refusal=refused.message)
+        # The consent has discarded the open batches, so they count as received. That of a child workflow returns.
+        waits = [each for each in ledger.waiting_for("queued") if each.site.is_a(Collect) and not each.thread[0]]
+        discarded = {
+            Mark(each.site, each.scope, "received", content, ledger.now_ms)
+            for each in waits
+            for content in ledger.batch_before(each)
+        }
+        ledger = ledger._replace(receipts=ledger.receipts | discarded)
         target = step.position - (step.kind == "wait_for_child_wf")  # The node before it starts the child.
         ledger = ledger if ledger.is_live else ledger._replace(aborted=frozenset())
         return _with(ledger, rewinds=ledger.repairs.rewinds + 1, target=target, refusal="")

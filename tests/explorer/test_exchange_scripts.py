@@ -23,6 +23,13 @@ SCRIPTS = [
     "[Poll()], [Send('a'), Disconnect(), Start(), Pause()]",
     "[CalledBack()], [Start(), Fail(0), CallBackAgain(), Time(), CallBackAgain(), Fail(0), Rescue(), CallBackAgain()]",
     "[Form(), Form()], [Start(), Answer(0), AnswerAgain()]",
+    f"[Repairable(), Collect(), Task()], [{TWO}, Rewind(2, False), Abort()]",
+    "[Repairable(), Finally([Task()], [CalledBack()])], [Start(), Rewind(0, False), Succeed(0)]",
+    f"[Repairable(), Task(), Parallel([Collect()], [Sleep()])], [{TWO}, Succeed(0), Rewind(0, False), Terminate()]",
+    f"[Repairable(), Child([Collect()])], [{TWO}, Rewind(0, True), Time()]",
+    f"[Repairable(), Collect(), Task()], [{TWO}, Rewind(0, False), Send('queued'), Time()]",
+    f"[OnInterrupt('raises'), Repairable(), Catch([Collect(), Task()]), Sleep()], [{TWO}, Interrupt('raises'), "
+    "Rewind(0, False), Time()]",
 ]
 CLUSTERS = ("OnePartition", "TwoPartitions", "SmallBatches", "Holding")
 

@@ -76,7 +76,8 @@ def stream_shows_the_latest_attempt(t):
             deferring_report(attempt, streams.sink(ScheduledTask.FromString(attempt.scheduled), WfRun))
         for item in streams.read(WfRun(), ReadStreamRequest(name=library.pieces.name)).items:
             shown[item.task_guid] = [] if item.is_reset else [*shown.get(item.task_guid, ()), json.loads(item.json)]
-        if list(shown.values()) != [[f"{new.call} {new.number}"]]:
+        call = ScheduledTask.FromString(new.scheduled).variables[0].value.str  # The ledger renames abandoned calls.
+        if list(shown.values()) != [[f"{call} {new.number}"]]:
             yield f"after attempt {new.number} of {new.call}, a reader has {list(shown.values())}"
 
 

@@ -9,6 +9,7 @@ from konik.api.pb.ids_pb2 import VariableId, WfRunId
 from konik.api.pb.variable_pb2 import Variable
 from tests.explorer.abandonment import MARKER
 from tests.explorer.constructs import Block, Child, Repairable, Timeout
+from tests.explorer.exchanges import Collect
 from tests.explorer.laws.rules import rule
 from tests.explorer.ledger import LEAVES, MAIN
 from tests.explorer.library import compensate
@@ -110,6 +111,10 @@ def plain_run_can_be_rewound(t):
     if before.repairs.is_rewinding or any(each.kind == "compensation" for each in before.steps):
         return
     if any(before.limit_ms(each) <= t.after.now_ms for each in t.stimulus.step(before).site.inside(Timeout)):
+        return
+    if (step := t.stimulus.step(before)).site.is_a(Collect) and before.batch_before(step):
+        if not t.after.repairs.refusal:
+            yield "the run is rewound into a batch, whose earlier events can no longer return to their queue"
         return
     may_owe = before.marked("registered") or any(each.outcome is None for each in before.runs[1:])
     if t.after.repairs.refusal and (t.stimulus.compensate or not may_owe):
