@@ -92,7 +92,8 @@ def _review_stalls(task: Task) -> None:
     while run is not None:
         if run.plan.has_conditions and run.plan.has_blocks:
             wf_runs.wake_thread(task.context, step)
-        run, step = wf_runs.awaiting_parent(run), run.wf_run.parent_trigger.waiting_node_run
+        step = run.wf_run.parent_trigger.waiting_node_run
+        run = wf_runs.awaiting_parent(run)
 
 
 def _own_permit(task: Task, limit: LimitId) -> int | None:
