@@ -1451,6 +1451,8 @@ export interface Permit {
   lane?: string;
   isPlaceholder?: boolean;
   isStrict?: boolean;
+  startedMs?: string;
+  prepaidBy?: string;
   isRegained?: boolean;
 }
 
