@@ -6,6 +6,7 @@ import inspect
 import json
 import traceback
 import typing
+import warnings
 from collections import defaultdict
 from collections.abc import Callable, Container, Mapping, Sequence
 from contextlib import suppress
@@ -136,6 +137,8 @@ def compile_source(
     else:
         to, inputs = _translate(source, deadline, Module(is_corrected=False))
     add_guards(to)
+    for file, line, message in sorted(to.warnings) if is_corrected else ():
+        warnings.warn_explicit(f"{name}: {message}", UserWarning, file, line)
     has_masked_content = any(
         map(holds_mask, [*members.visible_failures(to), *filter(is_exception_class, to.module.class_ids)])
     )

@@ -87,3 +87,16 @@ def has_effects(block: Block, functions: Mapping[str, Mapping[str, Any]]) -> boo
             case _:
                 pass
     return may_mutate(block, functions)
+
+
+def draws(block: Block, functions: Mapping[str, Mapping[str, Any]]) -> bool:
+    """Whether the code can draw a random value."""
+    for node in nodes_of(block):
+        match node:
+            case ["call", str(name), list(), dict()] if name.startswith(("random.", "uuid.uuid4")):
+                return True
+            case ["function", str(id), list(), dict()] if id in functions and draws(functions[id]["body"], functions):
+                return True
+            case _:
+                pass
+    return False

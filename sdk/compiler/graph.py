@@ -88,7 +88,9 @@ def _is_one_program(statement: object, in_loop: bool = False) -> bool:
             return in_loop
         case ir.While() if statement.before:
             return False
-        case ir.Try() if statement.final or not all(each.classes for each in statement.handlers):
+        case ir.Try() if (
+            statement.final or statement.needs_edges or not all(each.classes for each in statement.handlers)
+        ):
             return False  # these must also see that a program ran out of fuel, which only a failure edge can
         case _:
             body = statement.body if isinstance(statement, ir.While | ir.For) else None

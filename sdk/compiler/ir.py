@@ -44,6 +44,10 @@ class Thread:
     """The threads of its group that run at the same time. It is among them if it runs once for each item."""
     own_item: "Variable | None" = None
     """A variable that has another value for each of those items."""
+    assigned: set["Variable"] = field(default_factory=set)
+    """The variables of the workflow's body that this handler assigns."""
+    mutated: set["Variable"] = field(default_factory=set)
+    """Those whose objects it changes."""
     is_asyncio: bool = False
     """Whether it is a coroutine of `gather` or of a TaskGroup."""
 
@@ -170,6 +174,8 @@ class Try:
     handlers: list[Handler]
     otherwise: Block = field(default_factory=list)
     final: Finally | None = None
+    needs_edges: bool = False
+    """Whether its handlers are reached by failure edges even if it has no step."""
 
 
 @dataclass

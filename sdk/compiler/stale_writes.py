@@ -1,11 +1,11 @@
-"""Finds the writes whose value may have been computed from the same field or item before a step.
+"""Finds the writes whose value may have been computed from the same field, item or variable before a step.
 
 `constructs/lost_updates.py` refuses such a write if its variable shows that branches share the object. Through an
 alias, only the run can tell. So this module gives candidates, and `write_guards.py` has the run check them.
 """
 
 import json
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -94,6 +94,8 @@ class Flow:
         self.changes: dict[Site, set[Part | None]] = {}
         """The fields and items that each statement can change. None stands for any item."""
         self._to, self._output = to, _Value()
+        self._contested = {variable for thread in to.threads for variable in thread.assigned}
+        """The variables that handlers assign. `constructs/sharing.py` checks those of branches."""
         self._sites: dict[int, Site] = {}
         self._values: _Values = {}
         self._exposed: set[Path] = set()
@@ -167,6 +169,8 @@ class Flow:
         match code:
             case Variable():
                 found, path = self._values.get((code.name, code.thread), _Value()), (_part("root", code),)
+                if code in self._contested:
+                    found = found._replace(reads=found.reads | {Read(self._site, path)})
                 return _Value(path, found.aliases | {path}, found.reads) if code.thread else found
             case ir.Sensitivity():
                 return self._value(code.code)
@@ -267,23 +271,15 @@ class Flow:
             case Variable(thread=None) | ["output", _] | ["index"]:
                 raise _NotRepeatable
             case [*parts]:
-                if effects.has_effects([code], self._to.module.functions) or any(self._draws(code)):
+                if effects.has_effects([code], self._to.module.functions) or effects.draws(
+                    [code], self._to.module.functions
+                ):
                     raise _NotRepeatable
                 return [self._repeatable(each) for each in parts]
             case {**named}:
                 return {name: self._repeatable(each) for name, each in named.items()}
             case _:
                 return code
-
-    def _draws(self, code: Code) -> Iterator[bool]:
-        for node in effects.nodes_of([code]):
-            match node:
-                case ["call", str(name), list(), dict()]:
-                    yield name.startswith(("random.", "uuid.uuid4"))
-                case ["function", str(id), list(), dict()] if id in self._to.module.functions:
-                    yield from self._draws(self._to.module.functions[id]["body"])
-                case _:
-                    pass
 
     # Writes
 
@@ -293,7 +289,13 @@ class Flow:
             case ["item", _, ["index"]]:  # The result of a branch has a place of its own.
                 pass
             case Variable():
-                self._exposed.update([] if is_new else [(_part("root", target),)])
+                path = (_part("root", target),)
+                self._exposed.update([] if is_new else [path])
+                if target in self._contested:
+                    self.writes.append(Write(self._site, path, frozenset(), value.reads))
+                    self.changes.setdefault(self._site, set()).add(path[0])
+                    # Its next reader gets the present value, whatever this one was computed from.
+                    value = value._replace(reads=frozenset(each for each in value.reads if each.path != path))
                 self._values[target.name, target.thread] = value
             case ["attribute" | "item" as kind, owner, key]:
                 self._write(found := self._located(owner), kind, key, value.reads)

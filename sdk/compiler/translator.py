@@ -194,6 +194,8 @@ class Translator:
     """The constructs that need language version 3."""
     has_shared_objects: bool = False
     """Whether concurrent branches can change each other's objects. Such a workflow is translated again, knowing it."""
+    warnings: set[tuple[str, int, str]] = field(default_factory=set)
+    """Each with its file and line. A workflow is translated several times, so they are issued afterwards."""
     steps: int = 0
     numbers: "count[int]" = field(default_factory=lambda: count(1))
 
@@ -220,6 +222,10 @@ class Translator:
     def refuse(self, node: ast.AST, message: str) -> WorkflowSyntaxError:
         """An error at the user's line, for the caller to raise."""
         return self.context.scope.source.error(node, message)
+
+    def warn(self, node: ast.AST, message: str, source: Source | None = None) -> None:
+        """Reports code that is probably wrong, where a refusal would also hit correct programs."""
+        self.warnings.add(((source or self.context.scope.source).file, getattr(node, "lineno", 1), message))
 
     def require_thread(self) -> Thread:
         """The current thread. Steps need one, and a function of the module has none."""

@@ -2,8 +2,10 @@
 
 The thread notes the object and the value that it reads. Before it writes to the same place, it looks whether the value
 has changed, apart from its own changes. If so, a number is added to the present value, and any other write raises.
+For a plain variable it logs a warning instead, because replacing a handler's value is often intended.
 """
 
+import logging
 from collections import defaultdict
 from collections.abc import Iterator
 from typing import NamedTuple
@@ -81,7 +83,7 @@ def _sources(write: Write) -> Iterator[_Source]:
 
 
 def _may_be_same(one: Part, other: Part) -> bool:
-    is_plain = all(isinstance(each.code, str) for each in (one, other))
+    is_plain = one.kind == "root" or all(isinstance(each.code, str) for each in (one, other))
     return one == other or (one.kind == other.kind and not is_plain)
 
 
@@ -129,6 +131,8 @@ def _augend(site: Site, source: _Source) -> Variable | None:
 
 def _is_plain_read(code: Code) -> bool:
     match code:
+        case Variable():
+            return True
         case ir.Sensitivity(code=["attribute", _, _]) | ["attribute" | "item", _, _] | ["method", _, "get", _, _]:
             return True
         case _:
@@ -162,6 +166,11 @@ def _item(owner: Code, key: Code) -> Code:
     return ["function", "%item", [], {"one": owner, "other": key}]
 
 
+def _owner(path: Path) -> Code:
+    """The object that has the place. True stands for the owner of a variable."""
+    return code_of(path[:-1]) if len(path) > 1 else True
+
+
 class _Watch:
     """The variables in which a thread keeps what it has read."""
 
@@ -176,6 +185,8 @@ class _Watch:
         self._is_active = ["compare", "is not", self.owner, None]
 
     def value(self) -> Code:
+        if self._last.kind == "root":
+            return self._last.code
         if self._last == WHOLE:
             return ir.call("copy.copy", self.owner)
         return _item(self.owner, self.key) if self._has_key else [self._last.kind, self.owner, self._last.code]
@@ -187,7 +198,7 @@ class _Watch:
 
     def start(self) -> Block:
         key = self._last.code if self._has_key and not self.source.is_any_key else None
-        owner = code_of(self.source.path[:-1])
+        owner = _owner(self.source.path)
         noted = [["assign", self.owner, owner], ["assign", self.key, key], ["assign", self.is_changed, False]]
         return [ir.Try([*noted, self._note()], [ir.Handler(["Exception"], None, [["assign", self.owner, None]])])]
 
@@ -206,7 +217,7 @@ class _Watch:
         return [ir.If(self._is_active, [_quietly(self._note())])]
 
     def is_at(self, path: Path) -> Code:
-        is_owner = ["and", self._is_active, ["compare", "is", self.owner, code_of(path[:-1])]]
+        is_owner = ["and", self._is_active, ["compare", "is", self.owner, _owner(path)]]
         if not self._has_key or path[-1] == WHOLE:
             return is_owner
         key = ["let", self.key, path[-1].code] if self.source.is_any_key else self.key
@@ -226,9 +237,14 @@ def _guard(site: Site, path: Path, watch: _Watch, edits: "_Edits", to: Translato
     # Two branches that write the same text or flag lose nothing. Two equal sums or lists do.
     accumulates = ["and", ["isinstance", present, [*_NUMBERS, *_COLLECTIONS]], ["unary", "not", _is_flag(present)]]
     matters = ["or", accumulates, _differs(present, watch.value())] if watch.source.is_indirect else True
-    place = f".{path[-1].code}" if path[-1].kind == "attribute" else "this item"
-    error = ["exception", to.module.class_id(Unsupported), [_LOST.format(place)]]
-    edits.insert(site, before, [ir.If(["and", is_lost, matters], [ir.Raise(error)])])
+    edits.insert(site, before, [ir.If(["and", is_lost, matters], [_report(path[-1], to)])])
+
+
+def _report(written: Part, to: Translator) -> object:
+    if written.kind == "root":
+        return ["log", logging.WARNING, _LOST.format(repr(written.code.name))]
+    place = f".{written.code}" if written.kind == "attribute" else "this item"
+    return ir.Raise(["exception", to.module.class_id(Unsupported), [_LOST.format(place)]])
 
 
 def _is_flag(code: Code) -> Code:

@@ -18,6 +18,7 @@ from konik.sdk.compiler.constructs import (
     functions,
     names,
     permits,
+    sharing,
     statements,
     task_groups,
     tasks,
@@ -132,6 +133,7 @@ def _interrupt(
         raise to.refuse(event_node, f"{event.name} already has a handler. Merge the two")
     waits.define(event, event_node, to)
     replies, reply = isinstance(found.value, Request), getattr(event, "reply", NoneType)
+    start = len(to.accesses)
     with concurrency.new_thread(f"interrupt-{event.name}", to, is_handler=True) as thread:
         thread.rivals = [] if pauses else [thread]
         scope, body = functions.new_scope(context.scope.source, node, context.scope, thread), ir.Inlined()
@@ -149,6 +151,9 @@ def _interrupt(
             to.statements(body_of(node))
             to.emit(*([["assign", result, None]] if result else []))
         to.emit(body)
+    for access in sharing.accesses_since(start, thread, to):
+        if access.is_change:
+            (thread.mutated if access.is_mutation else thread.assigned).add(access.variable)
     to.interrupts.append(
         InterruptDef(
             external_event_def_id={"name": event.name},

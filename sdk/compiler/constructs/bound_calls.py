@@ -9,8 +9,8 @@ import asyncio
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
-from konik.sdk.compiler import ir
-from konik.sdk.compiler.constructs import names, tables, tasks
+from konik.sdk.compiler import effects, ir
+from konik.sdk.compiler.constructs import fuel, names, tables, tasks
 from konik.sdk.compiler.constructs.arguments import keywords_of
 from konik.sdk.compiler.fixed_names import is_fixed
 from konik.sdk.compiler.ir import Code
@@ -41,6 +41,9 @@ class Calls(ast.expr):
     rows: Name
     """For each item its index in the columns, or None if a condition has left it out."""
     has_gaps: bool
+    scope: Scope
+    last_values: dict[str, Name]
+    """The variables of that scope which lambdas read, as the last item has left them."""
 
 
 @dataclass
@@ -127,8 +130,7 @@ class Binder:
         if isinstance(node, Name):
             return node
         if isinstance(node, ast.Lambda) and (late := late_name(node, self.own)):
-            message = f"in Python, all these lambdas would see the last {late!r}. Pass {late!r} as an argument"
-            raise self.to.refuse(node, message)
+            self.to.warn(node, f"as in Python, all these lambdas see the last {late!r}. Pass {late!r} as an argument")
         return self._stand_in(self.to.save(expression(node, self.to)), node)
 
     def _stand_in(self, operand: Operand, node: ast.expr) -> Name:
@@ -143,29 +145,47 @@ class Binder:
         if others or clause.is_async:
             raise to.refuse(node, ONE_FOR)
         iterable, bindings, steps = expression(clause.iter, to), bindings_of([clause.target]), to.steps
-        items, rows, count = names.iterable_code(iterable, clause.iter, to), to.temporary(), to.temporary()
+        items, rows, index = names.iterable_code(iterable, clause.iter, to), to.temporary(), to.temporary()
         calls = ast.copy_location(Calls(), node)
         calls.binder, calls.has_gaps = Binder(to, self.saves_names, self.own.union(bindings)), bool(clause.ifs)
         scope = Scope(outer.source, bindings, outer, to.require_thread(), f"%{next(to.numbers)}.")
         with to.collecting(scope=scope, is_conditional=True) as body:
             target = names.loop_target(clause.target, iterable, items, to)
-            if calls.has_gaps:
-                to.emit(["do", ir.method(rows, "append", None)])
-            with to.within(block=conditional_block(clause.ifs, to)):
+            start = len(to.accesses)
+            with to.within(block=(kept := conditional_block(clause.ifs, to))):
                 calls.call = calls.binder.call(node.elt)
-                columns = {to.temporary(): each.code for each in calls.binder.values}
-                to.emit(*(["do", ir.method(column, "append", code)] for column, code in columns.items()))
-                if calls.has_gaps:
-                    to.emit(["assign", ["item", rows, -1], count])
-                to.emit(["assign", count, ["binary", "+", count, 1]])
-        if to.steps > steps and ir.is_lazy(items):  # It could not be stored during a step.
-            items = ir.call("list", items)
-        to.emit(["assign", count, 0], *(["assign", each, ["list"]] for each in (rows, *columns)))
-        to.emit(ir.For(target, items, to.temporary(), body))
+        has_steps, is_changing = to.steps > steps, any(each.is_change for each in to.accesses[start:])
+        is_changing |= effects.has_effects([*body, items if ir.is_lazy(items) else None], to.module.functions)
+        columns = {to.temporary(): each.code for each in calls.binder.values}
+        for column, code in (columns | ({rows: index} if calls.has_gaps else {})).items():
+            to.emit(["assign", column, ["list"]])
+            is_new = ["compare", "==", ir.call("len", column), index]
+            body.insert(0, ir.If(is_new, [["do", ir.method(column, "append", None)]]))
+            kept.append(["assign", ["item", column, index], code])
+        body.append(["assign", index, ["binary", "+", index, 1]])
+        lambdas = [each for each in ast.walk(node.elt) if isinstance(each, ast.Lambda)]
+        late = {x: scope.variable(x) for x in bindings if any(late_name(each, frozenset([x])) for each in lambdas)}
+        to.emit(["assign", index, 0], *(["assign", each, None] for each in late.values()))
+        _emit_loop(ir.For(target, items, to.temporary(), body), index, to, has_steps=has_steps, is_changing=is_changing)
         if not calls.has_gaps:
-            to.emit(["assign", rows, ir.call("range", count)])
+            to.emit(["assign", rows, ir.call("range", index)])
         calls.rows, *calls.columns = (self._stand_in(Computed(each), node) for each in (rows, *columns))
+        calls.scope = scope
+        calls.last_values = {name: self._stand_in(Computed(each, each.type), node) for name, each in late.items()}
         return calls
+
+
+def _emit_loop(loop: ir.For, index: ir.Variable, to: Translator, *, has_steps: bool, is_changing: bool) -> None:
+    """Each item can use as much fuel as a branch. The loop's body counts the finished items in `index`."""
+    is_lazy = ir.is_lazy(loop.iterable)  # Such an iterator cannot be stored.
+    if has_steps:
+        to.emit(replace(loop, iterable=ir.call("list", loop.iterable)) if is_lazy else loop)
+    elif is_changing:  # An item must not be evaluated twice, and listing a lazy iterator would reorder the changes.
+        to.emit(loop if is_lazy else replace(loop, body=[*loop.body, fuel.renewal(to)]))
+    else:
+        to.assign(listed := loop.iterator, ir.call("list", loop.iterable))
+        body = [["assign", loop.target, ["item", listed, index]], *loop.body]
+        to.emit(*fuel.resumed([ir.While(["compare", "<", index, ir.call("len", listed)], body)], index, to))
 
 
 ONE_FOR = "a concurrent comprehension has one `for`. Build the list of items first"

@@ -14,7 +14,7 @@ from inspect import Parameter, Signature, iscoroutinefunction
 
 from konik.api.pb.wf_spec_pb2 import ExitNode, Node
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.constructs import bound_calls, compensation, names, sharing
+from konik.sdk.compiler.constructs import bound_calls, compensation, fuel, names, sharing
 from konik.sdk.compiler.constructs.arguments import bind_syntax, keywords_of
 from konik.sdk.compiler.constructs.deadlines import awaited
 from konik.sdk.compiler.ir import Thread, Variable
@@ -163,7 +163,12 @@ def _gather_items(calls: bound_calls.Calls, outcome: Callable[[ast.expr], Operan
         return [outcome(calls.call)]
 
     comprehension = ast.copy_location(ast.ListComp(calls.call, [clause]), calls)
-    return _collect(comprehension, calls.rows, None, element, "list", to, is_asyncio=True)
+    calls.scope.names.update({name: to.value(each) for name, each in calls.last_values.items()})
+    with to.collecting() as block:
+        results = _collect(comprehension, calls.rows, None, element, "list", to, is_asyncio=True)
+    *preparation, group = block
+    to.emit(*fuel.resumed(preparation, 0, to), group)  # The arguments may have left little fuel.
+    return results
 
 
 @dataclass(frozen=True)

@@ -4,6 +4,7 @@ import pytest
 
 from konik.testing import Cluster
 from tests.samples import sample
+from tests.workflows.branches.library import flow_of
 from tests.workflows.generated.branches import module, outcomes
 from tests.workflows.python import module_of, outcome_of
 
@@ -46,3 +47,34 @@ def test_a_handler_or_an_option_of_first_changes_the_object_during_a_step(rival,
         cluster.send(written.tipped, "t", 10)
     cluster.send(written.never, "w", 1)
     assert outcome_of(run)[: len(LOST)] == expected
+
+
+VARIABLE = """
+total = 0
+@interrupt(queued, pauses={})
+def tip(text: str) -> None:
+    nonlocal total
+    total += int(text)
+for key in "ab":
+    total {}
+return total
+"""
+ASSIGNMENTS = [
+    ("+= int(paid.wait(key))", 22, 0),
+    ("= total - int(paid.wait(key))", 18, 0),
+    ("= max(total, int(paid.wait(key)))", 1, 2),
+    ("= int(paid.wait(key)) + total", 22, 0),
+    ("= int(paid.wait(key))", 1, 0),
+]
+
+
+@pytest.mark.parametrize(
+    ("pauses", "update", "total", "warnings"), sample([(x, *y) for x in (True, False) for y in ASSIGNMENTS], every=7)
+)
+def test_a_handler_assigns_a_variable_during_a_step(pauses, update, total, warnings):
+    cluster = Cluster(flow := flow_of(VARIABLE.format(pauses, update)))
+    run, names = cluster.start(flow), flow.function.__globals__
+    for key in "ab":
+        cluster.interrupt(run, names["queued"], "10")
+        cluster.send(names["paid"], key, "1")
+    assert (run.result, str(run.logs).count("has changed 'total'")) == (total, warnings)

@@ -8,7 +8,7 @@ from konik.sdk.compiler import compiled
 from konik.sdk.compiler.constructs import bound_calls
 from konik.testing import Cluster
 from tests.samples import sample
-from tests.workflows.branches.library import flow_of, require_refusal, same_as_python
+from tests.workflows.branches.library import flow_of, same_as_python
 from tests.workflows.generated.branches import module
 from tests.workflows.python import module_of, outcome_of
 
@@ -34,9 +34,48 @@ def test_arguments_have_pythons_values(body, expected):
     assert same_as_python(body) == expected
 
 
-def test_a_lambda_that_would_see_the_last_item_is_refused():
-    body = "async def call(f):\n  return f()\nawait asyncio.gather(*(call(lambda: n) for n in [1, 2]))"
-    require_refusal(body, "lambda: n", "would see the last 'n'")
+LAMBDAS = [
+    ("call(lambda: n) for n in [1, 2]", [2, 2]),
+    ("call(lambda: n) for n in []", []),
+    ("asyncio.gather(*(call(lambda: n + m) for n in range(m))) for m in [0, 1, 2]", [[], [2], [3, 3]]),
+]
+
+
+@pytest.mark.parametrize(("calls", "expected"), sample(LAMBDAS, every=3))
+def test_a_lambda_sees_the_last_item_as_in_python(calls, expected):
+    with pytest.warns(UserWarning, match="see the last"):
+        assert same_as_python(f"async def call(f):\n  return f()\nreturn await asyncio.gather(*({calls}))") == expected
+
+
+HEAVY = "len('x' * (900_000 + n))"  # Over a fifth of the fuel.
+COUNTED = "count = 0\ndef counted():\n  nonlocal count\n  count += 1\n  return count\nleft = list(range(12))\n"
+EXPENSIVE = [
+    f"after(n, {HEAVY}) for n in range(12)",
+    f"after(n, n + 1) for n in map(abs, range(12)) if {HEAVY} % 3",
+    f"after(0, left.pop() + {HEAVY}) for n in range(12)",
+    f"after(0, counted() + {HEAVY}) for n in range(12)",
+    f"asyncio.gather(*(after(m, {HEAVY}) for n in range(6))) for m in range(2)",
+]
+
+
+@pytest.mark.parametrize("calls", sample(EXPENSIVE, every=5))
+def test_the_arguments_of_each_item_have_their_own_fuel(calls):
+    assert isinstance(same_as_python(f"{COUNTED}return await asyncio.gather(*({calls}))"), list)
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize(
+    ("calls", "error"),
+    [
+        ("fetch(str(1 // (14_999 - n))) for n in range(15_000)", "ZeroDivisionError"),
+        (f"fetch(str([{HEAVY} for _ in range(n)])) for n in range(9)", "fuel limit"),
+    ],
+)
+def test_no_call_starts_if_an_argument_fails_after_new_fuel(calls, error):
+    cluster = Cluster(flow := flow_of(f"await asyncio.gather(*({calls}))"))
+    run = cluster.start(flow)
+    cluster.skip(timedelta(minutes=1))
+    assert error in outcome_of(run) and not cluster.calls
 
 
 def compile_as_0_3(patch):
@@ -67,6 +106,8 @@ def test_code_that_cannot_go_wrong_keeps_its_programs(body, monkeypatch):
 
 
 MOVED = [
+    "left = [1, 9]\nreturn await asyncio.gather(*(after(left.pop(), n) for n in [1, 2]))",
+    f"return await asyncio.gather(*(after(n, {HEAVY}) for n in range(9)))",
     "return await asyncio.gather(*(after(n * 2, n + 1) for n in [1, 0, 4] if n))",
     "box = Box(['a'])\nreturn await asyncio.gather(fetch(box.items[0]), after(9, len(box.items)), Box([]).fill(8))",
     "return await asyncio.gather(*(after(n, x) for x, n in {'a': 1, 'b': 9}.items()), return_exceptions=True)",
