@@ -281,6 +281,8 @@ POLLING_RACES: Final = Change(4)
 """In `first`, an event that is already there beats a sleep that is already over."""
 ATTEMPT_TOKENS: Final = Change(4)
 """A completion token also names its attempt, so that a repeated or late failure uses up no retry."""
+UNUSED_CLOSURES: Final = Change(4)
+"""A step logs a warning if its task asks to close a limit that the call does not use."""
 KEPT_LOCKS: Final = Change(4)
 """A held run keeps its locks and no other permits. A run that has lost a lock, or waits for its own, is stuck."""
 

@@ -22,6 +22,9 @@ from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import node_run_key
 from konik.statemachine.timing import timers
 
+WARNING = 30
+"""The level of the lines that the engine itself adds to a NodeRun's log."""
+
 
 @dataclass(slots=True)
 class At:

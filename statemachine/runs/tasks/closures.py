@@ -5,10 +5,12 @@ from itertools import islice
 
 from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.internal_pb2 import PermitUpdate
+from konik.api.pb.node_run_pb2 import LogLine
 from konik.api.pb.permits_pb2 import Permit
 from konik.api.pb.wf_run_pb2 import CHILD
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.node_type import WARNING, at_node
 from konik.statemachine.runs.permits import claims, protocol
 from konik.statemachine.runs.tasks import block_claims
 from konik.statemachine.runs.tasks.task_runs import Task
@@ -21,9 +23,20 @@ def close(task: Task, limit: str, until_ms: int) -> None:
     # A worker releases in the background, so its report can overtake the release of its last blocks.
     held = filter(None, (block_claims.find(task.context, task.task_run.id, each) for each in blocks.held))
     inside = [each for each in held if each.limit.name == limit] or blocks.recent
-    for permit in (*task.task_run.permits, *of_blocks(task), *inside):
-        if permit.limit.name == limit:
-            task.context.send(protocol.UPDATE, PermitUpdate(limit=permit.limit, closes_until_ms=until_ms))
+    used = [each for each in (*task.task_run.permits, *of_blocks(task), *inside) if each.limit.name == limit]
+    for permit in used:
+        task.context.send(protocol.UPDATE, PermitUpdate(limit=permit.limit, closes_until_ms=until_ms))
+    # A block inside the attempt may already have closed the key, and then leaves no record.
+    if not used and not blocks.ByteSize() and version.UNUSED_CLOSURES.is_active(task.context.txn):
+        _warn(task)
+
+
+def _warn(task: Task) -> None:
+    text = f"RetryAfter has closed nothing, because this call of {task.task_def} does not use that limit. Add limit="
+    at, line = at_node(task.context, task.node_run_id), LogLine(level=WARNING, text=text)
+    if at is not None and line not in at.node_run.logs:
+        at.node_run.logs.append(line)
+        at.run.save_node_run(at.node_run)
 
 
 def on_block_left(task: Task, permit: Permit, until_ms: int) -> None:

@@ -13,12 +13,11 @@ from konik.api.pb.node_run_pb2 import Continuation, LogLine, NodeRun, Repair
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live import batches, blocks, kept, node_runs, transitions
-from konik.statemachine.engines.python.live.evaluation import WARNING
 from konik.statemachine.engines.python.live.recomputation import Recomputation
 from konik.statemachine.engines.python.live.steps import task
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.runs import failures
-from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.node_type import WARNING, At
 from konik.statemachine.runs.wf_runs import Run
 
 

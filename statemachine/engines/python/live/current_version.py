@@ -12,9 +12,8 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.context import Context
 from konik.statemachine.definitions import latest_key
 from konik.statemachine.engines.python.live import inputs
-from konik.statemachine.engines.python.live.evaluation import WARNING
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.node_type import WARNING, At
 
 
 class Choice(NamedTuple):

@@ -18,11 +18,10 @@ from konik.statemachine.programs.meter import LimitExceeded
 from konik.statemachine.programs.session import ProgramFailed, Session
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed
+from konik.statemachine.runs.node_type import WARNING
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.values.value import MASK
-
-WARNING = 30
 
 
 class Evaluator:

@@ -16,7 +16,7 @@ from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
 from konik.statemachine import version
 from konik.statemachine.engines.python.live import blocks, inputs, node_runs, pruning
-from konik.statemachine.engines.python.live.evaluation import WARNING, evaluator
+from konik.statemachine.engines.python.live.evaluation import evaluator
 from konik.statemachine.engines.python.live.host import ReadOnlyHost
 from konik.statemachine.engines.python.live.steps import STEPS
 from konik.statemachine.plan import misreadings
@@ -27,7 +27,7 @@ from konik.statemachine.programs.session import ProgramFailed, Session
 from konik.statemachine.rejection import Rejection, failed_precondition, invalid
 from konik.statemachine.runs import indexed_inputs, repairs, user_tasks, variables
 from konik.statemachine.runs.events import external_events
-from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.node_type import WARNING, At
 from konik.statemachine.runs.wf_runs import Run, awaiting_parent, destination
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import NODE_RUNS, VARIABLES, node_run_part, variable_part, wf_spec_key
