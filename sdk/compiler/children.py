@@ -14,6 +14,7 @@ class Traits(NamedTuple):
 
     exception_paths: frozenset[str]
     can_fail_masked: bool
+    has_compensations: bool
 
 
 _compiling = ContextVar[tuple[object, ...]]("compiling", default=())

@@ -22,7 +22,7 @@ from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef
 from konik.sdk.client.machine_version import EXCEPTIONS, FACTORIES, LANGUAGE, LOCALS, MASKS, RESTARTS, with_language
-from konik.sdk.compiler import catalog, decimals, graph, ir, zones
+from konik.sdk.compiler import catalog, decimals, graph, hazards, ir, zones
 from konik.sdk.compiler.children import Traits, compiling, descendants
 from konik.sdk.compiler.constant_listing import constant_lines
 from konik.sdk.compiler.constructs import blocks, calls, compensation, deadlines, members, names, patterns, restarts
@@ -136,6 +136,7 @@ def compile_source(
             to, inputs = _with_identities(source, deadline, ambiguous)
     else:
         to, inputs = _translate(source, deadline, Module(is_corrected=False))
+    hazards.check(to)
     add_guards(to)
     for file, line, message in sorted(to.warnings) if is_corrected else ():
         warnings.warn_explicit(f"{name}: {message}", UserWarning, file, line)
@@ -176,7 +177,11 @@ def compile_source(
         children=list(found.children.values()),
         exchanged=_exchanged(_annotations(source), to),
         places=assembler.places,
-        traits=Traits(frozenset(to.module.exception_names), has_masked_content or assembler.has_masks),
+        traits=Traits(
+            frozenset(to.module.exception_names),
+            has_masked_content or assembler.has_masks,
+            bool(to.threads[0].compensations),
+        ),
         needs=assembler.needs | ({catalog.NAMESAKES: catalog.SINCE[catalog.NAMESAKES]} if ambiguous else {}),
         variables={each.name: each.type for each in to.threads[0].variables if each.type is not None},
     )

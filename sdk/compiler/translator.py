@@ -164,6 +164,10 @@ class Restart(NamedTuple):
 
     step: ir.Step
     inputs: dict[str, Code]
+    expressions: dict[str, Code]
+    """Those that have computed the `inputs`."""
+    read: set[Variable]
+    """The variables that the arguments name."""
     left: ir.Inlined
     place: ir.Place | None
     node: ast.AST

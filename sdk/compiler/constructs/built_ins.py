@@ -310,6 +310,8 @@ def log(level: int, node: ast.Call, to: Translator) -> Operand:
     arguments = arguments_of(node, to)
     for keyword in arguments.keywords.keys() - _KEYWORDS:
         raise to.refuse(node, f"logging takes no argument {keyword!r}")
+    if "extra" in arguments.keywords:
+        to.warn(node, "a run's log does not keep extra=. Put the values into the message")
     unused = arguments.keywords.values()
     if to.has_effects(*unused) or any(map(_looks_up_or_computes, unused)):
         arguments = saved(arguments, to)

@@ -8,14 +8,17 @@ import ast
 import inspect
 from collections.abc import Generator, Iterable, Sequence
 from contextlib import contextmanager
-from typing import Any, cast
+from datetime import datetime
+from decimal import Decimal
+from typing import Any, cast, get_args
 
 from konik.api.pb.wf_spec_pb2 import AcquireNode, Node
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.arguments import arguments_of, bind, saved
 from konik.sdk.compiler.ir import Code
-from konik.sdk.compiler.operands import Computed, Known, Operand
+from konik.sdk.compiler.operands import Computed, Known, Operand, type_of
 from konik.sdk.compiler.translator import Translator
+from konik.sdk.compiler.types import Annotation, class_of
 from konik.sdk.language.limits import LIMITS_PER_CALL_MAX, RANGES, Limit, Permit, permits_of
 from konik.sdk.language.retries import InvalidOption
 
@@ -30,12 +33,22 @@ def call(limit: Limit, node: ast.Call, to: Translator) -> Operand:
         options = _of_constant(limit(**known), node, to)
     except InvalidOption as error:
         raise to.refuse(node, str(error)) from None
+    if "key" in given and _has_several_texts(type_of(given["key"])):
+        message = (
+            f"the keys of {limit.name} are compared as strings, and equal values of this type can print differently"
+        )
+        to.warn(node, f"{message}, as 1.0 and 1.00 do. Pass a str or an int")
     for name, operand in given.items():
         if isinstance(operand, Computed):
             if name in RANGES:
                 to.check_type(operand, int, node, f"the {name} of {limit.name}")
             options[name] = to.code(to.save(Computed(_plain(name, operand.code)), is_lasting=True), node)
     return Known(ir.Permit(limit.name, tuple(sorted(options.items()))))
+
+
+def _has_several_texts(annotation: Annotation) -> bool:
+    is_ambiguous = class_of(annotation) in (float, Decimal, datetime, set, frozenset, dict)
+    return is_ambiguous or any(map(_has_several_texts, get_args(annotation)))
 
 
 def _plain(name: str, code: Code) -> Code:

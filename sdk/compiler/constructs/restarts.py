@@ -2,9 +2,10 @@
 
 import ast
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 
 from konik.api.pb.wf_spec_pb2 import Node
-from konik.sdk.compiler import ir
+from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.constructs import tasks
 from konik.sdk.compiler.constructs.arguments import arguments_of, bind, for_step
 from konik.sdk.compiler.constructs.names import hints_of
@@ -22,7 +23,10 @@ def restart(node: ast.Call, to: Translator) -> Operand:
         raise to.refuse(node, "a concurrent branch cannot restart the run. Restart after the branches have ended")
     if to.context.is_shielded:
         raise to.refuse(node, "restart() in `finally` would discard an exception or an abort. Restart after the `try`")
-    arguments, hints = for_step(arguments_of(node, to), to, is_lasting=True), hints_of(to.workflow)
+    start = len(to.accesses)
+    given = arguments_of(node, to)
+    read = {each.variable for each in to.accesses[start:]}
+    arguments, hints = for_step(given, to, is_lasting=True), hints_of(to.workflow)
     bound = tasks.passed(bind(signature_of(to.workflow), arguments, node, to), to.workflow, arguments)
     to.steps += 1
     step = ir.Step(f"{to.steps}-restart-EXIT", Node(exit={"restart": {}}))
@@ -31,7 +35,11 @@ def restart(node: ast.Call, to: Translator) -> Operand:
         code = tasks.marked(to.code(operand, node), hints[name])
         to.argument(step, step.node.exit.restart.inputs[name], code, to.describe(hints[name], node), maskable=True)
     codes = {name: to.code(operand, node) for name, operand in bound.items()}
-    to.restarts.append(Restart(step, codes, ir.Inlined(), to.context.place, node, to.context.scope.source))
+    unsaved = bind(signature_of(to.workflow), given, node, to)
+    expressions = {name: tasks.marked(to.code(unsaved[name], node), hints[name]) for name in bound}
+    to.restarts.append(
+        Restart(step, codes, expressions, read, ir.Inlined(), to.context.place, node, to.context.scope.source)
+    )
     to.emit(ir.Return(to.restarts[-1].left))
     return NONE
 
@@ -45,11 +53,46 @@ def add_exits(thread: ir.Thread, exit: ir.Step, inputs: Mapping[str, ir.Variable
                 "a bare `except` or `except BaseException` would catch this restart() when the workflow runs locally. "
                 "Name the exceptions, or restart after the `try`",
             )
+        _include_handlers(each, thread, inputs, to)
         for name, code in each.inputs.items():
             to.masking.on_assignment(inputs[name], code)
         each.left.body = [*thread.body, exit]
         thread.body, exit = [each.left, each.place], each.step
     return exit
+
+
+def _include_handlers(call: Restart, thread: ir.Thread, inputs: Mapping[str, ir.Variable], to: Translator) -> None:
+    """The EXIT waits for running handlers, and then evaluates again the arguments that they may have changed."""
+    handlers = [each for each in to.threads if each.is_handler and each.rivals and each.has_steps]
+    assigned = {variable for each in handlers for variable in each.assigned}
+    changed = assigned.union(*(each.mutated for each in handlers))
+    if not changed:
+        return
+    is_repeatable, lost, carried = _is_repeatable(call, thread, to), call.read & changed, set[ir.Variable]()
+    for index, (name, code) in enumerate(call.expressions.items()):
+        read = changed.intersection(each for each in effects.nodes_of([code]) if isinstance(each, ir.Variable))
+        if isinstance(code, ir.Variable) and code not in assigned:
+            carried |= read  # The saved argument is the same object.
+        elif read and is_repeatable:
+            call.step.arguments[index] = replace(call.step.arguments[index], code=code)
+            carried |= read
+        if inputs[name] in assigned and any(ir.leaves_of(code)):
+            lost.add(inputs[name])  # The argument may be an earlier copy of it.
+    for variable in lost - carried:
+        message = f"a running handler can change {variable.name!r} after restart() has got its value"
+        to.warn(call.node, f"{message}. Pass the variable itself, outside `try … finally`", call.source)
+
+
+def _is_repeatable(call: Restart, thread: ir.Thread, to: Translator) -> bool:
+    """Whether only a handler can make the arguments differ at the EXIT."""
+    codes, functions = list(call.expressions.values()), to.module.functions
+    finals = [each for each in effects.nodes_of(thread.body) if isinstance(each, ir.Try) and each.final]
+    return not (
+        ir.Return(call.left) in effects.nodes_of(finals)
+        or any(isinstance(each, list) and each[:1] == ["output"] for each in effects.nodes_of(codes))
+        or effects.has_effects(codes, functions)
+        or effects.draws(codes, functions)
+    )
 
 
 def _caught_returns(block: ir.Block, *, is_caught: bool) -> Iterator[ir.Return]:

@@ -4,6 +4,7 @@ from datetime import timedelta
 
 import pytest
 
+from konik.sdk import workflow
 from konik.sdk.compiler import compiled
 from konik.sdk.compiler.constructs import bound_calls
 from konik.testing import Cluster
@@ -128,3 +129,17 @@ def test_a_run_of_the_earlier_programs_moves(body, monkeypatch):
     assert run.migrate().moved == 1
     cluster.skip(timedelta(seconds=5))
     assert run.result == same_as_python(body)
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("argument", [HEAVY, "left.pop()"])
+def test_new_fuel_is_no_failure_to_hold_or_to_prevent_a_rescue(argument):
+    plain = flow_of(body := f"{COUNTED}return await asyncio.gather(*(fetch(str({argument})) for n in range(9)))")
+    for flow in (plain, workflow(hold_failures=timedelta(days=1))(plain.function)):
+        cluster, (fetch,) = Cluster(flow), flow.tasks
+        cluster.replace(fetch, lambda text: 1 / 0)
+        run = cluster.start(flow)
+        cluster.skip(timedelta(minutes=1))
+        cluster.replace(fetch, lambda text: text)
+        cluster.sync_client().run(flow, run.id.id).rescue()
+        assert run.result == same_as_python(body)

@@ -1,0 +1,110 @@
+"""Code that can lose something without an error gives the right result, or a warning."""
+
+import warnings
+from datetime import timedelta
+
+import pytest
+
+from konik.sdk import Limit, RetryAfter, task, workflow
+from konik.testing import Cluster
+from tests.samples import sample
+from tests.workflows.branches.library import HEAD
+from tests.workflows.python import module_of
+
+MORE = """
+import logging
+from decimal import Decimal
+lock, pool = Limit("lock", concurrent=1), Limit("pool", concurrent=2)
+
+@workflow
+def book() -> None:
+    undo(double, double(1))
+
+@workflow
+def flow(total: int = 0, is_again: bool = False) -> Any:
+"""
+
+
+def source_of(body):
+    return HEAD + MORE + "".join(f"    {line}\n" for line in body.splitlines())
+
+
+EACH = "seen, found = set(), {}\nfor key in parallel([1, 1]):\n"
+ONCE = "  if key not in seen:\n   double(key)\n   seen.add(key)"
+HANDLER = """if is_again: return total
+box = Box([])
+@interrupt(queued, pauses=False)
+def tip(text: str) -> None:
+  nonlocal total
+  sleep(timedelta(hours=2))
+  total += 1
+  box.items = [1]
+sleep(timedelta(hours=1))
+"""
+HAZARDS = [
+    EACH + ONCE + " # test",
+    "book() # compensations\ndouble(1)",
+    "first(lambda: double(int(paid.wait('a'))), lambda: queued.wait('a')) # taken",
+    "with lock(Decimal(total)): # strings\n double(1)",
+    "logging.info('a', extra={'b': 1}) # extra",
+    HANDLER + "copied = total\nrestart(copied, True) # handler",
+    HANDLER + "restart(total + double(1), True) # handler",
+    HANDLER + "try:\n restart(total, True) # handler\nfinally:\n total = 0",
+    HANDLER + "restart(total + 1, True)",
+    HANDLER + "restart(0, True)",
+    EACH + " if key in seen:\n  continue\n double(key)\n seen.add(key) # test",
+    EACH + " is_new = found.get(key) is None\n if is_new:\n  found[key] = double(key) # test",
+    "left = 1\nfor key in parallel([1, 1]):\n if left > 0:\n  double(key)\n  left -= 1 # test",
+    EACH + " with pool:\n" + ONCE + " # test",
+    EACH + " if key not in seen:\n  with lock:\n   seen.add(key) # test",
+    EACH + " with lock(key):\n" + ONCE,
+    EACH.replace("[1, 1]", "range(2)") + ONCE,
+    EACH + " if key not in found:\n  found[key] = None\n  found[key] = double(key)",
+    EACH + " n = double(key)\n if n not in seen:\n  seen.add(n)",
+    "for _ in range(2):\n book() # compensations",
+    "for _ in parallel(range(2)):\n book() # compensations",
+    "double(1)\nbook()",
+    "book()\nundo(double, 1)\ndouble(1)",
+    "book()\ntry:\n double(1)\nexcept Exception:\n double(-1)",
+    "first(book, named)",
+    "first(book, named) # compensations\ndouble(1)",
+    "named()\ndouble(1)",
+    "double(int(first(lambda: paid.wait('a'), lambda: queued.wait('a'))))",
+    "with lock(({total, 1}, 'a')): # strings\n double(1)",
+    "with lock((total, 'a')):\n double(1)",
+]
+
+
+@pytest.mark.parametrize("body", sample(HAZARDS, every=5))
+def test_the_compiler_warns_at_the_lines_with_a_comment(body):
+    source = source_of(body)
+    expected = {n: line.partition("# ")[2] for n, line in enumerate(source.splitlines(), 1) if "# " in line}
+    with warnings.catch_warnings(record=True, action="always") as found:
+        module_of(source).flow.compile()
+    assert [each.lineno for each in found] == list(expected)
+    assert all(expected[each.lineno] in str(each.message) for each in found)
+
+
+@pytest.mark.parametrize("argument", sample(["total", "2 * total - 1", "len(box.items) * total"], every=3))
+def test_a_restart_passes_on_what_a_running_handler_assigns(argument):
+    written = module_of(source_of(f"{HANDLER}restart({argument}, True)"))
+    cluster = Cluster(written.flow)
+    cluster.interrupt(run := cluster.start(written.flow), written.queued, "")
+    cluster.skip(timedelta(hours=2))
+    assert run.result == 1
+
+
+@pytest.mark.parametrize(("closed", "count"), [("other", 1), ("crm", 0)])
+def test_closing_a_limit_that_the_call_does_not_use_is_logged_once(closed, count):
+    @task(limit=Limit("crm", concurrent=5))
+    def push() -> None:
+        raise RetryAfter(1, close=Limit(closed, concurrent=5))
+
+    @workflow
+    def flow() -> None:
+        push()
+
+    cluster = Cluster(flow)
+    run = cluster.start(flow)
+    cluster.skip(timedelta(seconds=2))
+    assert (len(cluster.calls), str(run.logs).count("closed nothing")) == (3, count)
