@@ -7,9 +7,10 @@ with UnboundLocalError and never sees a wrong value.
 """
 
 import json
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
+from itertools import zip_longest
 from typing import Any, Final, NamedTuple
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
@@ -45,6 +46,8 @@ class _Point:
     """One statement or step. The integers are bit sets: of writes for the first three, and of names for the others."""
 
     reads: set[str] = field(default_factory=set)
+    passed_on: set[str] = field(default_factory=set)
+    """The names that it reads other than for a log line or an unused variable. Only those can reach its writes."""
     writes: list[NameWrite] = field(default_factory=list)
     successors: list["_Point"] = field(default_factory=list)
     statement: Any = None
@@ -148,6 +151,8 @@ class Dataflow:
         self._derived: dict[str, int] = {}
         self._computations: dict[str, list[_Point]] = {}
         self._visits = 0
+        programs = [list(programs_of(node)) for each in spec.thread_specs.values() for node in each.nodes.values()]
+        self._mentions = Counter(names_in(programs))
         self._handlers_read = set[str]().union(
             *(self._thread_summary(each.handler_spec_name).reads for each in self._thread.interrupt_defs)
         )
@@ -236,7 +241,8 @@ class Dataflow:
         if name not in self._derived:
             found = 0
             for point in [*dict.fromkeys(point for point, _ in self._writes)] * _ROUNDS_FOLLOWED:
-                if name in point.reads or any(self._reaching(point, each) & found for each in point.reads - {OUTCOME}):
+                reads = point.reads & point.passed_on
+                if name in reads or any(self._reaching(point, each) & found for each in reads):
                     found |= point.generated
             self._derived[name] = found
         return self._derived[name]
@@ -308,6 +314,9 @@ class Dataflow:
         else:
             step = self._steps[name] = self._node_summary(node)
             step.reads |= self._handlers_read
+            step.passed_on.update(
+                *(self._summaries[it.handler_spec_name].passed_on for it in self._thread.interrupt_defs)
+            )
             step.writes.append(NameWrite(OUTCOME, step_label(name)))
             tails = _append(step, [entry], failed)
         for tail in tails:
@@ -379,6 +388,7 @@ class Dataflow:
     def _merge(self, part: _Point, point: _Point) -> None:
         self._count_visits(len(part.reads) + len(part.writes))
         point.reads |= part.reads
+        point.passed_on |= part.passed_on
         point.writes += part.writes
 
     def _summary(self, code: Any) -> _Point:
@@ -394,6 +404,7 @@ class Dataflow:
         match code:
             case ["var", str(name)]:
                 point.reads.add(name)
+                point.passed_on.add(name)
             case ["output", _] | ["caught"]:
                 point.reads.add(OUTCOME)
             case ["assign" | "let" | "for" | "advance", target, value, *rest]:
@@ -401,9 +412,26 @@ class Dataflow:
                 self._scan([value, rest], point)
             case ["try", body, list(handlers), otherwise, final] if all(type(each) is list for each in handlers):
                 self._scan([body, [["let", *each[1:]] for each in handlers], otherwise, final], point)
-            case list() | dict():
-                for part in code if isinstance(code, list) else code.values():
+            case dict():
+                for part in code.values():
                     self._scan(part, point)
+            case list():
+                for part, following in zip_longest(code, code[1:]):
+                    # The other point shares the reads and the writes, and discards what is passed on.
+                    self._scan(
+                        part, _Point(point.reads, set(), point.writes) if self._is_dead_end(part, following) else point
+                    )
+
+    def _is_dead_end(self, statement: Any, following: Any) -> bool:
+        """A log line with arguments is two statements, of which the first saves them in a temporary."""
+        match statement, following:
+            case (["log", *_], _) | (["assign", _, ["tuple", *_]], ["try", [["log", _, ["binary", "%", *_]]], *_]):
+                pass
+            case ["assign", ["var", str(name)], _], _ if self._mentions[name] == 1:
+                pass
+            case _:
+                return False
+        return not any(part[:1] in (["let"], ["method"], ["function"]) for part in lists_in(statement))
 
     def _scan_target(self, target: Any, value: Any, point: _Point) -> None:
         names, pending = [], [target]
