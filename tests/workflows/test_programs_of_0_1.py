@@ -605,23 +605,23 @@ class Twins(enum.Enum):
 
 
 @pytest.mark.parametrize(
-    ("annotation", "value", "arrives"),
+    ("annotation", "value"),
     [
-        (str | UUID, "a", "a"),
-        (str | UUID, ID, str(ID)),
-        (UUID | str, ID, ID),
-        (UUID | str, "a", "a"),
-        (Colour | str, "red", Colour.RED),
-        (Note | Label, Label("a"), Note("a")),
-        (list[float | timedelta], [timedelta(seconds=2)], [2.0]),
-        (dict[int | str, int], {"1": 1}, {"1": 1}),
-        (list[complex], [], []),
-        (Job, Job(steps=[1]), Job(steps=[1])),
-        (Twins, Twins.NUMBER, Twins.NUMBER),
+        (str | UUID, "a"),
+        (str | UUID, ID),
+        (UUID | str, ID),
+        (UUID | str, "a"),
+        (Colour | str, "red"),
+        (Note | Label, Label("a")),
+        (list[float | timedelta], [timedelta(seconds=2)]),
+        (dict[int | str, int], {"1": 1}),
+        (list[complex], []),
+        (Job, Job(steps=[1])),
+        (Twins, Twins.NUMBER),
     ],
     ids=str,
 )
-def test_such_a_signature_warns_and_the_first_member_that_fits_reads_a_value(annotation, value, arrives):
+def test_such_a_signature_warns_and_a_value_arrives_as_it_was_sent(annotation, value):
     with pytest.warns(UserWarning) as warned:
 
         @task
@@ -637,4 +637,4 @@ def test_such_a_signature_warns_and_the_first_member_that_fits_reads_a_value(ann
         (__file__, "receive(given)"),
         (__file__, "forwards"),
     ]
-    assert cluster.start(forwards, value).result == repr(arrives)
+    assert cluster.start(forwards, value).result == repr(value)
