@@ -55,6 +55,7 @@ from konik.sdk.logs import logger
 from konik.sdk.options import takes_options
 from konik.sdk.transport import stream_calls
 from konik.sdk.transport.connection import TIMEOUT_S, Connection
+from konik.sdk.values import losses
 from konik.sdk.values.conversion import to_value
 
 if TYPE_CHECKING:
@@ -413,14 +414,16 @@ class Client(Connection):
         it keeps that step. Pass the id of a webhook that may be repeated.
         """
         require_event(event)
-        value = await owners.for_key(self, event.name, str(key), lambda: to_value(content, event.content))
+        value = await owners.for_key(
+            self, event.name, str(key), lambda: losses.sent(content, event.content, f"the event {event.name}")
+        )
         await self.put_correlated_event(str(key), event.name, value, guid=id)
 
     async def interrupt(self, run: "Run[Any] | str", event: "Event[T]", content: T) -> None:
         """Sends an event to one run. It interrupts the run if the workflow has an `@interrupt` handler for it."""
         require_event(event)
         id = run if isinstance(run, str) else run.id
-        value = await owners.for_run(self, id, lambda: to_value(content, event.content))
+        value = await owners.for_run(self, id, lambda: losses.sent(content, event.content, f"the event {event.name}"))
         await self.put_external_event(id, event.name, value)
 
     async def forms(

@@ -13,6 +13,7 @@ from konik.sdk.client import owners
 from konik.sdk.errors import FailedPrecondition, NotFound, PermissionDenied, ValueConversionError
 from konik.sdk.language import reports
 from konik.sdk.language.completion import CompleteLater, parse_token, traits_of
+from konik.sdk.values import losses
 from konik.sdk.values.codec.messages import document_of
 from konik.sdk.values.conversion import from_value
 from konik.sdk.values.envelopes import envelopes_in, opened
@@ -65,6 +66,7 @@ def request(token: str, result: object, task: "Task[Any] | None") -> CompleteTas
     else:
         report = reports.success(result, declared)
         if task is not None:
+            losses.report(result, declared, f"the result of the task {task.name}")
             try:
                 from_value(report.output, task.returns)
             except ValueConversionError as error:

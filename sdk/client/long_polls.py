@@ -17,14 +17,14 @@ from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.ids_pb2 import ExternalEventDefId, WfRunId, WorkflowEventDefId
 from konik.api.pb.runs_pb2 import AwaitWorkflowEventsRequest, PutRequestRequest, WorkflowEventBatch
 from konik.api.pb.wf_run_pb2 import ThreadRun
-from konik.sdk.client import owners, repetitions
+from konik.sdk.client import masked_values, owners, repetitions
 from konik.sdk.client.failures import Namespace, cause_of, handler_failed
 from konik.sdk.client.machine_version import require_version
 from konik.sdk.errors import ClientClosed, DeadlineExceeded, Unavailable, ValueConversionError, WorkflowError
 from konik.sdk.ids import id_text, wf_run_id_text
 from konik.sdk.language.primitives import Request
 from konik.sdk.logs import logger
-from konik.sdk.values.conversion import from_value, to_value
+from konik.sdk.values import losses
 
 if TYPE_CHECKING:
     from konik.sdk.language.primitives import WorkflowEvent
@@ -90,7 +90,7 @@ def put_request(run: WfRunId, request: Request[T, Any], content: T, id: str | UU
         wf_run_id=run,
         external_event_def_id=ExternalEventDefId(name=request.name),
         guid=None if id is None else id_text(id),
-        content=to_value(content, request.content),
+        content=losses.sent(content, request.content, f"the request {request.name}"),
     )
 
 
@@ -113,7 +113,8 @@ def reply_of(handler: ThreadRun, request: Request[Any, R], namespace: Namespace)
     if handler.HasField("failure"):
         raise handler_failed(request.name, handler.failure, cause_of(handler.failure), namespace)
     try:
-        return from_value(handler.output, request.reply)
+        subject = f"The reply to {request.name}"
+        return cast(R, masked_values.read(handler.output, request.reply, subject, handler.output_masked))
     except ValueConversionError:
         if not handler.output_masked:
             raise
@@ -137,7 +138,7 @@ def events_request(run: WfRunId, name: str, after: str | None) -> AwaitWorkflowE
 
 
 def published(item: WorkflowEventBatch.Item, event: "WorkflowEvent[T]") -> Published[T]:
-    content: T = from_value(item.event.content, event.content)
+    content: T = masked_values.read(item.event.content, event.content, f"The event {event.name}")
     return Published(content, item.cursor, item.event.created_at.ToDatetime(UTC))
 
 

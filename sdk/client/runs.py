@@ -16,11 +16,10 @@ from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.run_requests_pb2 import RescueThreadRunRequest, ResumeWfRunRequest, StopWfRunRequest
 from konik.api.pb.runs_pb2 import AbortWfRunRequest, FailWfRunRequest, RetryCompensationsRequest, TerminateWfRunRequest
 from konik.api.pb.task_run_pb2 import TaskRun
-from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent as ThrownEvent
-from konik.sdk.client import migrations, owners, repairs
+from konik.sdk.client import masked_values, migrations, owners, repairs
 from konik.sdk.client.failures import Namespace, run_failed
 from konik.sdk.client.inspection import main_variables, values_of
 from konik.sdk.client.long_polls import (
@@ -124,10 +123,12 @@ class Run(Generic[R]):
         run = await self.ended(timeout)
         if run.status != COMPLETED:
             raise await self._failed(run)
+        output, is_masked = run.thread_runs[0].output, run.thread_runs[0].output_masked
+        read = partial(masked_values.read, output, self._returns, f"The result of {run.wf_spec_id.name}", is_masked)
         try:
-            return cast(R, await self._converted(lambda: from_value(run.thread_runs[0].output, self._returns)))
+            return cast(R, await self._converted(read))
         except ValueConversionError:
-            if not (run.thread_runs[0].output_masked or _has_masked_field(run.thread_runs[0].output)):
+            if not (is_masked or masked_values.has_masked_field(output)):
                 raise
             raise ValueConversionError(
                 f"the result of run {self.id} is masked, so clients cannot read it. Wait with ended() instead"
@@ -268,7 +269,8 @@ class Run(Generic[R]):
         deadline = deadline_of(self._client, timeout)
         await self._check(deadline)
         if thrown := await long_poll(self._client, "AwaitWorkflowEvent", request, ThrownEvent, self._id, deadline):
-            return await self._converted(lambda: from_value(thrown.content, event.content))
+            read = partial(masked_values.read, thrown.content, event.content, f"The event {event.name}")
+            return cast(T, await self._converted(read))
         raise TimeoutError(f"{self.id} has not thrown {event.name} within {timeout}")
 
     async def events(
@@ -395,9 +397,3 @@ class Run(Generic[R]):
             message = (task.attempts[-1].error.message if task.attempts else "") or message
         content = from_value(step.failures[-1].content) if step.failures else None
         return RunFailed(self.id, name, message, content=content)
-
-
-def _has_masked_field(value: VariableValue) -> bool:
-    fields = value.struct.struct.fields.values()
-    parts = [*(each.value for each in fields), *(each.value for each in value.map.entries), *value.array.items]
-    return any(each.masked for each in fields) or any(map(_has_masked_field, parts))

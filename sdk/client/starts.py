@@ -25,7 +25,7 @@ from konik.sdk.errors import WorkflowError
 from konik.sdk.ids import id_text
 from konik.sdk.language.interceptors import enter_start
 from konik.sdk.names import is_a_name
-from konik.sdk.values.conversion import to_value
+from konik.sdk.values import losses
 from konik.sdk.values.object_names import Owner
 from konik.sdk.values.transfers import NeedsTransfer, without_transfers
 
@@ -134,7 +134,7 @@ class WithOptions(Generic[P, R]):
         )
         options.MergeFrom(self._options)
         extended = WithOptions[P, R](self.workflow, self._request, options)
-        convert = partial(to_value, content, event.content)
+        convert = partial(losses.sent, content, event.content, f"the event {event.name}")
         try:
             options.event_content.CopyFrom(without_transfers(convert))
         except NeedsTransfer:

@@ -26,9 +26,9 @@ from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
 from konik.sdk.names import dashed, is_a_name, prefixed
 from konik.sdk.options import takes_options
+from konik.sdk.values import losses
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect
-from konik.sdk.values.conversion import to_value
 
 if TYPE_CHECKING:
     from konik.sdk.compiler.compiled import Compiled
@@ -159,7 +159,10 @@ class WorkflowFunction(Callee, Generic[P, R]):
         signature = inspect.signature(self.function)
         given = signature.bind(*args, **kwargs).arguments
         hints = typing.get_type_hints(self.function, include_extras=True)
-        variables = {name: to_value(value, hints.get(name, object)) for name, value in given.items()}
+        variables = {
+            name: losses.sent(value, hints.get(name, object), f"the input {name} of {self.name}")
+            for name, value in given.items()
+        }
         for name, value in given.items():
             if value is None and signature.parameters[name].default is not None:
                 try:

@@ -29,6 +29,7 @@ from konik.sdk.language.reports import FUNCTION, INPUT, RESULT, Stage
 from konik.sdk.language.retries import RetryAfter
 from konik.sdk.language.task_context import CANCELLED, TaskBlocks, TaskContext, activate, is_sealed
 from konik.sdk.logs import logger
+from konik.sdk.values import losses
 
 T = TypeVar("T")
 
@@ -168,7 +169,9 @@ def _success(task: Runnable, result: object) -> ReportTaskRun:
     if inspect.iscoroutine(result):
         result.close()
         raise ValueConversionError(f"{task.name} returned a coroutine that is never awaited; write `async def`")
-    return reports.success(result, task.returns)
+    report = reports.success(result, task.returns)
+    losses.report(result, task.returns, f"the result of the task {task.name}")
+    return report
 
 
 async def _failure(

@@ -1,0 +1,128 @@
+"""Tells a sender about the parts of a value that will not arrive as they are, although its type can be sent."""
+
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from copy import deepcopy
+from datetime import datetime
+from functools import lru_cache
+from types import NoneType
+from typing import Any, Final, cast
+
+from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.values_pb2 import VariableValue
+from konik.sdk.logs import logger
+from konik.sdk.values.codec.classes import RecordShape
+from konik.sdk.values.codec.compiler import shape_of
+from konik.sdk.values.codec.containers import Array, Dictionary, FixedTuple, TypedDictionary, Untyped
+from konik.sdk.values.codec.shape import Dialect, Shape, walk
+from konik.sdk.values.codec.unions import Alternatives
+from konik.sdk.values.codec.wrappers import unwrapped
+from konik.sdk.values.conversion import to_value
+from konik.sdk.values.narrowing import class_of
+
+log = logger(__name__)
+
+JSON_SCALARS: Final = frozenset({NoneType, bool, int, float, str})
+NATIVE: Final = (datetime, bytes, WfRunId, VariableValue)
+"""These need no declared type if they are the whole value."""
+
+_CACHED_MAX: Final = 4096
+
+
+def sent(value: object, declared: Any, subject: str) -> VariableValue:
+    """Like `to_value`, for a receiver that reads the value as `declared`."""
+    message = to_value(value, declared)
+    report(value, declared, subject)
+    return message
+
+
+def report(value: object, declared: Any, subject: str) -> None:
+    """Logs each loss of a value that has been encoded, once. It names no key and no value, which may be masked."""
+    if type(value) not in JSON_SCALARS and type(value) not in NATIVE:
+        for loss in losses_in(value, declared):
+            _warn_once(subject, loss)
+
+
+def losses_in(value: object, declared: Any) -> Iterator[str]:
+    return _losses(value, shape_of(declared, Dialect.VARIABLE), "")
+
+
+def lost_class(kind: type, *, is_key: bool = False) -> str:
+    what, result = ("key", "a string") if is_key else ("value", "plain JSON")
+    return f"a {what} of class {kind.__name__} arrives as {result}, because its type is not declared. Annotate it"
+
+
+@lru_cache(_CACHED_MAX)
+def _warn_once(subject: str, loss: str) -> None:
+    log.warning("In %s, %s", subject, loss)
+
+
+@lru_cache(_CACHED_MAX)
+def _may_lose(shape: Shape) -> bool:
+    try:
+        return any(type(each) is Untyped or getattr(each.kind, "__private_attributes__", None) for each in walk(shape))
+    except NameError:
+        return False
+
+
+def _is_json(value: Any) -> bool:
+    """A quick test for the common case. `Untyped.fits` makes a call for each item."""
+    parts = [value]
+    for part in parts:
+        if (kind := part.__class__) is list:
+            parts += part
+        elif kind is dict and {str}.issuperset(map(type, part)):
+            parts += part.values()
+        elif kind not in JSON_SCALARS:
+            return False
+    return True
+
+
+def _losses(value: Any, shape: Shape, field: str) -> Iterator[str]:
+    kind = class_of(value)
+    if not _may_lose(shape) or not shape.is_decoded or _is_json(value):
+        return
+    parts: Any = ()
+    match shape := unwrapped(shape):
+        case Untyped() | Dictionary() | TypedDictionary() if issubclass(kind, Mapping):
+            untyped = shape_of(Any, Dialect.JSON)
+            key, item = (shape.key, shape.item) if isinstance(shape, Dictionary) else (untyped, untyped)
+            if isinstance(key, Untyped):
+                yield from (field + lost_class(each, is_key=True) for each in set(map(class_of, value)) - {str})
+            fields = shape.fields if isinstance(shape, TypedDictionary) else {}
+            parts = ((each, fields.get(name, item)) for name, each in value.items())
+        case Untyped() if kind is list:
+            parts = ((each, shape) for each in value)
+        case Untyped() if kind not in JSON_SCALARS:
+            yield field + lost_class(kind)
+        case Array() if issubclass(kind, list | tuple | set | frozenset):
+            parts = ((each, shape.item) for each in value)
+        case FixedTuple() if kind is tuple:
+            parts = zip(value, shape.items, strict=False)
+        case Alternatives():
+            members = list(map(unwrapped, shape.members))
+            found = [each for each in members if each.fits(value)]
+            found += [each for base in (*kind.__mro__, Any) for each in members if each.kind is base]
+            parts = [(value, each) for each in found[:1]]
+        case RecordShape() if issubclass(kind, shape.kind):
+            for name in _changed_attributes(value):
+                yield f"the private attribute {shape.name}.{name} is not sent. Make it a field"
+            for slot, inner in shape.slots.values():
+                yield from _losses(getattr(value, slot.name, None), inner, f"at {shape.name}.{slot.name}, ")
+        case _:
+            pass
+    for part, inner in parts:
+        if class_of(part) not in JSON_SCALARS:
+            yield from _losses(part, inner, field)
+
+
+def _changed_attributes(model: Any) -> list[str]:
+    """The private attributes of a pydantic model that a new one would not have. Objects such as locks do not count."""
+    private = cast("dict[str, object] | None", getattr(model, "__pydantic_private__", None))
+    # `model_construct` runs neither validators nor `__init__`, which may set them.
+    if private and not model.__pydantic_decorators__.model_validators and not model.__pydantic_custom_init__:
+        with suppress(Exception):  # `model_post_init` and `!=` are the user's code.
+            new = model.model_construct(**deepcopy(vars(model))).__pydantic_private__
+            data = (name for name, each in private.items() if shape_of(type(each), Dialect.JSON).is_sendable)
+            return [name for name in data if private[name] != new.get(name)]
+    return []
