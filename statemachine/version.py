@@ -269,6 +269,10 @@ PAUSED_LIMITS: Final = Change(4)
 """An override that pauses a limit also pauses the keys that have their own."""
 TAGGED_VALUES: Final = Change(4)
 """In this language version, programs read and write `VariableValue.tags`, and an offset decides a datetime's fold."""
+MASKED_RESULTS: Final = Change(4)
+"""The TaskRun of a `@workflow` is also masked if only its result is."""
+LATE_HANDLERS: Final = Change(4)
+"""The rescue of a handler logs a warning if the workflow's code has continued since that handler failed."""
 TASK_CAUSES: Final = Change(4)
 """In this language version, a task's exception has the `__cause__` that its worker has reported."""
 WHOLE_REQUESTS: Final = Change(4)

@@ -337,6 +337,43 @@ def test_the_code_after_a_step_that_has_succeeded_anyway_waits_for_the_rescued_h
     cluster.rescue_incident(*cluster.incidents())
     assert (run.result, cluster.calls[-1]) == (f"{result} Rome", ("note", f"{result} Rome"))
     assert cluster.calls.count(("charge",)) == (result == "charged")
+    assert not is_warned(run)
+
+
+def is_warned(run):
+    return any("what the rescued handler assigns" in str(each) for each in run.logs)
+
+
+@workflow
+def labels(is_insured: bool) -> None:
+    address = "Athens"
+
+    @interrupt(moved)
+    def change(to: str) -> None:
+        nonlocal address
+        address = look_up(to)
+
+    charge()
+    if is_insured:
+        undo(note, "refund")
+    label = f"to {address}"
+    paid.wait("o-1")
+    note(label)
+
+
+@pytest.mark.parametrize("is_early", [True, False])
+def test_a_rescue_warns_if_code_has_run_since_the_handler_failed(is_early):
+    cluster = Cluster(labels)
+    service = Service(cluster)
+    if is_early:
+        cluster.replace(charge, lambda: cluster.interrupt(task_context().wf_run_id, moved, "Rome") or "charged")
+    run = cluster.start(labels, False)
+    if not is_early:
+        cluster.interrupt(run, moved, "Rome")
+    cluster.rescue_incident(*cluster.incidents())
+    service.is_down = False
+    cluster.rescue_incident(*cluster.incidents())
+    assert is_warned(run) == is_early
 
 
 @workflow

@@ -183,6 +183,9 @@ def _rescue_chain(origin: At, *, skip: bool) -> None:
             raise _refusal(at, _obstacle(at) or otherwise)
     if not skip and origin.node_run.wait_for_child_wf.HasField("child_wf_run_id") and child_wf.child_of(origin) is None:
         raise _refusal(origin, "its child workflow was deleted")
+    for at in chain:  # The next loop revives a handler before the thread that has raised its failure.
+        if (handler := _rescued_handler(at)) is not None:
+            handler_failures.warn_if_overtaken(at, handler)
     for at in chain:
         _revive(at, skip=skip and at is origin)
         if at.node_run.HasField("cancellation"):
@@ -267,6 +270,7 @@ def revive(run: Run, thread: ThreadRun) -> None:
 def _revive(at: At, *, skip: bool) -> None:
     run, thread, node_run = at.run, at.thread, at.node_run
     if (handler := _rescued_handler(at)) is not None:
+        handler_failures.warn_if_overtaken(at, handler)
         revive(run, handler)
     repairs.record(run, node_run, Repair(kind=Repair.SKIP if skip else Repair.RESCUE))
     if has_ended := thread.status in FAILED:

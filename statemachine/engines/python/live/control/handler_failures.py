@@ -10,9 +10,10 @@ from konik.api.pb.enums_pb2 import ERROR
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import version
 from konik.statemachine.engines.python.live import pruning, threads, wakeups
-from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.node_type import WARNING, At
 from konik.statemachine.runs.wf_runs import FAILED, Run
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds
 
 _KEEPING: Final = frozenset(("task", "user_task", "start_multiple_threads", "wait_for_child_wf"))
 """The steps whose result can be read again."""
@@ -84,3 +85,21 @@ def may_keep_result(at: At) -> bool:
     clauses, classes = at.run.plan.programs.clauses[at.thread.thread_spec_name], frozenset(handler.failure.classes)
     nodes = {at.plan.name, *clauses.following(at.plan.name)}
     return not any(clauses.registers_undo(each) or clauses.reacts(each, classes) for each in nodes)
+
+
+def warn_if_overtaken(at: At, handler: ThreadRun) -> None:
+    """Logs a warning at the rescued step if the code before it has run after the handler failed."""
+    run, node_run = at.run, at.node_run
+    if node_run.keeps_result or not version.LATE_HANDLERS.is_active(run.context.txn):
+        return
+    has_ended = milliseconds(handler.end_time) <= milliseconds(node_run.arrival_time)
+    if not has_ended or node_run.sequence <= run.node_run(handler).sequence:
+        return
+    previous = run.find_node_run(at.thread.number, node_run.id.position - 1)
+    if previous is None or not previous.failures or not previous.repairs:  # Otherwise a rescue has only repeated it.
+        text = (
+            f"The code before this step ran after {handler.thread_spec_name} had failed. That code and the step's "
+            "arguments do not see what the rescued handler assigns"
+        )
+        node_run.logs.add(level=WARNING, text=text, place=next(iter(at.plan.places), ""))
+        run.save_node_run(node_run)

@@ -110,6 +110,7 @@ def _repeat_as_new_call(at: At, earlier: TaskRun) -> None:
     task_run.input_variables.extend(earlier.input_variables)
     task_run.total_attempts, task_run.timeout_seconds = earlier.total_attempts, earlier.timeout_seconds
     task_run.unlimited_retries = earlier.unlimited_retries
+    task_run.masked = earlier.masked
     creation.schedule(at.run, task_run)
     at.node_run.task.task_run_id.CopyFrom(task_run.id)
 
@@ -158,7 +159,9 @@ def _failure(at: At, task: Task) -> Failure:
     failures.keep_origins(plan, failure, reported.origins)
     failure.attributes = reported.attributes
     failures.add_causes(plan, failure, reported.causes)
-    if task.task_run.masked or raised.masked:
+    # Clients act on a business error, whose class declares its own mask. A masked result does not hide it from them.
+    is_for_clients = status == TASK_EXCEPTION and not any(each.masked for each in task.task_run.input_variables)
+    if (task.task_run.masked and not is_for_clients) or raised.masked:
         failures.mask(at.run.context.txn, failure)
     return failure
 
