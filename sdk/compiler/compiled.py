@@ -22,7 +22,7 @@ from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef
 from konik.sdk.client.machine_version import EXCEPTIONS, FACTORIES, LANGUAGE, LOCALS, MASKS, RESTARTS, with_language
-from konik.sdk.compiler import catalog, decimals, graph, hazards, ir, zones
+from konik.sdk.compiler import catalog, decimals, graph, hazards, ir, sent_values, zones
 from konik.sdk.compiler.children import Traits, compiling, descendants
 from konik.sdk.compiler.constant_listing import constant_lines
 from konik.sdk.compiler.constructs import blocks, calls, compensation, deadlines, members, names, patterns, restarts
@@ -138,17 +138,21 @@ def compile_source(
         to, inputs = _translate(source, deadline, Module(is_corrected=False))
     hazards.check(to)
     add_guards(to)
-    for file, line, message in sorted(to.warnings) if is_corrected else ():
-        warnings.warn_explicit(f"{name}: {message}", UserWarning, file, line)
     has_masked_content = any(
         map(holds_mask, [*members.visible_failures(to), *filter(is_exception_class, to.module.class_ids)])
     )
 
     def fails_masked(step: ir.Step) -> bool:
+        task = to.definitions.tasks.get(step.node.task.task_def_id.name)
+        if task is not None and masks_whole_value(task.returns):
+            return True
         child = to.definitions.children.get(step.node.run_child_wf.wf_spec_name)
         return has_masked_content or any(each.can_fail_masked for each in descendants([child] if child else []))
 
     to.masking.solve(to.threads, to.module, fails_masked)
+    sent_values.check(source, to)
+    for file, line, message in sorted(to.warnings) if is_corrected else ():
+        warnings.warn_explicit(f"{name}: {message}", UserWarning, file, line)
     assembler = Assembler(to, inputs)
     request = assembler.request(name)
     request.input_index.CopyFrom(input_index(request, {each.name: each.type for each in inputs}, searchable))
@@ -208,6 +212,7 @@ def _with_identities(source: Source, deadline: timedelta | None, qualified: froz
         with suppress(*([] if identities.changed(by_name=True) else [WorkflowSyntaxError])):
             to, inputs = _translate(source, deadline, Module(qualified, changed))
             identities = Identities(to, inputs)
+        identities.warn_of_changes(source)
     if identities.is_noticed() or changed:
         identities.share()
     return to, inputs
@@ -271,8 +276,12 @@ def _translate_workflow(
         to.check_round_trip(returns, getattr(tree, "returns", tree))
         described = to.describe(returns, getattr(tree, "returns", tree))
         is_masked = returns is not None and masks_result(returns)  # Any other result is meant to be read.
-        if returns is not None and not is_masked and schema.is_masked(returns) and not masks_whole_value(returns):
-            to.definitions.annotations.append(returns)  # Its StructDef says which fields are masked.
+        if returns is not None and not is_masked and schema.is_masked(returns):
+            if masks_whole_value(returns):
+                advice = "Make its class a @struct, or declare the result as Annotated[…, Var(masked=True)]"
+                to.warn(tree, f"every reader of the run sees the masked fields of its result. {advice}")
+            else:
+                to.definitions.annotations.append(returns)  # Its StructDef says which fields are masked.
         code = ir.Sensitivity(result, True) if is_masked else result
         to.argument(exit, exit.node.exit.return_content, code, described, maskable=is_masked)
     exit = restarts.add_exits(thread, exit, {each.name: each for each in inputs}, to)

@@ -15,6 +15,7 @@ from typing import Any
 
 from konik.sdk.compiler import catalog, effects, ir
 from konik.sdk.compiler.ir import Code, Constant, Variable
+from konik.sdk.compiler.source import Source
 from konik.sdk.compiler.translator import Translator
 from konik.sdk.compiler.types import Annotation, is_immutable
 from konik.sdk.compiler.uses import COMPARISON, Operation, Reach, Use, classes_in
@@ -55,6 +56,8 @@ class Identities:
             self._held.update({("parameter", name): {_CONTAINED} for name in functions[method]["parameters"]})
         self._inserted: Objects = set()
         """What a mutation can have put into an existing object."""
+        self._placed: Objects = set()
+        """What the run itself has put into a new collection or record."""
         size = -1
         while self._constants and size != (size := self._size()):
             for function, nodes in self._nodes.items():
@@ -102,7 +105,9 @@ class Identities:
             case _:
                 pass
         for each in kept:
-            self._contained |= self._objects(each)
+            self._contained |= (objects := self._objects(each))
+            if not isinstance(node, Constant) and node[0] not in ("call", "method"):
+                self._placed |= objects
 
     def _store(self, target: Code, objects: Objects) -> None:
         match target:
@@ -179,6 +184,21 @@ class Identities:
                 reached = (self._values[each] for each in self._of_module(objects))
                 found |= {id(each): each for each in reached if _can_change(each, member)}
         return found
+
+    def warn_of_changes(self, source: Source) -> None:
+        """In Python, later calls would see such a change. A refusal would also hit runs that never make it."""
+        for nodes in self._nodes.values():
+            file, line = source.file, source.tree.lineno
+            for node in reversed(nodes):  # In this order, a Place comes before its statement.
+                if isinstance(node, ir.Place):
+                    file, line = node.file, node.line
+                for receiver, member in effects.mutations_of(node):
+                    is_scalar = isinstance(receiver, Variable) and _is_scalar(receiver)
+                    objects = Objects() if is_scalar else self._objects(receiver)
+                    reached = objects | self._placed if _CONTAINED in objects else objects
+                    if any(_can_change(self._values[each], member) for each in reached if isinstance(each, int)):
+                        message = "this may change an object of the module, which no other run will see. Copy it first"
+                        self._to.warnings.add((file, line, message))
 
     def is_noticed(self) -> bool:
         """Whether a comparison can tell an object of the module from a copy. Refuses one that no run can decide."""

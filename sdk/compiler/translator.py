@@ -200,6 +200,8 @@ class Translator:
     """Whether concurrent branches can change each other's objects. Such a workflow is translated again, knowing it."""
     warnings: set[tuple[str, int, str]] = field(default_factory=set)
     """Each with its file and line. A workflow is translated several times, so they are issued afterwards."""
+    types: dict[int, tuple[Code, Annotation]] = field(default_factory=dict)
+    """Each expression with its type, by its `id`."""
     steps: int = 0
     numbers: "count[int]" = field(default_factory=lambda: count(1))
 
@@ -294,16 +296,17 @@ class Translator:
 
     def code(self, operand: Operand, node: ast.AST) -> Code:
         """The expression that gives the operand in a run."""
-        if isinstance(operand, Computed):
-            return operand.code
         try:
-            return self.module.constant(operand.value)
+            code = operand.code if isinstance(operand, Computed) else self.module.constant(operand.value)
         except NotData as error:
+            assert isinstance(operand, Known)
             if has_private_class(operand.value) and isinstance(node, ast.Name | ast.Attribute):
                 advice = "Copy the values that you need into a constant of the module, or move this code into a @task"
                 raise self.refuse(node, f"a run cannot hold {ast.unparse(node)}. {advice}") from None
             message = f"a run cannot hold {error}. Use it directly, choose between such objects with `if`, or move "
             raise self.refuse(node, message + "this code into a @task") from None
+        self.types[id(code)] = code, type_of(operand)
+        return code
 
     def known(self, value: object) -> Operand:
         """The operand for an object that the compiler has read from the module."""

@@ -1,0 +1,189 @@
+"""Warns of values that lose their class or their mask when they leave a workflow.
+
+It follows the expressions that build a value, and ignores the order of statements.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from konik.sdk.compiler import effects, ir
+from konik.sdk.compiler.constructs.names import hints_of
+from konik.sdk.compiler.ir import Code, Variable
+from konik.sdk.compiler.masking import is_masked_whole
+from konik.sdk.compiler.source import Source
+from konik.sdk.compiler.translator import Translator
+from konik.sdk.compiler.types import Annotation, class_of, element_of, item_of
+from konik.sdk.values import schema
+from konik.sdk.values.losses import JSON_SCALARS, NATIVE, losses_in, lost_class
+from konik.sdk.values.records import is_record, record_of
+
+_SENDING = frozenset({"task", "run_child_wf", "send_event", "throw_event", "exit"})
+
+
+def check(source: Source, to: Translator) -> None:
+    """The masks must be solved."""
+    values = _Values(to)
+    for step in (each for each in values.steps if each.node.WhichOneof("node") in _SENDING):
+        messages = [loss for each in step.arguments for loss in values.losses(each.code, each.type, set(), NATIVE)]
+        if child := to.definitions.children.get(step.node.run_child_wf.wf_spec_name):
+            hints = hints_of(child.function)
+            messages += [
+                f"{field} may hold masked data, which {child.name} would show. Mask that field, or all of {name!r}"
+                for name, assignment in step.node.run_child_wf.inputs.items()
+                for each in step.arguments
+                if each.field is assignment and schema.is_masked(hints.get(name, object))
+                for field in values.exposed_fields(each.code, hints[name], set())
+            ]
+        for message in messages:
+            if isinstance(place := step.refuse(message), SyntaxError):
+                to.warnings.add((place.filename or "", place.lineno or 1, message))
+            else:
+                to.warn(source.tree, f"in a result, {message}", source)
+
+
+class _Values:
+    def __init__(self, to: Translator) -> None:
+        self._to = to
+        self.steps: list[ir.Step] = []
+        self._built = defaultdict[Variable | str, list[Code]](list)
+        """What each variable is given, and each function returns. A mutation counts as a display of what it adds."""
+        bodies = {id: each["body"] for id, each in to.module.functions.items()}
+        for function, body in (*bodies.items(), *(("", each.body) for each in to.threads)):
+            for node in effects.nodes_of(body):
+                self._read(node, function)
+
+    def _read(self, node: Any, function: str) -> None:
+        match node:
+            case ir.Step():
+                self.steps.append(node)
+            case ["return", value]:
+                self._built[function].append(value)
+            case ["assign" | "let", Variable() as name, value]:
+                self._built[name].append(value)
+            case ["method", Variable() as name, "update" | "extend", [["dict" | "list", *_] as value], _]:
+                self._built[name].append(value)
+            case ["method", Variable() as name, "append", [value], _]:
+                self._built[name].append(["list", value])
+            case ["assign", ["item", Variable() as name, key], value] if class_of(name.type) is dict:
+                self._built[name].append(["dict", [key, value]])
+            case ["assign", ["attribute", Variable() as name, field], value]:
+                self._built[name].append(["new", "", {field: value}])
+            case _:
+                pass
+
+    def _origins(self, code: Code, role: object, seen: set[tuple[int, str]]) -> Iterator[Code]:
+        """The expression, and those that it takes its value from. Each is visited once in a role."""
+        pending, name = [code], repr(role)
+        while pending:
+            if (key := (id(each := pending.pop()), name)) in seen:
+                continue
+            seen.add(key)
+            yield each
+            match each:
+                case (Variable() as owner) | ["function", str(owner), _, _]:
+                    pending += self._built[owner]
+                case ir.Sensitivity(inner) | ["let" | "shared", _, inner] | ["item", ["tuple", *_, inner], -1]:
+                    pending.append(inner)
+                case ["choose", _, *choices] | ["or", *choices]:
+                    pending += choices
+                case _:
+                    pass
+
+    def _type_of(self, code: Code) -> Annotation:
+        if isinstance(code, Variable):
+            return code.type
+        return type(code) if ir.is_literal(code) else self._to.types.get(id(code), (None, None))[1]
+
+    def losses(self, code: Code, wanted: Any, seen: set[tuple[int, str]], kept: tuple[type, ...] = ()) -> Iterator[str]:
+        """`wanted` describes the declared type."""
+        key, item = _parts(wanted := _without_none(wanted))
+        for each in self._origins(code, wanted, seen) if wanted == "any" or isinstance(wanted, list) else ():
+            if class_of(self._type_of(each)) not in kept:
+                yield from _losses_of_type(self._type_of(each), wanted)
+            parts: list[tuple[Code, Any]] = []
+            match each, wanted:
+                case ir.Constant(value=value), "any" | ["list", "any"] | ["dict", "any" | "str", "any"]:
+                    yield from losses_in(value, Any if wanted == "any" else list if key is None else dict)
+                case ["dict", *_] | ["comprehension", "dict", _, _], _:
+                    for entry in each[1:] if each[0] == "dict" else [each[2]]:
+                        if len(entry) == 2:
+                            yield from _lost_key(self._type_of(entry[0]), key)
+                            parts.append((entry[1], item))
+                case ["list" | "tuple" | "set", *elements], _:
+                    parts = [(element, item) for element in elements]
+                case ["call", "dict", _, keywords], _:
+                    parts = [(element, item) for element in keywords.values()]
+                case ["comprehension", _, element, _], _:
+                    parts = [(element, item)]
+                case _, ["record", kind]:
+                    given, fields = _fields_set_by(each), self._to.module.classes[kind]["fields"]
+                    parts = [(given[field["name"]], field.get("type")) for field in fields if field["name"] in given]
+                case _:
+                    pass
+            for part, declared in parts:
+                yield from self.losses(part, declared, seen)
+
+    def exposed_fields(self, code: Code, annotation: Annotation, seen: set[tuple[int, str]]) -> Iterator[str]:
+        """A child workflow trusts the unmasked fields of a record that has masked ones."""
+        if is_masked_whole(annotation) or not is_record(kind := class_of(annotation)):
+            return
+        fields = record_of(kind).fields
+        for each in self._origins(code, kind, seen):
+            given = dict.fromkeys(fields, each.given) if isinstance(each, ir.Output) else _fields_set_by(each)
+            for name in given.keys() & fields.keys():
+                if schema.is_masked(fields[name].type):
+                    yield from self.exposed_fields(given[name], fields[name].type, seen)
+                elif self._to.masking.is_masked(given[name]):
+                    yield f"{kind.__name__}.{name}"
+
+
+def _fields_set_by(code: Code) -> Mapping[str, Code]:
+    match code:
+        case ["new" | "restore" | "validate", _, fields, *_] | ["method", _, "_replace", _, fields]:
+            return dict(fields)
+        case ["call", "dataclasses.replace" | "attrs.evolve" | "msgspec.structs.replace", _, fields]:
+            return dict(fields)
+        case ["method", _, "model_copy", _, {"update": ["dict", *entries]}]:
+            return {each[0]: each[-1] for each in entries if isinstance(each[0], str)}
+        case _:
+            return {}
+
+
+def _without_none(described: Any) -> Any:
+    match described:
+        case ["union", inner, "none"] | ["union", "none", inner]:
+            return inner
+        case _:
+            return described
+
+
+def _parts(described: Any) -> tuple[Any, Any]:
+    """The declared types of a collection's keys and items."""
+    match described:
+        case "any":
+            return "any", "any"
+        case ["dict", key, item]:
+            return key, item
+        case ["list" | "vartuple" | "set" | "frozenset", item]:
+            return None, item
+        case _:
+            return None, None
+
+
+def _lost_key(annotation: Annotation, wanted: Any) -> Iterator[str]:
+    if wanted == "any" and (kind := class_of(annotation)) not in (None, str):
+        yield lost_class(kind, is_key=True)
+
+
+def _losses_of_type(annotation: Annotation, wanted: Any) -> Iterator[str]:
+    kind, (key, item) = class_of(annotation), _parts(wanted := _without_none(wanted))
+    if kind is None or kind in JSON_SCALARS or item is None:
+        return
+    if issubclass(kind, Mapping):
+        yield from _lost_key(element_of(annotation), key)
+        yield from _losses_of_type(item_of(annotation, None), item)
+    elif wanted == "any" and kind is not list:
+        yield lost_class(kind)
+    else:
+        yield from _losses_of_type(element_of(annotation), item)

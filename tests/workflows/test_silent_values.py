@@ -1,0 +1,175 @@
+"""A value that loses its class or its mask, or a change that others do not see, causes a warning."""
+
+import warnings
+
+import pytest
+
+from konik.sdk import RunFailed
+from konik.sdk.values import losses
+from konik.testing import Cluster
+from tests.workflows.secrets.reader import answers
+from tests.workflows.shop import release
+
+PROGRAM = """
+import logging
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from decimal import Decimal
+from typing import Annotated, Any
+
+from pydantic import BaseModel, SecretStr
+
+from konik.sdk import *
+
+Secret = Annotated[str, Var(masked=True)]
+SEEN, TABLE, PRICES = [], dict(a=["x"]), dict(a=Decimal(1))
+
+@dataclass
+class Login:
+    user: str
+    password: Secret
+
+@dataclass
+class Box:
+    data: dict | None
+
+class Account(BaseModel):
+    key: SecretStr
+    _visits: int = 0
+
+class Declined(Failure):
+    content: str
+
+shown, asked = WorkflowEvent("shown", Login), Request("asked", str, reply=Login)
+
+@task
+def store(row: dict) -> None: ...
+
+@task
+def keep(values: list[Any]) -> None: ...
+
+@task
+def pack(box: Box) -> None: ...
+
+@task
+def load() -> dict:
+    return dict(price=Decimal(1))
+
+@task(retries=0)
+def issue(is_declined: bool = False) -> Secret:
+    token = "-".join(["open", "sesame"])
+    task_context().log(token)
+    raise Declined("no") if is_declined else ValueError(token)
+
+@workflow
+def child(login: Login) -> None:
+    keep([login.user])
+
+@workflow
+def flow(secret: Secret = "", price: Decimal = Decimal(1), given: list | None = None, login: Login | None = None) -> {}:
+    {}
+"""
+
+
+@pytest.fixture
+def program(tmp_path):
+    losses._warn_once.cache_clear()
+    return lambda body, returns="None": release(PROGRAM.format(returns, body.replace("\n", "\n    ")), tmp_path)
+
+
+def compiler_warnings(module):
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always", UserWarning)
+        module.flow.compile()
+    return [each for each in caught if each.category is UserWarning]
+
+
+@pytest.mark.parametrize(
+    ("body", "warning"),
+    [
+        ("child(Login(secret, secret))", "Login.user may hold masked data"),
+        ("login.user = secret.upper(); child(login)", "Login.user"),
+        ("child(replace(login, user=secret))", "Login.user"),
+        ("made = Login('ada', secret); child(made); child(login)", None),
+        ("store({'price': price * 3})", "class Decimal"),
+        ("store(dict(price=price))", "class Decimal"),
+        ("row = {}; row['at'] = [datetime.now(UTC)]; store(row)", "class datetime"),
+        ("store({n: 'x' for n in range(3)})", "key of class int"),
+        ("store(PRICES)", "class Decimal"),
+        ("pack(Box({'tags': {secret}}))", "class set"),
+        ("keep([Box(None)])", "class Box"),
+        ("store({'price': str(price), **load()}); keep([secret, 1.5]); store(TABLE)", None),
+        ("(given or SEEN).append(1)", "object of the module"),
+        ("for each in [given, SEEN]: each.append(1)", "object of the module"),
+        ("rows = {'a': list(TABLE[secret])}; rows['a'].append('y')", None),
+    ],
+)
+def test_the_compiler_warns_at_the_line(program, body, warning):
+    found = compiler_warnings(program(body))
+    assert [each.lineno for each in found] == [PROGRAM.count("\n")] * bool(warning)
+    assert all(warning in str(each.message) for each in found)
+
+
+@pytest.mark.parametrize(
+    ("returns", "count"), [("Login", 1), ("list[Account]", 1), ("Annotated[Login, Var(masked=True)]", 0)]
+)
+def test_a_result_that_shows_masked_fields_causes_a_warning(program, returns, count):
+    found = compiler_warnings(program("return load()['a']", returns))
+    assert ["masked fields of its result" in str(each.message) for each in found] == [True] * count
+
+
+def test_a_client_and_a_task_are_told_once_of_a_lost_class(program, caplog):
+    shop = program("load()")
+    cluster = Cluster(shop.flow)
+    for _ in range(2):
+        cluster.start(shop.flow, given=[{1: "a"}, {"b": [1.5, None]}])
+    assert [each.partition(" arrives")[0] for each in caplog.messages] == [
+        "In the input given of flow, a key of class int",
+        "In the result of the task load, a value of class Decimal",
+    ]
+
+
+def test_a_loss_names_its_field(program):
+    shop = program("pass")
+    (loss,) = losses.losses_in([shop.Box({"a": {1}}), shop.Box(None)], list[shop.Box])
+    assert loss.startswith("at Box.data, a value of class set")
+    account = shop.Account(key="k")
+    assert not list(losses.losses_in(account, shop.Account))
+    account._visits = 1
+    assert "Account._visits" in next(losses.losses_in(account, shop.Account))
+
+
+@pytest.mark.parametrize("returns", ["Secret", "str"])
+def test_a_client_is_told_that_asterisks_are_not_the_result(program, returns, caplog):
+    flow = program("return '*****'", returns).flow
+    assert Cluster(flow).sync_client().start(flow).result() == "*****"
+    assert ("asterisks" in caplog.text) == (returns == "Secret")
+
+
+def readable(cluster, run):
+    return "".join(str(answer) for _, answer in answers(cluster.engine, run.id))
+
+
+@pytest.mark.parametrize("body", ["issue()", "try: issue()\nexcept ValueError as error: logging.warning(str(error))"])
+def test_a_task_with_a_masked_result_hides_its_log_and_its_error(program, body):
+    cluster = Cluster(flow := program(body).flow)
+    shown = readable(cluster, cluster.start(flow))
+    assert ("ValueError" in shown, "open-sesame" in shown) == (True, False)
+
+
+def test_its_business_error_still_reaches_the_client(program):
+    flow = program("issue(True)").flow
+    with pytest.raises(RunFailed) as raised:
+        Cluster(flow).sync_client().start(flow).result()
+    assert raised.value.content == "no"
+
+
+def test_an_event_and_a_reply_hide_a_masked_field(program):
+    shop = program(
+        "@interrupt(asked)\ndef reply(text: str): return login\nshown.throw(login)\nwait_until(lambda: given)"
+    )
+    cluster = Cluster(shop.flow)
+    run = cluster.start(shop.flow, login=shop.Login("ada", "open-sesame"))
+    with pytest.raises(shop.ValueConversionError, match="masked"):
+        cluster.request(run, shop.asked, "")
+    assert "open-sesame" not in readable(cluster, run)
