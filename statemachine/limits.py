@@ -408,6 +408,12 @@ EARLIER_STEPS_KEPT = 100
 CELLS_DELETED_PER_TURN_MAX = 1_000
 """Keys of its earlier heap that a restarted run deletes at once."""
 
+EVENT_IDS_KEPT = 1_000
+"""The latest ids of the events and requests for one run that it recognises without their steps. One key has them."""
+
+EVENT_RECORDS_KEPT = 100
+"""The expired events that a run records, and the ids of correlated events that it keeps after dropping their steps."""
+
 HANDLERS_KEPT_MIN = 2 * INTERRUPT_HANDLERS_MAX
 """Ended handlers that a run keeps whatever its `steps_kept`, so that the callers of requests find their replies."""
 
