@@ -379,7 +379,7 @@ class Records:
         """The messages of the errors of code that were replaced in a hold, or have reached a clause or `finally`."""
         raised = (each.failures for each in self["PART_NODE_RUN"] if each.failures)
         past = (first for first, *later in raised if later or first.was_properly_handled)
-        return {each.message for each in past if each.failure_name == "VAR_ERROR"}
+        return {each.message for each in past if each.failure_name == "VAR_ERROR" or each.HasField("raising_thread")}
 
     def _is_in_abandoned_group(self, run, number):
         for stored in self["PART_INACTIVE_THREAD_RUN"]:

@@ -1,5 +1,6 @@
 """The new code has other clauses around the step at which a branch or a handler has failed or was cancelled."""
 
+from itertools import product
 from textwrap import indent
 
 import pytest
@@ -8,6 +9,7 @@ from tests.migrations import scripts
 from tests.migrations.cluster import KEY, MOVE
 from tests.migrations.comparison import Case, Version, replayed
 from tests.migrations.test_cases import version
+from tests.samples import sample
 
 BRANCH = "def branch() -> None:"
 HANDLER = "@interrupt(poked, pauses=False)\ndef on_poked(content: str) -> None:"
@@ -90,3 +92,18 @@ def test_a_cancelled_step_gets_a_new_timer_or_form_only_with_a_consent(beside, s
     head, rest = (HANDLER, step) if beside == "handler" else (BRANCH, f"with parallel():\n    branch()\n    {step}")
     old, new = (f"{head}\n{indent(guarded('slow(1)', it), '    ')}\n{rest}" for it in ("", "except Exception: pass"))
     assert counts(old, new, (300, "crash"))[result]
+
+
+ERRORS = {
+    "text": ("raise ValueError('red')", "raise ValueError('blue')"),
+    "class": ("raise ValueError('red')", "raise RuntimeError('red')"),
+    "content": ("raise Declined(1)", "raise Declined(2)"),
+    "argument": ("compute(int(key))", "compute(int(key + 'x'))"),
+}
+
+
+@pytest.mark.parametrize(("error", "thread"), sample(product(ERRORS, ["failed handler", "failed branch"]), 8))
+@pytest.mark.parametrize("is_raised", [False, True])
+def test_a_thread_may_have_failed_with_another_error_only_once_its_parent_has_raised_that(error, thread, is_raised):
+    old, new = (code(thread, "").replace("flaky(2)", f"note(key); {each}") for each in ERRORS[error])
+    assert counts(old, new, *[(240, "report")] * is_raised)["moved"] == is_raised

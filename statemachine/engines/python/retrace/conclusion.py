@@ -70,6 +70,7 @@ def conclude(compared: VersionComparison) -> bool:
     if version.WHOLE_REQUESTS.is_active(run.context.txn):
         _check_stopped_handlers(compared, lasts[0])
         _check_failed_threads(compared, lasts)
+        _check_pending_errors(compared, lasts)
         for finding in open_steps.moved_calls(compared.own, compared.new, compared.progress.findings):
             compared.add(finding)
         for finding in reordering.compare(compared.progress, compared.own, compared.new):
@@ -224,6 +225,17 @@ def _check_failed_threads(compared: VersionComparison, lasts: list[PastStep]) ->
             raise Untraceable(text, findings.place_of(last.plan))
         if is_live and _would_end_at_step(compared, last):
             raise Untraceable(_LOST_CLAUSE, findings.place_of(last.plan))
+
+
+def _check_pending_errors(compared: VersionComparison, lasts: list[PastStep]) -> None:
+    """A move rewrites no stored failure, so one that the old code has raised would reach the clauses of the new one."""
+    for last in lasts:
+        own, new = (each.cursors[last.thread.number] for each in compared.tracers)
+        if last.failure is None or new.HasField("cut") or not (own.HasField("failure") and new.HasField("failure")):
+            continue
+        is_same = _is_same_failure(own.failure, new.failure) and own.failure.content == new.failure.content
+        if not is_same and (last.thread.is_unraised or not _is_left_behind(compared, last.thread)):
+            raise Untraceable("it has raised an error that the new code raises differently", new.failure.place)
 
 
 def _is_left_behind(compared: VersionComparison, thread: ThreadRun) -> bool:
