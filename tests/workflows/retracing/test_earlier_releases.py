@@ -72,6 +72,15 @@ def test_a_renamed_local_keeps_its_own_mask_without_a_record_of_masks():
     assert refusals == ["`token` is masked, and the new code would show it"]
 
 
+@pytest.mark.parametrize("names", [["bonus"], ["bonus", "tip"]])
+def test_a_default_that_may_have_been_passed_follows_its_parameter_and_stays_in_doubt(names):
+    source = SOURCE.replace("count: int", "count: int, tip: int = 5").replace("return count", "return count + tip")
+    cluster = upgraded(3, source)
+    for name in names:
+        assert consents(cluster, source.replace("tip", name)) == []
+    assert consents(cluster, source.replace("tip", name).replace("= 5", "= 6")) == [f"value:{name}"]
+
+
 def edited(source, edits):
     return reduce(lambda text, edit: text.replace(*edit), edits, source)
 

@@ -63,8 +63,10 @@ def _of_inputs(run: Run, plan: Plan, renamed: dict[str, str]) -> Iterator[Findin
             if name not in old and (problem := inputs.misreading(run.context, first, plan, name, given.value)):
                 yield Finding(kind=Verdict.STAYS, text=f"the input `{name}` {problem}")
             yield from fields.findings(first, partial(getattr, given, "value"))
-            is_unknown = name not in run.wf_run.passed_inputs and given.value == _default(first, name)
-            if is_unknown and _default(plan, name) not in (None, given.value, _default(run.plan, name)):
+            first_names = [each for each in started_with if each not in old] if name in carried else [name]
+            unrecorded = (each for each in first_names if each not in run.wf_run.passed_inputs)
+            is_unknown = any(given.value == _default(first, each) for each in unrecorded)
+            if is_unknown and _default(plan, new_name) not in (None, given.value, _default(run.plan, name)):
                 yield _finding(
                     name, f"it has the old default of `{name}`, and has not recorded whether that was passed"
                 )

@@ -68,10 +68,6 @@ def renamed_inputs(run: Run, plan: Plan) -> dict[str, str]:
 def _is_renamed(run: Run, plan: Plan, present: str, name: str) -> bool:
     if has_default(run, present) or (given := stored_input(run, present)) is None:
         return False
-    if present not in run.wf_run.passed_inputs:
-        declared = first_version(run).entrypoint.variables[present]
-        if not declared.required and given.value == declared.var_def.default_value:
-            return False  # An earlier release has not recorded whether it was passed.
     earlier = stored_input(run, name)
     if has_default(run, name):
         if earlier is not None:
@@ -88,7 +84,8 @@ def carry_inputs(run: Run, plan: Plan) -> None:
     """Call it before a move. A renamed input also keeps its old name, under which earlier versions read it."""
     for name, present in renamed_inputs(run, plan).items():
         _keep(run, present, name)
-        run.wf_run.passed_inputs[name] = True
+        if has_default(run, name):  # Otherwise it has its first name again, and may not be known to have been passed.
+            run.wf_run.passed_inputs[name] = True
 
 
 def _keep(run: Run, name: str, under: str) -> None:
