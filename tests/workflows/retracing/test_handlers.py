@@ -37,9 +37,11 @@ def test_a_run_whose_handler_has_taken_no_step_gets_the_new_kind(pauses, address
     assert made(cluster) == [f"note {address}"]
 
 
-@pytest.mark.parametrize("address", ["abroad", "depot"])
-def test_a_run_whose_handler_has_taken_a_step_stays(address):
+@pytest.mark.parametrize("address, stays", [("abroad", True), ("depot", False)])
+def test_a_run_stays_while_its_handler_is_at_a_step(address, stays):
     cluster, run = started(delivery(True))
     cluster.interrupt(run, moved, address)
     deploy(cluster, delivery(False))
-    assert findings(run.migrate()) == ["it has handled moved, for which the new code has another kind of handler"]
+    assert (
+        findings(run.migrate()) == ["it has handled moved, for which the new code has another kind of handler"] * stays
+    )

@@ -31,6 +31,7 @@ from konik.statemachine.engines.python.retrace.passes import Pass
 from konik.statemachine.engines.python.retrace.tracer import AT_STEP, Tracer, Turn
 from konik.statemachine.engines.python.retrace.workspace import Workspace
 from konik.statemachine.plan.compiled import NodePlan, Plan
+from konik.statemachine.plan.labels import label
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage.encoding import milliseconds
@@ -203,7 +204,7 @@ class VersionComparison(Pass):
     def _compare_handlers(self, thread: ThreadRun) -> None:
         event = thread.interrupt_trigger_id.external_event_def_id.name
         old, new = (kind_of_handler(each.plan, event) for each in self.tracers)
-        if old != new and not (old and new and old.replies == new.replies and _was_instant(self.run, thread)):
+        if old != new and not (old and new and old.replies == new.replies and _has_held_nothing(self.own, thread)):
             raise Untraceable(f"it has handled {event}, for which the new code has another kind of handler")
 
     def _compare_shields(self, record: PastStep, own: NodePlan, new: NodePlan) -> None:
@@ -233,11 +234,34 @@ def kind_of_handler(plan: Plan, event: str) -> HandlerKind | None:
     return next((HandlerKind(each.replies, each.concurrent) for each in found), None)
 
 
-def _was_instant(run: Run, handler: ThreadRun) -> bool:
-    """A handler that has finished at once, without a step, has had no time in which to pause other threads."""
-    if handler.status != COMPLETED or handler.start_time != handler.end_time:
+def _has_held_nothing(own: Tracer, handler: ThreadRun) -> bool:
+    """Returns whether it cannot have mattered that the handler pauses, or does not. The trace is at its start."""
+    run, main, body = own.run, own.run.threads[0], own.cursors.get(0)
+    if handler.status != COMPLETED or not version.WHOLE_REQUESTS.is_active(run.context.txn):
         return False
-    return handler.current_node_position == 1 and version.WHOLE_REQUESTS.is_active(run.context.txn)
+    if handler.current_node_position == 1 and handler.start_time == handler.end_time:
+        return True
+    if body is None or body.state != AT_STEP or main.aborted or main.HasField("pending_failure"):
+        return False
+    step = history.record(run, main, body.position)
+    return _keeps_its_turn(step) and _has_waited_beyond(step, milliseconds(handler.end_time))
+
+
+def _keeps_its_turn(step: PastStep) -> bool:
+    """While the step is held, a condition can become false again, and another thread can take its event or permit."""
+    run, has_turns = step.run, version.ORDERED_TURNS.is_in(step.run.wf_run.machine_version)
+    if step.plan.kind in ("wait_for_condition", "acquire") or not has_turns:
+        return False
+    others = (it for each in run.plan.threads.values() if each is not run.plan.entrypoint for it in each.nodes.values())
+    return step.plan.kind != "external_event" or all(label(each.node) != label(step.plan.node) for each in others)
+
+
+def _has_waited_beyond(step: PastStep, ms: int) -> bool:
+    """The end of its NodeRun does not tell, because a pause or a handler can delay that."""
+    node_run = step.node_run
+    if node_run.status != COMPLETED:
+        return is_waiting(step)
+    return max(milliseconds(node_run.external_event.event_time), milliseconds(node_run.sleep.maturation_time)) > ms
 
 
 def awaits_repair(last: PastStep) -> bool:
