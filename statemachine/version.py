@@ -287,6 +287,10 @@ POLLING_RACES: Final = Change(4)
 """In `first`, an event that is already there beats a sleep that is already over."""
 ATTEMPT_TOKENS: Final = Change(4)
 """A completion token also names its attempt, so that a repeated or late failure uses up no retry."""
+POSTPONED_ENDS: Final = Change(4)
+"""A result from outside ends an attempt only when its function no longer runs under a limit with `concurrent`."""
+EXACT_ANSWERS: Final = Change(4)
+"""The answer to a form reaches a `@workflow` with the tags of its fields, and can have a float that is not finite."""
 UNUSED_CLOSURES: Final = Change(4)
 """A step logs a warning if its task asks to close a limit that the call does not use."""
 KEPT_LOCKS: Final = Change(4)

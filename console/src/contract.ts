@@ -608,6 +608,7 @@ export interface Failure {
   classes?: string[];
   text?: string;
   cause?: Failure;
+  hasLostCause?: boolean;
   place?: string;
   masked?: boolean;
   raisingThread?: number;
@@ -1463,6 +1464,11 @@ export interface PermitRequest {
   priority?: VariableAssignment;
   share?: VariableAssignment;
   weight?: VariableAssignment;
+}
+
+export interface PostponedEnd {
+  status?: TaskStatus;
+  delayMs?: string;
 }
 
 export interface PreviewMigrationRequest {
@@ -2402,6 +2408,7 @@ export interface TaskAttempt {
   blocks?: TaskBlocks;
   completionDeadline?: string;
   isCompletedFromOutside?: boolean;
+  postponedEnd?: PostponedEnd;
 }
 
 export interface TaskBlockId {
