@@ -14,6 +14,7 @@ from functools import cached_property
 from typing import Annotated, Any
 
 from konik.sdk.errors import ValueConversionError
+from konik.sdk.values.codec import fields_set
 from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.shape import Compiler, Describer, Dialect, Document, Shape, TypeJson, opaque, walk
 from konik.sdk.values.codec.tags import untagged
@@ -109,11 +110,13 @@ def _dump_model(model: Any, **options: Any) -> Any:
 def _validate(model: Any, data: object, *, strict: bool | None = None) -> Any:
     """Names each error by its place. pydantic's own message would show the value."""
     try:
-        return model.model_validate(data, strict=strict)
+        made = model.model_validate(data, strict=strict)
     except sys.modules["pydantic"].ValidationError as error:
         wrong = error.errors(include_input=False, include_context=False, include_url=False)
         places = "; ".join(f"{'.'.join(map(str, each['loc']))}: {each['msg']}" for each in wrong)
         raise ValueConversionError(f"{model.__name__} refuses its fields: {places}") from None
+    fields_set.watch(made)
+    return made
 
 
 class LibraryWritten(Converted):
