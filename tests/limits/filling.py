@@ -45,6 +45,11 @@ CONTENTS = {
         "digits": repeated("[", "9", "]"),
     },
     "json_obj": {"members": numbered("{", '"%06d":0,', '"a":0}')},
+    "tags": {
+        "positions": numbered("[", '[1%06d,"a",0],', '[0,"a",0]]'),
+        "stacked": repeated("[", '[0,"a",0],', '[0,"a",0]]'),
+        "detail": repeated('[[0,"key",[true,[', "[],", "0]]]]"),
+    },
     "str": {"placeholders": repeated("", "{0}"), "digits": repeated("", "9", "x")},
     "json_path": _PATHS,
     "lhs_json_path": _PATHS,

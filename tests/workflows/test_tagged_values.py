@@ -9,7 +9,7 @@ import pydantic
 import pytest
 
 from konik.api.pb.values_pb2 import VariableValue
-from konik.sdk import Stream, ValueConversionError, from_value, task, to_value
+from konik.sdk import AlreadyExists, Stream, ValueConversionError, from_value, task, to_value, workflow
 from konik.sdk.values.conversion import within_struct
 from konik.statemachine.programs.meter import Meter
 from konik.testing import Cluster
@@ -94,6 +94,17 @@ def test_a_move_compares_the_tags_of_arguments():
     for new in (same, other):
         deploy(cluster, new)
         assert bool(findings(run.migrate())) == (new is other)
+
+
+@pytest.mark.parametrize("kinds", [(Charge, Refund), (Refund, Charge)])
+def test_a_schedule_does_not_replace_one_for_another_member_of_a_union(kinds):
+    @workflow
+    def books(action: Charge | Refund) -> None: ...
+
+    cluster, daily = Cluster(books), books.every("0 9 * * *")
+    assert cluster.start(daily, kinds[0]("a")).id == cluster.start(daily, kinds[0]("a")).id
+    with pytest.raises(AlreadyExists, match="classes of its inputs"):
+        cluster.start(daily, kinds[1]("a"))
 
 
 def test_tags_leave_the_json_as_it_was():

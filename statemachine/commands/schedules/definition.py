@@ -49,7 +49,9 @@ def schedule_wf(context: Context, request: ScheduleWfRequest) -> ScheduledWfRun:
             raise already_exists(f"schedule {before.id.id} starts the workflow {owner}; choose another id or delete it")
         has_derived_id = request.HasField("options") and not request.HasField("id")
         if has_derived_id and not inputs.are_equal(context, before, definition):
-            raise already_exists(f"schedule {before.id.id} differs from this one in its masked inputs; choose an id")
+            raise already_exists(
+                f"schedule {before.id.id} differs from this one in {_difference(context, before)}; choose an id"
+            )
     _inherit(context, definition, before)
 
     schedule = Schedule(context, definition, ScheduleState() if before is None else _state(context, before))
@@ -65,6 +67,13 @@ def schedule_wf(context: Context, request: ScheduleWfRequest) -> ScheduledWfRun:
         firings.advance(schedule)
         schedule.save()
     return shown(context, answer)
+
+
+def _difference(context: Context, before: ScheduledWfRun) -> str:
+    """Names what a derived id leaves out."""
+    if not version.TAGGED_VALUES.is_active(context.txn):
+        return "its masked inputs"
+    return "its masked inputs, or in a class" if masked_inputs(context, before) else "the classes of its inputs"
 
 
 def _definition(
