@@ -41,7 +41,7 @@ from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.workflows import with_children
 from konik.sdk.names import step_label
 from konik.statemachine import limits
-from konik.statemachine.runs.events.external_events import TOO_EARLY
+from konik.statemachine.runs.events.external_events import EXPIRED, TOO_EARLY
 from konik.testing.cluster import OPEN, Cluster
 from konik.testing.engine import Refused
 
@@ -332,7 +332,7 @@ def _stimuli(of: Recording, paced: Container[str] = (), path: RunPath = ()) -> I
                 yield _stimulus(_end_of(attempt, following), path, (task, attempt))._replace(rank=2 * task.cancelled)
     repeated = set(_taken_again(of))
     for event in of.events:
-        if event.dropped_reason != TOO_EARLY and event.id.guid not in repeated:
+        if not event.dropped_reason.startswith((TOO_EARLY, EXPIRED)) and event.id.guid not in repeated:
             yield _stimulus(event.created_at, path, event)
     for form in of.forms:
         for each in form.events:

@@ -24,7 +24,7 @@ from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.registry import StoredAnswer, Traits, command
 from konik.statemachine.rejection import Code, Rejection, already_exists, failed_precondition, invalid
 from konik.statemachine.runs import dispatch, wf_runs
-from konik.statemachine.runs.events import correlation, external_events, guids, loans, queues
+from konik.statemachine.runs.events import correlation, drops, external_events, guids, loans, memory, queues
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
@@ -57,6 +57,8 @@ def put_external_event(context: Context, request: PutExternalEventRequest) -> St
     if context.load(EXTERNAL_EVENTS, external_event_key(context.tenant, event.id)) is not None:
         raise already_exists(f"there is an ExternalEvent {event_def.id.name} with guid {event.id.guid} already")
     event.content.CopyFrom(_content(context, event_def, request.content))
+    if request.HasField("guid"):
+        _remember(context, event_def, event)
     for field in ("thread_run_number", "node_run_position"):
         if request.HasField(field):
             setattr(event, field, getattr(request, field))
@@ -127,6 +129,24 @@ def delete_correlated_event(context: Context, request: DeleteCorrelatedEventRequ
     return Empty()
 
 
+def _remembering_run(context: Context, id: ExternalEventId) -> Run | None:
+    run = wf_runs.find(context, id.wf_run_id) if version.REMEMBERED_EVENTS.is_active(context.txn) else None
+    return run if run is not None and run.plan.semantics.holds_events else None
+
+
+def _remember(context: Context, event_def: ExternalEventDef, event: ExternalEvent) -> None:
+    """Raises ALREADY_EXISTS if the run remembers an event with this id and this content."""
+    if (run := _remembering_run(context, event.id)) is None:
+        return
+    digest = memory.digest(event.id, content_digest(context, event_def, event.content))
+    if digest in (received := memory.received(context, run.prefix)):
+        raise already_exists(
+            f"WfRun {keys.wf_run_text(event.id.wf_run_id)} has already received {event_def.id.name} with the id "
+            f"{event.id.guid}, and keeps neither it nor a reply any longer. Use another id to send it again"
+        )
+    memory.set_received(context, run.prefix, received + digest)
+
+
 def _require_def(context: Context, name: str) -> ExternalEventDef:
     event_def = context.load(EXTERNAL_EVENT_DEFS, external_event_def_key(context.tenant, name))
     if event_def is None:
@@ -156,6 +176,17 @@ def _on_event_expired(context: Context, subject: ExternalEventId, created_ms: in
         timers.start(context, context.now_ms + limits.HELD_EVENT_LOOK_MS, key, timer)
     else:
         external_events.forget_unclaimed(context, event)
+        if (run := _remembering_run(context, subject)) is not None:
+            drops.record_expired(run, event)
+            _forget(run, event)
+
+
+def _forget(run: Run, event: ExternalEvent) -> None:
+    """Lets the sender of an expired event send it again."""
+    context, name = run.context, event.id.external_event_def_id.name
+    if (event_def := context.load(EXTERNAL_EVENT_DEFS, external_event_def_key(context.tenant, name))) is not None:
+        digest = memory.digest(event.id, content_digest(context, event_def, event.content))
+        memory.set_received(context, run.prefix, memory.received(context, run.prefix).replace(digest, b""))
 
 
 def _is_held(run: Run | None) -> bool:
@@ -214,7 +245,19 @@ def has_start_event(request: RunWfRequest) -> bool:
     return False
 
 
-def delivered_start_event(run: Run, request: RunWfRequest) -> ExternalEvent | None:
+def repeats_start_event(run: Run, request: RunWfRequest) -> bool:
+    """Returns whether the run has the request's event, or remembers it."""
+    if _delivered_start_event(run, request) is not None:
+        return True
+    if not request.HasField("event_guid") or not (received := memory.received(run.context, run.prefix)):
+        return False
+    event_def = _require_def(run.context, request.event_def_id.name)
+    content = content_digest(run.context, event_def, _content(run.context, event_def, request.event_content))
+    id = ExternalEventId(external_event_def_id=request.event_def_id, guid=request.event_guid)
+    return memory.digest(id, content) in received
+
+
+def _delivered_start_event(run: Run, request: RunWfRequest) -> ExternalEvent | None:
     """Returns the event with this request's guid that an earlier request has given the run."""
     if not request.HasField("event_guid"):
         return None
@@ -224,7 +267,7 @@ def delivered_start_event(run: Run, request: RunWfRequest) -> ExternalEvent | No
 
 def start_event_differs(run: Run, request: RunWfRequest) -> bool:
     """Returns whether the run already has the request's event, but with other content."""
-    if (first := delivered_start_event(run, request)) is None:
+    if (first := _delivered_start_event(run, request)) is None:
         return False
     try:
         event_def = _require_def(run.context, request.event_def_id.name)
@@ -241,7 +284,7 @@ def deliver_start_event(run: Run, request: RunWfRequest) -> ExternalEvent | None
     """
     name, id = request.event_def_id.name, run.wf_run.id
     run.context.require((ACL_EXTERNAL_EVENT, RUN), name)
-    if delivered_start_event(run, request) is not None:
+    if repeats_start_event(run, request):
         return None
     if not _takes(run.plan, name):
         spec = run.plan.spec.id

@@ -29,7 +29,7 @@ from konik.statemachine.registry import StoredAnswer, Traits, command
 from konik.statemachine.rejection import Rejection, already_exists, failed_precondition, invalid, not_found
 from konik.statemachine.runs import deletion, ids, starts, termination, variables, wf_runs
 from konik.statemachine.runs.engine import engine_of
-from konik.statemachine.runs.events import successors
+from konik.statemachine.runs.events import memory, successors
 from konik.statemachine.runs.incidents import compensations
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
@@ -81,16 +81,17 @@ def _new_run(request: RunWfRequest, id: WfRunId | None = None) -> WfRun:
 
 def _start(context: Context, request: RunWfRequest, plan: Plan, wf_run: WfRun, existing: WfRun | None) -> int:
     """Starts the run in place of the existing one. Returns how many events it has inherited from that."""
-    id, inherited = wf_run.id, []
+    id, inherited, received = wf_run.id, [], b""
     _check_parent(context, plan.spec, id)
     inputs = variables.check_inputs(plan.entrypoint, request.variables, context)
     engine_of(plan).check_inputs(context, plan, inputs)
     if existing is not None:
         if request.if_exists == IF_EXISTS_USE_RUNNING:
             _require_nothing_owed(finished := wf_runs.require(context, id))
-            inherited = successors.left_by(finished)
+            inherited, received = successors.left_by(finished), memory.received(context, finished.prefix)
         wf_run.generation = existing.generation + 1
         termination.replace(wf_runs.require(context, id))
+        memory.set_received(context, keys.wf_run(context.tenant, id), received)
     starts.start_wf_run(context, plan, wf_run, inputs, is_id_generated=existing is None and not request.HasField("id"))
     if inherited:
         successors.inherit(wf_runs.require(context, id), request, inherited)
@@ -120,7 +121,7 @@ def _uses(context: Context, request: RunWfRequest, existing: WfRun) -> bool:
     if request.if_exists != IF_EXISTS_USE_RUNNING:
         return request.if_exists == IF_EXISTS_USE
     is_running = existing.status not in wf_runs.TERMINAL
-    return is_running or events.delivered_start_event(wf_runs.require(context, existing.id), request) is not None
+    return is_running or events.repeats_start_event(wf_runs.require(context, existing.id), request)
 
 
 def _use(context: Context, request: RunWfRequest, existing: WfRun) -> StoredAnswer | WfRun:

@@ -167,6 +167,8 @@ def _remove(context: Context, part: bytes, key: bytes, raw: bytes) -> None:
         context.txn.delete(key)
         if part == keys.PART_TIMER:
             context.txn.delete(raw)
+        elif part == keys.PART_SENT_GUID:
+            guids.release(context, raw)
         return
     clean_up = _CLEANUPS.get(table)
     if clean_up is not None:

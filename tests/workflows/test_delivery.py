@@ -7,6 +7,7 @@ import pytest
 
 from konik.api.pb.run_requests_pb2 import RescueThreadRunRequest
 from konik.sdk import Event, FailedPrecondition, WorkflowError, interrupt, sleep, task, undo, workflow
+from konik.statemachine import limits
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from konik.testing.engine import Refused
@@ -80,12 +81,13 @@ def test_an_id_is_kept_until_the_last_run_that_took_its_event_is_deleted():
     assert remembered(cluster) == []
 
 
-def test_an_endless_run_forgets_ids_with_their_steps():
+def test_an_endless_run_forgets_its_oldest_ids(monkeypatch):
+    monkeypatch.setattr(limits, "EVENT_RECORDS_KEPT", 2)
     cluster = Cluster(endless)
     cluster.start(endless)
     for number in range(30):
         cluster.send(queued, "k", "", id=str(number))
-    assert len(cluster.calls) == 30 and len(remembered(cluster)) <= 6
+    assert len(cluster.calls) == 30 and len(remembered(cluster)) <= 6 + limits.EVENT_RECORDS_KEPT
 
 
 def test_an_empty_id_is_refused():

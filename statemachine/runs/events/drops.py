@@ -11,8 +11,9 @@ from konik.api.pb.ids_pb2 import ExternalEventId, NodeRunId
 from konik.statemachine import messages
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.runs import dispatch, wf_runs
-from konik.statemachine.runs.events import external_events
-from konik.statemachine.runs.wf_runs import TERMINAL
+from konik.statemachine.runs.events import external_events, memory
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS, WF_RUNS, external_event_key, wf_run_key, wf_spec_key
 
 
@@ -41,6 +42,16 @@ def record_early(context: Context, event: CorrelatedEvent, waiter: NodeRunId) ->
 def _on_early(context: Context, event: ExternalEvent) -> None:
     if wf_runs.find(context, event.id.wf_run_id) is not None:
         context.create(EXTERNAL_EVENTS, external_event_key(context.tenant, event.id), event)
+
+
+def record_expired(run: Run, event: ExternalEvent) -> None:
+    """Leaves a record without the content. It has a guid of its own, so that the event can be sent again."""
+    context, reason = run.context, f"{external_events.EXPIRED}; its id was {event.id.guid}"
+    record = ExternalEvent(id=event.id, created_at=event.created_at, claimed=True, dropped_reason=reason)
+    record.id.guid = context.new_id()
+    context.create(EXTERNAL_EVENTS, key := external_event_key(context.tenant, record.id), record)
+    if (oldest := memory.append(context, run.prefix + keys.PART_EXPIRED_EVENT, key)) is not None:
+        context.remove(EXTERNAL_EVENTS, oldest)
 
 
 def give_back(context: Context, id: ExternalEventId) -> None:

@@ -23,6 +23,7 @@ from konik.statemachine.storage.tables import (
 from konik.statemachine.timing import timers
 
 TOO_EARLY = "it was sent before the run started"
+EXPIRED = "it expired before the run received it"
 
 _SEQUENCE_BYTES = 20
 """The length of the key suffix that sorts unclaimed events by arrival (`Context.next_arrival`)."""

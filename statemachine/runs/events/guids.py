@@ -9,8 +9,9 @@ from konik.api.pb.external_event_pb2 import CorrelatedEvent
 from konik.api.pb.ids_pb2 import CorrelatedEventId
 from konik.api.pb.internal_pb2 import SentGuid
 from konik.api.pb.node_run_pb2 import NodeRun
-from konik.statemachine import messages
+from konik.statemachine import messages, version
 from konik.statemachine.context import Context
+from konik.statemachine.runs.events import memory
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import event_queue_key
 
@@ -34,10 +35,27 @@ def on_event_removed(context: Context, event: CorrelatedEvent) -> None:
 
 def on_node_run_deleted(context: Context, node_run: NodeRun) -> None:
     """Call it after the NodeRun has answered its offer."""
+    if node_run.external_event.sent_guid:
+        release(context, _reference(node_run))
+
+
+def on_node_run_dropped(context: Context, run: bytes, node_run: NodeRun) -> None:
+    """A run that drops its history takes over the references of the latest NodeRuns. `run` is its key prefix."""
+    if not version.REMEMBERED_EVENTS.is_active(context.txn):
+        on_node_run_deleted(context, node_run)
+    elif node_run.external_event.sent_guid:
+        if (oldest := memory.append(context, run + keys.PART_SENT_GUID, _reference(node_run))) is not None:
+            release(context, oldest)
+
+
+def _reference(node_run: NodeRun) -> bytes:
     waiting = node_run.external_event
-    if waiting.sent_guid:
-        id = CorrelatedEventId(key=waiting.correlation_key, external_event_def_id=waiting.external_event_def_id)
-        context.send(_on_release, SentGuid(id=id, guid=waiting.sent_guid))
+    id = CorrelatedEventId(key=waiting.correlation_key, external_event_def_id=waiting.external_event_def_id)
+    return SentGuid(id=id, guid=waiting.sent_guid).SerializeToString(deterministic=True)
+
+
+def release(context: Context, reference: bytes) -> None:
+    context.send(_on_release, SentGuid.FromString(reference))
 
 
 @messages.on("ReleaseEventGuid", SentGuid)

@@ -211,7 +211,7 @@ def _drop_node_run(run: Run, node_run: NodeRun) -> Iterator[None]:
     elif node_run.external_event.HasField("external_event_id"):
         event = tables.external_event_key(context.tenant, node_run.external_event.external_event_id)
         context.remove(tables.EXTERNAL_EVENTS, event)
-        guids.on_node_run_deleted(context, node_run)
+        guids.on_node_run_dropped(context, run.prefix, node_run)
     elif node_run.throw_event.HasField("workflow_event_id"):
         event = tables.workflow_event_key(context.tenant, node_run.throw_event.workflow_event_id)
         totals.on_event_dropped(run, event)
