@@ -43,7 +43,7 @@ class Incident:
     `runs` counts the runs, and `rescuable` those of them that have failed at a step that can be retried.
     `held_until` is when the oldest of them fails if nobody acts. It is None unless the state is "held".
     `is_business_error` means that the runs have "failed" as their workflow intends, so that nothing is broken.
-    `blocked_runs` has the next runs that wait for the locks of its ten oldest runs, unless the key is masked.
+    `blocked_runs` has the next runs that wait for the permits of its ten oldest runs, unless the key is masked.
     """
 
     id: str
@@ -114,15 +114,15 @@ async def list_incidents(client: ApiClient, workflow: "WorkflowFunction[..., Any
         raise _unknown(name)
     if is_incomplete:
         log.warning("The cluster is still adding the runs from before its upgrade, so some incidents may be missing.")
-    if any(each.state != "failed" for each in found) and (locks := await lock_waiters.contended_locks(client)):
-        found = [each if each.state == "failed" else await _with_blocked_runs(client, each, locks) for each in found]
+    if any(each.state != "failed" for each in found) and (limits := await lock_waiters.contended_limits(client)):
+        found = [each if each.state == "failed" else await _with_blocked_runs(client, each, limits) for each in found]
     return sorted(found, key=lambda each: (-each.runs, each.workflow, each.id))
 
 
-async def _with_blocked_runs(client: ApiClient, incident: Incident, locks: set[str]) -> Incident:
+async def _with_blocked_runs(client: ApiClient, incident: Incident, limits: set[str]) -> Incident:
     request = pb.ListIncidentRunsRequest(wf_spec_name=incident.workflow, id=incident.id, limit=_LOCK_HOLDERS_READ)
     oldest = await client.call("ListIncidentRuns", request, pb.IncidentRunList)
-    blocked = [id for each in oldest.results for id in await lock_waiters.behind(client, each.wf_run_id, locks)]
+    blocked = [id for each in oldest.results for id in await lock_waiters.behind(client, each.wf_run_id, limits)]
     return replace(incident, blocked_runs=tuple(dict.fromkeys(blocked)))
 
 

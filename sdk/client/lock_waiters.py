@@ -1,4 +1,4 @@
-"""Finds the runs that wait behind the locks of other runs. A key is in another home, so no query of a run has them."""
+"""Finds the runs that wait for the permits of other runs. A key is in another home, so no query of a run has them."""
 
 from collections.abc import AsyncIterator, Collection
 from contextlib import suppress
@@ -12,23 +12,23 @@ from konik.sdk.errors import NotFound, PermissionDenied, Unimplemented
 from konik.sdk.transport.interfaces import ApiClient
 
 
-async def contended_locks(client: ApiClient) -> set[str]:
-    """Returns the locks that have waiters, as far as the caller may read them."""
+async def contended_limits(client: ApiClient) -> set[str]:
+    """Returns the limits on concurrency that have waiters, as far as the caller may read them."""
     found = set[str]()
     with suppress(PermissionDenied, Unimplemented):
         async for page in pages(client, "ListLimits", pb.ListLimitsRequest(), pb.LimitList):
-            found |= {each.limit.name for each in page.results if each.waiters and each.limit.declared.concurrent == 1}
+            found |= {each.limit.name for each in page.results if each.waiters and each.limit.declared.concurrent}
     return found
 
 
-async def behind(client: ApiClient, id: WfRunId, locks: Collection[str]) -> list[str]:
-    """Returns the ids of the first runs that wait for one of these locks, held by the run or by one that awaits it."""
+async def behind(client: ApiClient, id: WfRunId, limits: Collection[str]) -> list[str]:
+    """Returns the ids of the first runs that wait for one of these limits, held by the run or by one that awaits it."""
     found = list[str]()
     with suppress(NotFound, PermissionDenied):
         async for holder in _with_awaiting_parents(client, id):
             claims = await client.call("ListClaims", pb.ListClaimsRequest(wf_run_id=holder), pb.ClaimList)
             for permit in (each for claim in claims.results for each in claim.permits):
-                if permit.is_granted and permit.limit.name in locks:
+                if permit.is_granted and permit.limit.name in limits:
                     key = await client.call("GetLimitKey", pb.GetLimitKeyRequest(id=permit.limit), pb.LimitKeyDetails)
                     found += (each for each in map(run_of, key.waiters) if each != run_of(permit))
     return found

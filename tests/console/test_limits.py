@@ -1,5 +1,7 @@
 """The pages of limits, and what a run says while it waits for one."""
 
+from datetime import timedelta
+
 import pytest
 from playwright.sync_api import expect
 
@@ -17,13 +19,22 @@ def sync(customer: str, priority: int = 0) -> None:
         done.wait(customer)
 
 
+ledger = Limit("ledger", concurrent=1)
+
+
+@workflow(hold_failures=timedelta(hours=1))
+def divide(parts: int) -> None:
+    with ledger("acme"):
+        done.wait(str(1 / parts))
+
+
 @task
 def unused() -> None: ...
 
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    with working(tmp_path_factory.mktemp("cluster"), 1, [sync], [unused]) as cluster:
+    with working(tmp_path_factory.mktemp("cluster"), 1, [sync, divide], [unused]) as cluster:
         yield cluster
 
 
@@ -61,3 +72,14 @@ def test_a_waiting_run_leads_to_its_key_where_an_operator_raises_the_limit(page,
     dialog.get_by_label("Strict").select_option("yes")
     dialog.get_by_role("button", name="Override", exact=True).click()
     expect(page.get_by_role("main")).to_contain_text("(strict)")
+
+
+@pytest.mark.thorough
+def test_an_incident_leads_to_the_waiters_for_its_lock(page, cluster):
+    with SyncClient(cluster.addresses) as client:
+        for parts in range(2):
+            client.start(divide.options(id=f"divide-{parts}"), parts)
+    page.goto("/#/incidents")
+    page.get_by_role("link", name="division by zero").click()
+    page.get_by_role("link", name="see who waits").click()
+    expect(page.get_by_role("region", name="Waiters").get_by_role("link")).to_have_text(["divide-1"])

@@ -33,7 +33,7 @@ MUTANTS = (
     Mutant(
         "locks: the parent of a held child returns its permits",
         IDLENESS,
-        "child.threads[0].is_idle",
+        "child.thread(each).is_idle",
         "False",
         TEST + "a_held_run_returns_its_permits_and_its_rescue_waits_for_them[child]",
     ),

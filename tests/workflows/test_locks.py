@@ -5,8 +5,10 @@ from contextlib import suppress
 from datetime import timedelta
 
 import pytest
+from rich.console import Console
 
 from konik.sdk import Event, KonikError, Limit, NotFound, first, interrupt, parallel, sleep, undo, wait_until, workflow
+from konik.sdk.cli.commands.incidents import _incident_table
 from tests.engine import permits
 from tests.workflows.test_limits import HOUR, SECOND, Desk, fail_on, go, guarded, lock, note, pair, poke
 
@@ -153,6 +155,92 @@ def test_held_code_keeps_a_lock_only_if_its_block_continues(inside, after, held)
     desk = Desk(flow)
     assert desk.start(flow, inside, after).is_held
     assert desk.api.limit(lock).held == held
+
+
+@cases("shape", "plain", "branches", "child")
+@cases("ends_first", False, True)
+def test_a_body_that_a_held_handler_pauses_returns_its_permits_once_its_step_is_over(shape, ends_first):
+    def work() -> None:
+        sleep(SECOND)
+        note("done")
+
+    def body() -> None:
+        with pair:
+            if shape == "plain":
+                work()
+            else:
+                for _ in parallel(range(2)):
+                    work()
+
+    paused = work if shape == "child" else body
+
+    @workflow(hold_failures=HOUR)
+    def handles(name: str) -> None:
+        @interrupt(poke)
+        def on_poke(text: str) -> None:
+            sleep(SECOND * 2 * ends_first)
+            note(text)
+
+        paused()
+
+    @workflow
+    def parent(name: str) -> None:
+        with pair:
+            handles.options(id="c")(name)
+
+    desk = failing(flow := parent if shape == "child" else handles)
+    (run,) = desk.begin(flow, "a")
+    desk.interrupt("a_c" if shape == "child" else run, poke, "fails")
+    assert desk.api.limit(pair).held == 1
+    desk.skip(2 * SECOND)
+    assert desk.api.limit(pair).held == 0
+    desk.api.set_limit(pair, concurrent=0)
+    rescue(desk)
+    assert "done" not in desk.texts
+    desk.api.set_limit(pair, reset=True)
+    assert run.status == "COMPLETED"
+
+
+@cases("pauses", True, False)
+def test_a_handler_of_a_held_child_waits_for_the_returned_permit(pauses):
+    @workflow(hold_failures=HOUR)
+    def handles() -> None:
+        @interrupt(poke, pauses=pauses)
+        def on_poke(text: str) -> None:
+            note(text)
+
+        note("fails")
+
+    @workflow
+    def between() -> None:
+        handles.options(id="c")()
+
+    @workflow
+    def flow(name: str) -> None:
+        with pair:
+            between.options(id="b")()
+
+    desk = failing(flow)
+    desk.begin(flow, "a")
+    desk.api.set_limit(pair, concurrent=0)
+    desk.interrupt("a_b_c", poke, "handled")
+    assert desk.texts == ["fails"]
+    desk.api.set_limit(pair, reset=True)
+    assert (desk.texts, desk.api.limit(pair).held) == (["fails", "handled"], 0)
+
+
+def test_a_permit_that_is_kept_with_a_lock_is_reported(caplog, capsys):
+    @workflow(hold_failures=HOUR)
+    def flow(name: str) -> None:
+        with inner, lock(name), pair:
+            note("fails")
+
+    desk = failing(flow)
+    (warning,) = (each for each in caplog.messages if "a held failure" in each)
+    assert "keeps the limit inner with the lock lock" in warning
+    desk.begin(flow, *"abcdef")
+    Console(width=300).print(_incident_table(desk.incidents()))
+    assert "waiting for its permits: c, d, e and more" in capsys.readouterr().out
 
 
 # Repairs after a lock was released

@@ -313,7 +313,7 @@ def _incident_table(found: list[Incident]) -> RenderableType:
             state.append(f" until\n{_moment(each.held_until)}")
         error = each.error
         if blocked := each.blocked_runs:
-            error += f"\nwaiting for its locks: {', '.join(blocked[:3])}{' and more' if blocked[3:] else ''}"
+            error += f"\nwaiting for its permits: {', '.join(blocked[:3])}{' and more' if blocked[3:] else ''}"
         texts = map(Text, (each.workflow, f"{each.step} ({each.place})" if each.place else each.step, error))
         table.add_row(each.id, f"{each.runs:,}", state, *texts, _moment(each.first_time))
     return table

@@ -31,6 +31,22 @@ async def require_no_cycle(client: ApiClient, new: Sequence[PutWfSpecRequest]) -
 
 
 def warnings(new: Sequence[PutWfSpecRequest], settings: Mapping[str, LimitSettings]) -> list[str]:
+    return [*_shared_blocks(new, settings), *_kept_with_locks(new, settings)]
+
+
+def _kept_with_locks(new: Sequence[PutWfSpecRequest], settings: Mapping[str, LimitSettings]) -> Iterator[str]:
+    """A held run cannot return a permit from before its lock, because waiting for it again could deadlock."""
+    holding = (each for each in new if each.retention_policy.seconds_holding_failures)
+    for spec, node in ((each, step) for each in holding for step in nodes_of(each)):
+        for shared, lock in combinations(sorted(_names(node.acquire.permits)), 2):
+            if settings[shared].concurrent > settings[lock].concurrent == 1:
+                yield (
+                    f"a held failure keeps the limit {shared} with the lock {lock} {_place(spec.name, node)}, so a few "
+                    f"failures can block all its users. Give {shared} a `with` of its own inside that of {lock}"
+                )
+
+
+def _shared_blocks(new: Sequence[PutWfSpecRequest], settings: Mapping[str, LimitSettings]) -> list[str]:
     """Finds blocks that many keys share, and that stay open while they wait for one of those keys."""
     awaited, found = _awaited({each.name: [each] for each in new}, _keyed_names), dict[tuple[str, str], str]()
     for spec, node in ((each, step) for each in new for step in nodes_of(each)):

@@ -77,6 +77,8 @@ def wake(run: Run, number: int) -> None:
             agenda.extendleft(reversed([each for each in following if each not in agenda]))
         else:
             backlog.defer(run, number)
+    if run.plan.entrypoint.interrupts and run.threads[0].is_idle:
+        idleness.review_parent(run)
     if run.plan.has_conditions:
         stalls.watch(run)
     if run.plan.has_limits:
@@ -87,6 +89,8 @@ def wake(run: Run, number: int) -> None:
 def _turn(run: Run, number: int) -> list[int]:
     """Gives one thread its turn. Returns the threads to move next, in order."""
     turn = ThreadTurn(run, run.thread(number))
+    if turn.thread.is_idle and turn.thread.status not in TERMINAL:
+        idleness.review(node_type.current_node(run, turn.thread))
     return _run_from(states.of_woken(turn), turn)
 
 
@@ -143,6 +147,8 @@ def _waits_for_handlers(turn: ThreadTurn) -> bool:
     holds.on_held(at := node_type.current_node(turn.run, turn.thread))
     holds.pass_abort_on(at)
     blocks.on_interrupted(at)
+    if idleness.awaits_held_handler(at):
+        idleness.review(at)
     return not abort.is_held_up(at)
 
 

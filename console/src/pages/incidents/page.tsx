@@ -14,6 +14,7 @@ import { link } from "../../routes";
 import { Jobs, useJobs } from "../jobs";
 import { Choice } from "../runs/filters";
 import { Actions } from "./actions";
+import { KeptPermits } from "./permits";
 import { Repairs } from "./repairs";
 
 const INCIDENTS_MAX = 1000;
@@ -230,7 +231,10 @@ function Members({ of }: { of: Incident }) {
                 <td>
                   <RunLink id={wfRunId} inputs={inputs} />
                 </td>
-                <td>{error}</td>
+                <td>
+                  {error}
+                  {(of.state === "HELD" || of.state === "STUCK") && <KeptPermits by={wfRunId!} />}
+                </td>
                 <td>
                   <Time of={time} />
                 </td>

@@ -2,19 +2,19 @@
 
 A thread that holds a failure keeps its locks (`locks.py`). It also keeps the permits outside them, because waiting for
 those again could deadlock. Without a lock it is *idle*, and has no permits. So is a thread without a lock that waits
-only for idle branches, or for an idle child workflow.
+only for idle branches, or for an idle child workflow, or whose step is over while a held handler pauses it.
 """
 
 from konik.api.pb.wf_run_pb2 import CHILD
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python.live import threads
+from konik.statemachine.engines.python.live import threads, wakeups
 from konik.statemachine.engines.python.live.control import interrupts, locks
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.incidents import steps
-from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.node_type import At, current_node
 from konik.statemachine.runs.permits import claims
-from konik.statemachine.runs.wf_runs import TERMINAL
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
 
 
 def review(at: At) -> None:
@@ -26,8 +26,10 @@ def review(at: At) -> None:
     lineage = [at, *locks.ancestors(at.run, at.thread)]
     for depth, each in enumerate(lineage):
         run, thread = each.run, each.thread
-        is_idle = is_stopped(each) and not _keep_only_locks(each)
-        is_idle = is_idle and any(above.plan.node.blocks for above in lineage[depth + 1 :])
+        is_enclosed = any(above.plan.node.blocks for above in lineage[depth + 1 :])
+        if (is_enclosed or run.plan.has_blocks) and thread.number in interrupts.holding(run) and is_stopped(each):
+            wakeups.wake_all(run, wakeups.INTERRUPTED)
+        is_idle = is_stopped(each) and not _keep_only_locks(each) and is_enclosed
         if is_idle == thread.is_idle:
             return
         thread.is_idle = is_idle
@@ -41,17 +43,37 @@ def review(at: At) -> None:
             run.save_node_run(group)
 
 
+def review_parent(run: Run) -> None:
+    """Call it when a handler may have started or ended in a run whose body is idle."""
+    if (parent := next(locks.ancestors(run, run.threads[0]), None)) is not None:
+        review(parent)
+
+
 def is_stopped(at: At) -> bool:
-    """Returns whether the thread holds a failure, or waits only for idle threads."""
+    """Returns whether the thread holds a failure, or waits only for idle threads or for a held handler."""
     node_run = at.node_run
     if node_run.status in TERMINAL:
         return steps.is_held(node_run)
+    if awaits_held_handler(at):
+        return True
     if node_run.wait_for_child_wf.HasField("child_wf_run_id"):
         child = wf_runs.find(at.run.context, node_run.wait_for_child_wf.child_wf_run_id)
-        return child is not None and child.threads[0].is_idle and not interrupts.handlers(child)
+        return child is not None and all(child.thread(each).is_idle for each in (0, *interrupts.handlers(child)))
     group = node_run.start_multiple_threads.group
     will_start_member = group.started < group.count and group.idle < group.limit
     return 0 < group.idle == group.started - group.completed and not (will_start_member or group.stopping)
+
+
+def awaits_held_handler(at: At) -> bool:
+    """Returns whether the step is over, and a held handler pauses its thread. An open step still uses its permits."""
+    run, node_run = at.run, at.node_run
+    has_children = at.plan.kind in ("start_multiple_threads", "wait_for_child_wf")
+    # An ACQUIRE would ask again before the threads above it, and the children of a cancelled step still run.
+    if not node_run.turn or at.plan.kind == "acquire" or (has_children and node_run.HasField("cancellation")):
+        return False
+    handlers = (current_node(run, run.thread(each)) for each in interrupts.holding(run))
+    is_paused = wakeups.contains(run, wakeups.INTERRUPTED, at.thread.number)
+    return is_paused and version.KEPT_LOCKS.is_active(run.context.txn) and any(map(is_stopped, handlers))
 
 
 def _keep_only_locks(at: At) -> bool:

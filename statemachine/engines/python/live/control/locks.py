@@ -41,12 +41,14 @@ def claimed(run: Run, thread: ThreadRun) -> list[Permit]:
 
 
 def ancestors(run: Run, thread: ThreadRun) -> Iterator[At]:
-    """Yields the steps that wait for the thread, innermost first. Nothing waits for a handler."""
+    """Yields the steps that wait for the thread, innermost first. For a handler, those that wait for its run."""
     while True:
         above = None
         if thread.type == CHILD:
             above = current_node(run, run.thread(thread.parent_thread_id))
-        elif thread.number == 0 and wf_runs.awaiting_parent(run) is not None:
+        elif thread.number and not version.KEPT_LOCKS.is_active(run.context.txn):
+            return
+        elif wf_runs.awaiting_parent(run) is not None:
             above = at_node(run.context, run.wf_run.parent_trigger.waiting_node_run)
         if above is None or above.run.plan.semantics is not run.plan.semantics:
             return
