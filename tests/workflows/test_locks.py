@@ -557,3 +557,30 @@ def test_branches_that_hold_all_permits_and_wait_for_another_branch_are_stuck():
     desk = Desk(flow)
     desk.start(flow)
     assert ["holds pair" in each.error for each in desk.incidents()] == [True]
+
+
+@thorough
+def test_a_handler_that_needs_the_lock_of_a_body_that_stays_paused_is_stuck():
+    @workflow
+    def flow(name: str) -> None:
+        is_paid = False
+
+        @interrupt(stop)
+        def on_stop(text: str) -> None:
+            wait_until(lambda: is_paid)
+
+        @interrupt(poke, pauses=False)
+        def on_poke(text: str) -> None:
+            nonlocal is_paid
+            with lock:
+                is_paid = True
+
+        for _ in parallel([1]):
+            with lock:
+                go.wait(name)
+
+    desk = Desk(flow)
+    (run,) = desk.begin(flow, "a")
+    desk.interrupt(run, stop, "")
+    desk.interrupt(run, poke, "")
+    assert ["holds lock" in each.error for each in desk.incidents()] == [True]

@@ -62,7 +62,7 @@ def _on_review(context: Context, review: Turn) -> None:
     wakeups.remove(run, wakeups.IN_REVIEW, 0)
     waiting = _waiting(run) if _may_be_stuck(run) else []
     conditions = [each for each in waiting if each.plan.kind == "wait_for_condition"]
-    taken = _taken_limits(waiting)
+    taken = _taken_limits(waiting, _paused(run, waiting))
     if conditions and taken is not None and (reason := _reason(run, waiting, taken)):
         membership.on_stall(run, conditions[0].node_run, reason)
     else:
@@ -111,12 +111,22 @@ def _awaited(at: At) -> list[Permit]:
     return [each for each in asked if not each.is_granted]
 
 
-def _taken_limits(waiting: list[At]) -> set[str] | None:
+def _paused(run: Run, waiting: list[At]) -> list[At]:
+    """Returns the body and its branches if a handler pauses them. They cannot return their permits meanwhile."""
+    if not interrupts.holding(run) or not any(map(_awaited, waiting)):
+        return []
+    live = run.prefix + wakeups.LIVE
+    found = islice(run.context.txn.scan(live, keys.after(live)), limits.THREADS_REVIEWED_MAX)
+    numbers = {0, *(keys.last_number(key) for key, _ in found)} - {at.thread.number for at in waiting if at.run is run}
+    return [current_node(run, run.thread(number)) for number in sorted(numbers)]
+
+
+def _taken_limits(waiting: list[At], paused: list[At]) -> set[str] | None:
     """Returns the awaited limits of which these threads hold all permits, or None if a thread waits only for others.
 
     The override of a key is stored in another home, and is not considered.
     """
-    granted = (each.limit for at in waiting for each in locks.claimed(at.run, at.thread) if each.is_granted)
+    granted = (each.limit for at in waiting + paused for each in locks.claimed(at.run, at.thread) if each.is_granted)
     held, taken = Counter((each.name, each.key) for each in granted), set[str]()
     for at in waiting:
         wanted = [each.limit for each in _awaited(at)]
