@@ -411,7 +411,7 @@ class Client(Connection):
         raises ResourceExhausted if the key's queue is full.
 
         A further call with the same key and `id` does nothing, for as long as the event waits or the run that has taken
-        it keeps that step. Pass the id of a webhook that may be repeated.
+        it keeps that step or its id. Pass the id of a webhook that may be repeated.
         """
         require_event(event)
         value = await owners.for_key(
