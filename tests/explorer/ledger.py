@@ -106,6 +106,8 @@ class Step(NamedTuple):
     was_held: bool = False
     held_until_ms: int | None = None
     """Set while its failure is held."""
+    awaits_turn: bool = False
+    """Its outcome has arrived, and its thread may not move yet."""
 
     @property
     def id(self):
@@ -469,5 +471,6 @@ class _Reader:
                         work,
                         node.HasField("hold"),
                         node.hold.until.ToMilliseconds() if node.HasField("hold") and not node.hold.outcome else None,
+                        bool(node.turn),
                     )
                 )

@@ -10,6 +10,10 @@ SCRIPTS = {
         "[Start(), Pause(), Send('queued'), Time(), Abort(), Rewind(0, False)]"
     ),
     "timeout-after-a-swallowed-abort": "[Swallow([Wait('b')]), Wait(has_timeout=True)], [Start(), Abort(), Time()]",
+    "step-that-ends-during-a-held-handler": (
+        "[OnInterrupt('waits_and_raises'), Pooled([Wait('queued')])], "
+        "[Start(), Interrupt('waits_and_raises'), Send('queued'), Send('reply')], Holding"
+    ),
     "rewound-child": (
         "[Repairable(), NamedChild([Task()]), Wait()], [Start(), Succeed(0), Rewind(0, False), Succeed(0), Send('a')]"
     ),

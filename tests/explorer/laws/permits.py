@@ -54,8 +54,13 @@ def no_grant_beyond_the_limit(t):
 
 @rule
 def work_has_its_permit(t):
+    """Once a handler is held, a step that is over keeps only its lock."""
+    # Code that has failed has no site, so its thread must do.
+    held = (each for each in t.after.steps if each.was_held and t.after.handlers)
+    has_held_handler = any(each.is_in_handler or (each.site is None and each.thread[1]) for each in held)
     for limit in t.after.program.limits:
-        if len(_inside(limit, _working(t.after))) > t.cluster.limit(limit).key.holders:
+        steps = [each for each in _working(t.after) if limit == "lock" or not (has_held_handler and each.awaits_turn)]
+        if len(_inside(limit, steps)) > t.cluster.limit(limit).key.holders:
             yield f"a step is open inside a block that does not hold {limit}"
 
 
