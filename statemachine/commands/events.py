@@ -134,11 +134,18 @@ def _remembering_run(context: Context, id: ExternalEventId) -> Run | None:
     return run if run is not None and run.plan.semantics.holds_events else None
 
 
+def _digest(context: Context, event_def: ExternalEventDef, guid: str, content: VariableValue) -> bytes:
+    """Equal `Stored` or `Sealed` values have different envelopes, so the id alone decides for them."""
+    raw = content.SerializeToString(deterministic=True)
+    has_envelope = b"$stored" in raw or b"$sealed" in raw
+    return memory.digest(event_def.id.name, guid, b"" if has_envelope else content_digest(context, event_def, content))
+
+
 def _remember(context: Context, event_def: ExternalEventDef, event: ExternalEvent) -> None:
     """Raises ALREADY_EXISTS if the run remembers an event with this id and this content."""
     if (run := _remembering_run(context, event.id)) is None:
         return
-    digest = memory.digest(event.id, content_digest(context, event_def, event.content))
+    digest = _digest(context, event_def, event.id.guid, event.content)
     if digest in (received := memory.received(context, run.prefix)):
         raise already_exists(
             f"WfRun {keys.wf_run_text(event.id.wf_run_id)} has already received {event_def.id.name} with the id "
@@ -185,7 +192,7 @@ def _forget(run: Run, event: ExternalEvent) -> None:
     """Lets the sender of an expired event send it again."""
     context, name = run.context, event.id.external_event_def_id.name
     if (event_def := context.load(EXTERNAL_EVENT_DEFS, external_event_def_key(context.tenant, name))) is not None:
-        digest = memory.digest(event.id, content_digest(context, event_def, event.content))
+        digest = _digest(context, event_def, event.id.guid, event.content)
         memory.set_received(context, run.prefix, memory.received(context, run.prefix).replace(digest, b""))
 
 
@@ -252,9 +259,8 @@ def repeats_start_event(run: Run, request: RunWfRequest) -> bool:
     if not request.HasField("event_guid") or not (received := memory.received(run.context, run.prefix)):
         return False
     event_def = _require_def(run.context, request.event_def_id.name)
-    content = content_digest(run.context, event_def, _content(run.context, event_def, request.event_content))
-    id = ExternalEventId(external_event_def_id=request.event_def_id, guid=request.event_guid)
-    return memory.digest(id, content) in received
+    content = _content(run.context, event_def, request.event_content)
+    return _digest(run.context, event_def, request.event_guid, content) in received
 
 
 def _delivered_start_event(run: Run, request: RunWfRequest) -> ExternalEvent | None:

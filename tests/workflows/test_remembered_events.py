@@ -5,8 +5,9 @@ from datetime import timedelta
 import pytest
 
 from konik.api.pb.queries_pb2 import ExternalEventList, ListExternalEventsRequest
-from konik.sdk import AlreadyExists, Event, Request, interrupt, restart, sleep, workflow
+from konik.sdk import AlreadyExists, Event, Request, configure_values, interrupt, restart, sleep, workflow
 from konik.statemachine import limits
+from tests.workflows.envelopes.clinic import KEY, Secret
 from tests.workflows.test_limits import HOUR, Desk, go, note
 
 offer, ask = Event("offer", str, queue=10, expires=HOUR), Request("ask", str, str)
@@ -47,6 +48,22 @@ def test_the_latest_ids_of_start_events_are_recognised(flow):
         start(desk, flow, text, text)
     start(desk, flow, "other content", "3")
     assert desk.texts == [*"123451", "other content"]
+
+
+def test_a_sealed_event_is_recognised_by_its_id_alone(request):
+    configure_values(keys={"one": KEY})
+    request.addfinalizer(configure_values)
+    sealed = Event("sealed", Secret)
+
+    @workflow
+    def flow(name: str) -> None:
+        sealed.wait(name)
+        note(name)
+
+    desk = Desk(flow)
+    for text in "121":
+        start(desk, flow, text, text, sealed)
+    assert desk.texts == ["a", "a"]
 
 
 def test_a_key_knows_the_ids_of_the_latest_dropped_steps_until_the_run_is_deleted():

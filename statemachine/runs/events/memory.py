@@ -3,7 +3,6 @@
 from hashlib import blake2b
 from typing import Final
 
-from konik.api.pb.ids_pb2 import ExternalEventId
 from konik.statemachine import limits
 from konik.statemachine.context import Context
 from konik.statemachine.storage import keys
@@ -12,8 +11,8 @@ _DIGEST_BYTES: Final = 8
 _LAST_NUMBER: Final = 2**62
 
 
-def digest(id: ExternalEventId, content_digest: bytes) -> bytes:
-    named = keys.rare_text(id.external_event_def_id.name) + keys.rare_text(id.guid)
+def digest(name: str, guid: str, content_digest: bytes) -> bytes:
+    named = keys.rare_text(name) + keys.rare_text(guid)
     return blake2b(named + content_digest, digest_size=_DIGEST_BYTES).digest()
 
 
