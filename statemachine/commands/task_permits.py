@@ -18,7 +18,7 @@ from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.permits import requests
-from konik.statemachine.runs.tasks import blocks, task_runs
+from konik.statemachine.runs.tasks import attempts, blocks, task_runs
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.storage.tables import LIMIT_DEFS, limit_def_key
 
@@ -66,6 +66,8 @@ def release_task_permit(context: Context, request: ReleaseTaskPermitRequest) -> 
         blocks.record_number(task, request.id.number)
         closed_ms = min(request.closes_for_ms, limits.RETRY_AFTER_MS_MAX)
         blocks.leave(task, request.id.number, closed_ms and min(context.now_ms + closed_ms, limits.TIME_MS_MAX))
+        if task.has_postponed_end and not blocks.occupies_slot(task):
+            attempts.end_postponed(task)
     return Empty()
 
 

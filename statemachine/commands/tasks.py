@@ -29,7 +29,6 @@ from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
-from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.tasks import attempts, closures, completion, history, revisions, task_runs
 from konik.statemachine.runs.tasks.task_runs import FINAL, OPEN, Task
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
@@ -70,9 +69,13 @@ def report_task(context: Context, request: ReportTaskRun) -> Empty:
         _on_returned(task, request.attempt_number)
         return Empty()
     status = _status(request)
-    if task.is_running(request.attempt_number):
+    if not task.is_running(request.attempt_number):
+        return Empty()
+    if task.has_postponed_end:
+        attempts.end_postponed(task)
+    else:
         status = _record(task, request, status)
-        _finish(task, status, _ended_ms(context, request), _back_off(task, request, status))
+        attempts.end(task, status, _ended_ms(context, request), _back_off(task, request, status))
     return Empty()
 
 
@@ -84,7 +87,8 @@ def complete_task(context: Context, request: CompleteTaskRequest) -> Empty:
     if task is None or (attempt := completion.attempt_of(task, request.signature)) is None:
         raise not_found("no task has this token: it is wrong or from another tenant, or the task's run was deleted")
     status = _status(report)
-    if task.task_run.status not in OPEN:
+    # A technical error leaves the call open for a result.
+    if task.task_run.status not in OPEN or (task.has_postponed_end and _outcome(task) != TASK_FAILED):
         _require_repeat(task, report, status)
         return Empty()
     if status == TASK_FAILED and completion.is_counted(task, attempt, report.error):
@@ -92,8 +96,12 @@ def complete_task(context: Context, request: CompleteTaskRequest) -> Empty:
     completion.take_over(task)
     if _record(task, report, status) != status:
         raise invalid(f"the task {task.task_def} cannot take this result: {task.attempt.error.message}")
-    _finish(task, status, context.now_ms, _back_off(task, report, status))
+    completion.finish(task, status, _back_off(task, report, status))
     return Empty()
+
+
+def _outcome(task: Task) -> TaskStatus:
+    return task.attempt.postponed_end.status if task.has_postponed_end else task.attempt.status
 
 
 def _require_repeat(task: Task, report: ReportTaskRun, status: TaskStatus) -> None:
@@ -103,7 +111,7 @@ def _require_repeat(task: Task, report: ReportTaskRun, status: TaskStatus) -> No
         how = "was cancelled" if task.task_run.cancelled else f"has finished with {TaskStatus.Name(stored.status)}"
         raise failed_precondition(f"the task {task.task_def} {how}, so it takes no result")
     again = Task(task.context, task.key, copy.deepcopy(task.task_run))
-    if _record(again, report, status) != stored.status or again.attempt != stored:
+    if _record(again, report, status) != _outcome(task) or again.attempt != stored:
         raise failed_precondition(f"the task {task.task_def} has already been completed with another result")
 
 
@@ -224,21 +232,13 @@ def _unusable(attempt: TaskAttempt, type: LHErrorType, message: str) -> TaskStat
     return TASK_OUTPUT_SERDE_ERROR
 
 
-def _finish(task: Task, status: TaskStatus, ended_ms: int, delay_ms: int | None = None) -> None:
-    attempts.end(task, status, ended_ms, delay_ms)
-    task.save()
-    source = task.task_run.source
-    if task.task_run.status not in OPEN and source.HasField("task_node"):
-        wf_runs.wake_thread(task.context, source.task_node.node_run_id)
-
-
 @timers.on("task_timeout", wf_run_of=lambda attempt: attempt.task_run_id.wf_run_id)
 def _on_timeout(context: Context, subject: AttemptRef, created_ms: int) -> None:
     task = task_runs.find(context, subject.task_run_id)
     if task is None or milliseconds(task.task_run.scheduled_at) != created_ms:
         return
     if task.is_running(subject.attempt_number) and task.is_timed_out_at(context.now_ms):
-        _finish(task, TASK_TIMEOUT, context.now_ms)
+        attempts.end(task, TASK_TIMEOUT, context.now_ms)
 
 
 @timers.on("task_retry", wf_run_of=attrgetter("wf_run_id"))

@@ -22,8 +22,8 @@ MUTANTS = (
     Mutant(
         "a report reaches only the attempt that it answers",
         "konik.statemachine.commands.tasks",
-        "if task.is_running(request.attempt_number):\n        status = _record",
-        "if task.is_running(task.number):\n        status = _record",
+        "if not task.is_running(request.attempt_number):",
+        "if not task.is_running(task.number):",
         SCRIPT + "[late-report]",
     ),
     Mutant(

@@ -35,7 +35,7 @@ from konik.api.pb.internal_pb2 import Timer
 from konik.statemachine import limits, version
 from konik.statemachine.entry import Cancellation
 from konik.statemachine.metrics import counters
-from konik.statemachine.runs import failures
+from konik.statemachine.runs import failures, wf_runs
 from konik.statemachine.runs.tasks import block_claims, holds, queue, task_runs
 from konik.statemachine.runs.tasks.task_runs import FINAL, OPEN, RETRIED, Task
 from konik.statemachine.storage import keys
@@ -74,8 +74,13 @@ def schedule_unless_held(task: Task, *, first: bool = False, pending_ms: int = 0
 def end(task: Task, status: TaskStatus, ended_ms: int, delay_ms: int | None = None) -> None:
     """Ends the running attempt, and schedules a retry if the status allows one and attempts are left.
 
-    With `delay_ms`, the next attempt follows after that time, and does not use up a retry.
+    With `delay_ms`, the next attempt follows after that time, and does not use up a retry. An attempt that already has
+    a result from outside ends as that result says.
     """
+    if task.has_postponed_end:
+        postponed = task.attempt.postponed_end
+        status, delay_ms = postponed.status, postponed.delay_ms if postponed.HasField("delay_ms") else None
+        task.attempt.ClearField("postponed_end")
     task.stop_timeout()
     task.release_permits()
     set_timestamp(task.attempt.end_time, ended_ms)
@@ -92,6 +97,15 @@ def end(task: Task, status: TaskStatus, ended_ms: int, delay_ms: int | None = No
         _count(task, of_task_run, task.task_run.scheduled_at)
     if task.number:
         task_runs.review_incident(task.context, task.task_run.id)
+    task.save()
+    source = task.task_run.source
+    if task.task_run.status not in OPEN and source.HasField("task_node"):
+        wf_runs.wake_thread(task.context, source.task_node.node_run_id)
+
+
+def end_postponed(task: Task) -> None:
+    """Ends the running attempt with the result that it has from outside."""
+    end(task, task.attempt.postponed_end.status, task.context.now_ms)
 
 
 def _may_retry(task: Task) -> bool:
@@ -115,6 +129,9 @@ def replace_lost(task: Task, message: str) -> None:
     `total_attempts` grows by one, so this does not use up a retry. The new attempt has a new number, so a late report
     of the old one is ignored. It keeps the permits, except under a strict rate.
     """
+    if task.has_postponed_end:
+        end_postponed(task)
+        return
     task.stop_timeout()
     if task.task_run.cancelled:
         task.drop()

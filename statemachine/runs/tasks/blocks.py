@@ -68,6 +68,12 @@ def outer_limits(task: Task, wanted: LimitId, within: Iterable[int]) -> list[str
     return [each for each in sorted({each.name for each in held} - {name}) if _counts_holders(context, each)]
 
 
+def occupies_slot(task: Task) -> bool:
+    """Returns whether the running attempt counts against the `concurrent` of a limit, for its call or for a block."""
+    held = (*task.task_run.permits, *_permits(task, task.attempt.blocks.held))
+    return any(_counts_holders(task.context, each.limit.name) for each in held)
+
+
 def _counts_holders(context: Context, name: str) -> bool:
     return limit_keys.settings_of(context, LimitKey(id=LimitId(name=name))).HasField("concurrent")
 

@@ -2,12 +2,15 @@
 
 Such an attempt stays RUNNING and keeps its permits, but has a deadline of its own. Any attempt's token can finish the
 TaskRun, because a service that ignores a repeated request keeps the first one. But each attempt fails only once.
+
+A result can come while the function still runs under a lock. It is stored at once, but the attempt ends only when the
+function has left the lock, has returned or has timed out.
 """
 
-from konik.api.pb.enums_pb2 import TASK_RUNNING
-from konik.api.pb.task_run_pb2 import LHTaskError
+from konik.api.pb.enums_pb2 import TASK_RUNNING, TaskStatus
+from konik.api.pb.task_run_pb2 import LHTaskError, PostponedEnd
 from konik.statemachine import limits, signatures, version
-from konik.statemachine.runs.tasks import attempts, queue
+from konik.statemachine.runs.tasks import attempts, blocks, queue
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.storage.encoding import set_timestamp
 
@@ -15,6 +18,9 @@ from konik.statemachine.storage.encoding import set_timestamp
 def await_completion(task: Task, timeout_ms: int) -> None:
     """Frees the running attempt from its worker. A repeated report does not move the deadline."""
     if task.awaits_completion:
+        return
+    if task.has_postponed_end:
+        attempts.end_postponed(task)
         return
     if task.task_run.cancelled:
         attempts.abandon(task)
@@ -59,3 +65,13 @@ def take_over(task: Task) -> None:
         if not attempt.HasField("schedule_time"):
             attempt.schedule_time.CopyFrom(attempt.start_time)
     attempt.is_completed_from_outside = True
+
+
+def finish(task: Task, status: TaskStatus, delay_ms: int | None) -> None:
+    """Ends the attempt whose result from outside is stored, or postpones that."""
+    has_worker = task.task_run.status == TASK_RUNNING and not task.awaits_completion
+    task.attempt.postponed_end.CopyFrom(PostponedEnd(status=status, delay_ms=delay_ms))
+    if has_worker and version.POSTPONED_ENDS.is_active(task.context.txn) and blocks.occupies_slot(task):
+        task.save()
+    else:
+        attempts.end_postponed(task)

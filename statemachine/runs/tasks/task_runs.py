@@ -107,6 +107,11 @@ class Task:
         return self.task_run.status == TASK_RUNNING and self.attempt.HasField("completion_deadline")
 
     @property
+    def has_postponed_end(self) -> bool:
+        """Whether the latest attempt is running, although it has a result from outside. See `completion.py`."""
+        return self.attempt.HasField("postponed_end")
+
+    @property
     def node_run_id(self) -> NodeRunId:
         """The NodeRun of its step, or of its form."""
         source = self.task_run.source
