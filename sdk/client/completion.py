@@ -15,7 +15,7 @@ from konik.sdk.language import reports
 from konik.sdk.language.completion import CompleteLater, parse_token, traits_of
 from konik.sdk.values import losses
 from konik.sdk.values.codec.messages import document_of
-from konik.sdk.values.conversion import from_value
+from konik.sdk.values.conversion import from_value, with_classes
 from konik.sdk.values.envelopes import envelopes_in, opened
 from konik.sdk.values.schema import holds_envelope
 
@@ -64,7 +64,7 @@ def request(token: str, result: object, task: "Task[Any] | None") -> CompleteTas
             "the token as task=, so that the result is not sent as plain data"
         )
     else:
-        report = reports.success(result, declared)
+        report = reports.success(with_classes(result) if task is None else result, declared)
         if task is not None:
             losses.report(result, declared, f"the result of the task {task.name}")
             try:

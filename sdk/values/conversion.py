@@ -1,5 +1,6 @@
 """Converts Python values to VariableValues and back. docs/values.md specifies the format."""
 
+from dataclasses import replace
 from typing import Any, TypeVar, overload
 
 from konik.api.pb.values_pb2 import VariableValue
@@ -7,7 +8,10 @@ from konik.sdk.errors import ValueConversionError
 from konik.sdk.values import transfers
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.messages import document_of, message_of
-from konik.sdk.values.codec.shape import Dialect
+from konik.sdk.values.codec.shape import Dialect, Document
+from konik.sdk.values.codec.tags import Tagged
+from konik.sdk.values.narrowing import class_of, is_plain_dict
+from konik.sdk.values.records import is_record
 
 T = TypeVar("T")
 
@@ -21,6 +25,25 @@ def to_value(value: object, declared: Any = object) -> VariableValue:
     Raises ValueConversionError for a value that has no VariableValue.
     """
     return value if isinstance(value, VariableValue) else _encode(value, declared, Dialect.VARIABLE)
+
+
+def with_classes(value: object) -> VariableValue:
+    """Like `to_value`, if the declared type is unknown. It may be a union or a base class, so records get a tag."""
+    message = to_value(value)
+    if message is value or message.WhichOneof("value") not in ("json_obj", "json_arr"):
+        return message
+    return message_of(_labelled(value, document_of(message, with_tags=True)), is_in_struct=False)
+
+
+def _labelled(value: Any, document: Document) -> Document:
+    """The fields of a record need no tags, because their types are declared."""
+    if isinstance(document, Tagged):
+        return replace(document, document=_labelled(value, document.document))
+    if is_record(kind := class_of(value)):
+        return Tagged(document, "member", [kind.__name__, 0])
+    if kind is dict and is_plain_dict(document):
+        return dict(zip(document, map(_labelled, value.values(), document.values()), strict=True))
+    return list(map(_labelled, value, document)) if kind in (list, tuple) else document
 
 
 def within_struct(value: object) -> VariableValue:

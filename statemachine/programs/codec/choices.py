@@ -168,8 +168,11 @@ class UnionType(WireType):
 
     def _read_member(self, tag: Tagged, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         meter.spend(len(self.members))
-        if tag.detail not in self._labels:  # A class that was renamed is found by its fields, as without a tag.
-            return self.read_other(tag, meter, dialect, tolerance)
+        if tag.detail not in self._labels:
+            records = (each for each in self.members if isinstance(each, RecordType))
+            base = next((each for each in records if each.labelled_subclass(tag.detail, meter)), None)
+            # A class that was renamed is found by its fields, as without a tag.
+            return (base or self).read_other(tag, meter, dialect, tolerance)
         member = self.members[self._labels.index(tag.detail)]
         # An opaque value keeps the tag, because nothing else tells `deque[Charge]` from `deque[Refund]`.
         is_kept = isinstance(member, OpaqueType) and tag.detail[1] != 0

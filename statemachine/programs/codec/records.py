@@ -7,7 +7,7 @@ from typing import Final
 from konik.statemachine import version
 from konik.statemachine.programs.codec.containers import CONTAINER_COST
 from konik.statemachine.programs.codec.messages import Document, StructDocument, compact, parse
-from konik.statemachine.programs.codec.tags import Tags, join
+from konik.statemachine.programs.codec.tags import Tagged, Tags, join
 from konik.statemachine.programs.codec.wire_type import (
     EXACT,
     JSON,
@@ -130,6 +130,16 @@ class RecordType(WireType):
         extra = self._extra(document, meter) if found < len(document) else ""
         meter.leave()
         return Record(meter, self.cls, values, extra)
+
+    def read_other(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
+        is_labelled = type(document) is Tagged and document.name == "member"
+        subclass = self.labelled_subclass(document.detail, meter) if is_labelled else None
+        return WireType.read_other(subclass or self, document, meter, dialect, tolerance)
+
+    def labelled_subclass(self, label: object, meter: Meter) -> "RecordType | None":
+        """A sender that does not know the declared type names a subclass by a tag, instead of `CLASS_KEY`."""
+        meter.spend(len(self._subclasses))
+        return next((each for each in self._subclasses.values() if label == [each.name, 0] != [self.name, 0]), None)
 
     def _read_subclass(
         self, document: dict[str, Document], meter: Meter, dialect: Dialect, tolerance: Tolerance

@@ -1,11 +1,25 @@
 """Every supported type takes every route through a run, and Python can observe no difference afterwards."""
 
 import re
+from dataclasses import dataclass
 from random import Random
 
 import pytest
 
-from konik.sdk import Event, Request, RunFailed, from_value, interrupt, restart, task, task_context, to_value, workflow
+from konik.sdk import (
+    CompleteLater,
+    Event,
+    Request,
+    RunFailed,
+    ask,
+    from_value,
+    interrupt,
+    restart,
+    task,
+    task_context,
+    to_value,
+    workflow,
+)
 from konik.sdk.values.codec import compiler, scalars, wrappers
 from konik.sdk.values.codec.shape import Dialect, Shape, walk
 from konik.statemachine.programs.errors import Raised
@@ -65,6 +79,54 @@ def assert_takes_every_route(specimen):
             assert cluster.start(look, value).result == [repr(value)] * 2
         except RunFailed as failed:
             assert "Unsupported" in str(failed)  # A workflow can only pass some values on.
+    assert_comes_from_outside(specimen, names_task=True)
+    assert_fills_a_form(specimen)
+
+
+def assert_comes_from_outside(specimen, names_task):
+    annotation, tokens = specimen.type, []
+
+    @task
+    def job() -> annotation:
+        tokens.append(task_context().token)
+        raise CompleteLater(60)
+
+    @workflow
+    def waits() -> annotation:
+        return job()
+
+    cluster = Cluster(waits)
+    for value in specimen.values:
+        run = cluster.start(waits)
+        cluster.complete(tokens[-1], value, task=job if names_task else None)
+        assert details(run.result) == details(value), f"callback: {value!r} arrives as {run.result!r}"
+
+
+def assert_fills_a_form(specimen):
+    @dataclass
+    class Form:
+        second: specimen.type
+        first: specimen.type
+
+    @workflow
+    def asks() -> Form:
+        return ask(Form, group="all")
+
+    cluster = Cluster(asks)
+    for form in map(Form, specimen.values, reversed(specimen.values)):
+        run = cluster.start(asks)
+        cluster.answer(form)
+        assert details(run.result) == details(form), f"{form!r} arrives as {run.result!r}"
+
+
+RECORDS = {"subclass": LEAVES["subclass"], "optional": union(LEAVES["naive"], LEAVES["subclass"], LEAVES["NoneType"])}
+RECORDS |= {name: nest(LEAVES["int"]) for name, nest in NESTINGS.items() if "twins" in name}
+
+
+@pytest.mark.parametrize("name", with_slow(RECORDS, 1))
+def test_a_callback_that_names_no_task_keeps_the_classes_of_records(name):
+    for specimen in (RECORDS[name], NESTINGS["dict"](NESTINGS["list"](RECORDS[name]))):
+        assert_comes_from_outside(specimen, names_task=False)
 
 
 def descendants(kind):

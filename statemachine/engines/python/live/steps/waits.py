@@ -1,7 +1,5 @@
 """Steps that wait for time, an event, a person or a condition."""
 
-from datetime import timedelta
-
 from konik.api.pb.enums_pb2 import HALTED, TASK_RUNNING
 from konik.api.pb.user_task_pb2 import CANCELLED, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
@@ -9,8 +7,8 @@ from konik.statemachine import limits, messages, version
 from konik.statemachine.engines.python.live import batches, external_events, node_runs, races, turns, wakeups
 from konik.statemachine.engines.python.live.control import abort
 from konik.statemachine.engines.python.live.evaluation import evaluator
+from konik.statemachine.engines.python.live.steps import answers
 from konik.statemachine.engines.python.live.steps.step import StepType
-from konik.statemachine.programs.codec import times
 from konik.statemachine.runs import user_tasks, wf_runs
 from konik.statemachine.runs.events import external_events as events
 from konik.statemachine.runs.events import remote_waits
@@ -24,10 +22,7 @@ from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
-from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.expressions.evaluate import condition
-from konik.statemachine.values.text import json_text
-from konik.statemachine.values.text.json_text import Json
 from konik.statemachine.values.value import MASK
 
 
@@ -190,24 +185,6 @@ def _is_answered(at: At) -> bool:
     return USER_TASK_NODE.proceed(at)
 
 
-def _answer(at: At) -> VariableValue:
-    results = at.work.results
-    return json_text.to_value({field: _as_json(results[field]) for field in sorted(results)})
-
-
-def _as_json(result: VariableValue) -> Json:
-    """A timestamp keeps the time zone in which it was entered."""
-    if not result.time_zone:
-        return json_text.from_value(result)
-    try:
-        moment = times.at_zone(
-            timedelta(0, result.utc_timestamp.seconds, result.utc_timestamp.nanos // 1000), result.time_zone
-        )
-    except (ValueError, OverflowError):
-        raise EvaluationError("a timestamp in the form has a malformed time zone") from None
-    return times.clock_text(moment, False)
-
-
 def _cancel_form(at: At) -> bool:
     has_stopped = USER_TASK_NODE.can_halt(at)
     _drop_reminders(at, user_tasks.require(at.run.context, at.node_run.user_task.user_task_run_id))
@@ -240,5 +217,5 @@ def _holds(at: At) -> bool:
 
 SLEEP = StepType(_begin_sleep, _has_slept)
 EXTERNAL_EVENT = StepType(_expect_event, _claim_event, _event_content, _cancel_event, change=_change_event)
-USER_TASK = StepType(_open_form, _is_answered, _answer, _cancel_form, change=_change_form)
+USER_TASK = StepType(_open_form, _is_answered, answers.answer, _cancel_form, change=_change_form)
 CONDITION = StepType(proceed=_holds)
