@@ -27,6 +27,8 @@ RESULT_BYTES_MAX = 1_047_000
 CLASSES_MAX = 32
 CAUSES_MAX, CAUSE_BYTES_MAX = 8, 4_000
 """The cluster keeps no more causes, and no larger text or content of one."""
+_CAUSE_CHARACTERS_MAX = CAUSE_BYTES_MAX - 50
+"""Leaves space for the note that says how much is left out."""
 MESSAGE_CHARACTERS_MAX = 8_000
 HIDDEN_TEXT = "*****"
 
@@ -80,7 +82,7 @@ def raised(error: BaseException, *, is_sealed: bool = False) -> ReportTaskRun:
 
 def _causes(error: BaseException, is_hidden: bool) -> Iterator[ReportedCause]:
     """A cause with masked or sealed content is hidden with its own causes, because no mask would cover it."""
-    for _ in range(CAUSES_MAX):
+    for _ in range(CAUSES_MAX + 1):  # One more tells the cluster that the chain is cut.
         if error.__cause__ is None:
             return
         error = error.__cause__
@@ -91,12 +93,12 @@ def _causes(error: BaseException, is_hidden: bool) -> Iterator[ReportedCause]:
             declared = _content_type(error)
             is_hidden = is_hidden or is_masked(declared) or holds_envelope(declared)
             if not is_hidden:
-                cause.text = storable(str(error.message), CAUSE_BYTES_MAX)
+                cause.text = storable(str(error.message), _CAUSE_CHARACTERS_MAX)
                 with suppress(ValueConversionError):  # The error itself must still be reported.
                     if (content := to_value(error.content, declared)).ByteSize() <= CAUSE_BYTES_MAX:
                         cause.content.CopyFrom(content)
         elif not is_hidden:
-            cause.text = _text(error)[:CAUSE_BYTES_MAX]
+            cause.text = _text(error, _CAUSE_CHARACTERS_MAX)
         if not is_hidden:
             cause.attributes = attributes_of(error)
         yield cause
@@ -117,9 +119,9 @@ def _classes(error: BaseException) -> list[str]:
     return [each.__name__ for each in type(error).__mro__ if issubclass(each, BaseException)][:CLASSES_MAX]
 
 
-def _text(error: BaseException) -> str:
+def _text(error: BaseException, characters_max: int = MESSAGE_CHARACTERS_MAX) -> str:
     try:
-        return storable(str(error), MESSAGE_CHARACTERS_MAX)
+        return storable(str(error), characters_max)
     except Exception:  # Its `__str__` failed. The report's message says so.
         return ""
 

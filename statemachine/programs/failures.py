@@ -3,7 +3,7 @@
 from typing import Final
 
 from konik.api.pb.node_run_pb2 import Failure
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.programs.errors import BUILT_IN_ERRORS, Error, type_error, unsupported
 from konik.statemachine.programs.meter import OBJECT_COST, Meter
 from konik.statemachine.programs.objects import Value, loaded
@@ -85,16 +85,20 @@ def _original(runtime: Runtime, error: Error) -> Failure | None:
 
 
 def cause_of(runtime: Runtime, error: Error) -> Value:
-    if error.cause is None and (original := _original(runtime, error)) is not None and original.HasField("cause"):
-        error.cause = from_failure(runtime, original.cause)
+    if error.cause is None and (original := _original(runtime, error)) is not None:
+        if original.has_lost_cause:
+            raise unsupported(f"reading more than {_CAUSES_MAX} causes of the exception of a task or a child workflow")
+        if original.HasField("cause"):
+            error.cause = from_failure(runtime, original.cause)
     return loaded(error.cause)
 
 
 def set_cause(runtime: Runtime, error: Error, cause: Value) -> None:
     if cause is not None and type(cause) is not Error:
         raise type_error("exception causes must derive from BaseException")
-    if (original := _original(runtime, error)) is not None and original.HasField("cause"):
+    if (original := _original(runtime, error)) is not None and (original.HasField("cause") or original.has_lost_cause):
         original.ClearField("cause")
+        original.has_lost_cause = False
         runtime.spend(original.ByteSize() // 16)
         error.failure = original.SerializeToString(deterministic=True)
     error.cause = cause
@@ -125,6 +129,12 @@ def to_failure(runtime: Runtime, error: Error, causes: int = _CAUSES_MAX) -> Fai
         failure = _new_failure(runtime, error)
     if error.cause is not None and causes:
         failure.cause.CopyFrom(to_failure(runtime, loaded(error.cause), causes - 1))
+    elif version.TASK_CAUSES.is_in(runtime.language):
+        last = failure
+        while causes and last.HasField("cause"):
+            last, causes = last.cause, causes - 1
+        last.has_lost_cause |= error.cause is not None or last.HasField("cause")
+        last.ClearField("cause")
     return failure
 
 

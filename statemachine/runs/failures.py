@@ -120,8 +120,11 @@ def add_causes(plan: Plan, failure: Failure, causes: Sequence[ReportedCause]) ->
         else:
             message = ": ".join(filter(None, (*each.classes[:1], each.text)))
             failure.CopyFrom(technical("TASK_FAILURE", message, classes, each.text))
+            if classes and "Exception" not in classes:  # Such as the CancelledError behind asyncio's TimeoutError.
+                failure.classes[:] = classes
         keep_origins(plan, failure, each.origins)
         failure.attributes = each.attributes
+    failure.has_lost_cause = len(causes) > limits.FAILURE_CAUSES_MAX
 
 
 def of_child(plan: Plan, child: Plan, failure: Failure) -> Failure:

@@ -9,6 +9,7 @@ from konik.sdk import Failure, Sealed, Var
 from konik.sdk.language import reports
 from konik.statemachine.queries.shared.masks import visible
 from konik.testing import Cluster
+from tests.workflows.python import outcome_of
 from tests.workflows.values import assert_same, flow_of, with_slow
 
 PRELUDE = """
@@ -39,6 +40,8 @@ CASES = [
     ("charge", "Declined(Decimal(1)) from chained(ValueError(), KeyError(card))", "c.__cause__.args"),
     ("charge", "RuntimeError() from Declined(Decimal('1.0'))", "isinstance(c, Declined) and c.content"),
     ("charge", "RuntimeError() from None", "c"),
+    ("charge", "RuntimeError() from GeneratorExit()", "isinstance(c, Exception)"),
+    ("charge", "RuntimeError() from Down('x' * 5_000 + card)", "str(c)[-4:]"),
 ]
 
 
@@ -47,6 +50,28 @@ def test_a_workflow_sees_the_cause(case):
     step, raised, seen = case
     body = f"try:\n  {step}(card)\nexcept Exception as e:\n  c = e.__cause__\n  return repr(({seen}))\nreturn ''"
     assert_same(flow_of(PRELUDE.replace("RAISED", raised), "card: str", body), [("visa",)])
+
+
+CHAINS = """
+def chain(length):
+    return chained(ValueError(), chain(length - 1)) if length else KeyError()
+
+@workflow
+def wraps(card: str) -> None:
+    try:
+        charge(card)
+    except Exception as error:
+        raise RuntimeError() from error
+"""
+
+
+@pytest.mark.parametrize(("step", "longest"), [("charge", 8), ("wraps", 7)])
+def test_the_end_of_a_chain_that_was_cut_does_not_pass_for_its_root(step, longest):
+    walk = "  c = e\n  while c.__cause__:\n    c = c.__cause__\n  return type(c).__name__"
+    body = f"try:\n  {step}(card)\nexcept Exception as e:\n{walk}\nreturn ''"
+    cluster = Cluster(flow := flow_of(PRELUDE.replace("RAISED", "chain(len(card))") + CHAINS, "card: str", body))
+    assert cluster.start(flow, "x" * longest).result == "KeyError"
+    assert outcome_of(cluster.start(flow, "x" * (longest + 1))).startswith("Unsupported")
 
 
 def test_the_cause_of_a_masked_tasks_failure_is_masked_in_its_run():
