@@ -100,6 +100,9 @@ class Flow:
         self._values: _Values = {}
         self._exposed: set[Path] = set()
         """The object of any other variable has no alias so far."""
+        self._aliases: dict[Path, frozenset[Path]] = {}
+        """The other paths of each place that was read."""
+        self._cleared: set[Path] = set()
         self._exits: list[_Values] = []
         """The values at each `return` of the inlined functions that have not finished."""
         self._results: dict[str, list[_Value]] = {}
@@ -149,11 +152,26 @@ class Flow:
             return
         given, started = self._computed(ir.expressions_of(step)), step.node.start_multiple_threads
         self._values = {name: value.after_step() for name, value in self._values.items()}
-        for each in self._to.threads:
-            if each.name in (started.thread_spec_name, *started.group.branches):
+        site, names = self._site, (started.thread_spec_name, *started.group.branches)
+        if branches := [each for each in self._to.threads if each.name in names]:
+            for each in branches:
                 self._run(each.body, each)
+            self._values = {name: self._adopted(value, branches, site) for name, value in self._values.items()}
         if not step.node.HasField("wait_for_child_wf"):  # The step before it has given the child its arguments.
             self._output = given.after_step()
+
+    def _adopted(self, value: _Value, branches: Sequence[Thread], start: Site) -> _Value:
+        """What a branch has read before a step counts as read by its parent, at the start of the branches."""
+
+        def is_outside(path: Path) -> bool:
+            return not any(isinstance(x, Variable) and x.thread in branches for x in effects.nodes_of([code_of(path)]))
+
+        reads = set(value.reads)
+        for read in (each for each in value.reads if each.is_stale and each.site.thread in branches):
+            aliases = read.aliases or self._aliases.get(read.path, frozenset[Path]())
+            paths = frozenset([read.path]) if is_outside(read.path) else aliases
+            reads.update(read._replace(site=start, path=each) for each in paths if is_outside(each))
+        return value._replace(reads=frozenset(reads))
 
     # Expressions
 
@@ -221,7 +239,9 @@ class Flow:
             self._expose(self._computed([given, named]))
             if name in ("append", "extend", "add"):
                 self._keep(receiver, self._computed(given).reads)
-            if name == "update":
+            if name == "clear":
+                self._cleared |= owner.aliases
+            if name == "update" or (name == "extend" and owner.aliases & self._cleared):
                 self._update(owner, given, named)
         for id in ids:
             result = self._call(id, [owner, *map(self._located, given)], named)
@@ -259,6 +279,7 @@ class Flow:
     def _read(self, owner: _Value, kind: str, key: Code) -> _Value:
         self._value(key)
         found = self._inside(owner, kind, key)
+        self._aliases[found.path] = found.aliases
         return found._replace(reads=found.reads | {Read(self._site, found.path)}) if found.path else found
 
     def _repeatable(self, code: Code) -> Code:
@@ -286,8 +307,8 @@ class Flow:
     def _assign(self, target: Code, value: _Value, *, is_new: bool = False) -> None:
         self._expose(value)
         match target:
-            case ["item", _, ["index"]]:  # The result of a branch has a place of its own.
-                pass
+            case ["item", results, ["index"]]:  # The result of a branch has a place of its own.
+                self._keep(results, value.reads)
             case Variable():
                 path = (_part("root", target),)
                 self._exposed.update([] if is_new else [path])
@@ -315,7 +336,7 @@ class Flow:
         self._exposed.update(value.aliases, *(each.aliases for each in value.reads if not each.is_stale))
 
     def _update(self, owner: _Value, given: list[Code], named: dict[str, Code]) -> None:
-        """`dict.update`. A dict that was computed from the whole of its receiver may have any of the keys."""
+        """`update`, or `extend` after `clear`. An argument computed from the whole receiver may replace any item."""
         computed = self._computed(each for each in given if ir.parts_of(each)[:1] != ["dict"])
         if reads := frozenset(each for each in computed.reads if each.aliases & owner.aliases):
             self._write(owner, WHOLE.kind, WHOLE.code, reads)

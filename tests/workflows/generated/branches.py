@@ -70,6 +70,9 @@ def store(table, key, value):
 def total_of(account):
     return account.total
 
+def with_cost(account, n):
+    return account.total + cost(n)
+
 def charge(account, n):
     account.total += cost(n)
 
@@ -154,7 +157,8 @@ SAFE_UPDATES = """
     @.total += cost(n); @.total -= cost(n); @.sums['a'] += cost(n); @.items += [cost(n)]; @.items[0] += cost(n)
     charge(@, n); @.total = cost(n) + @.total; @.total = @.total + cost(n); @.items.append(raised(@, n))
     new = raised(@, n) * 0 + n | @.total += new; @.sums[str(n)] = raised(@, n) > 0
-    @.total += raised(@, n) * 0 + n; @.sums['b'] = @.sums.get('b', 0) + cost(n); @.total = raised(@, n) > 0"""
+    @.total += raised(@, n) * 0 + n; @.sums['b'] = @.sums.get('b', 0) + cost(n); @.total = raised(@, n) > 0
+    @.total += first(lambda: raised(@, n) * 0 + n, lambda: never.wait('w')); @.items.extend([cost(@.items[0])])"""
 RISKY_UPDATES = """
     @.total = cost(@.total + n); @.total = raised(@, n); @.put(@.balance + cost(n)); @.total = total_of(@) * 2 + cost(n)
     store(@.sums, 'a', @.sums['a'] + cost(n)); @.items = [*@.items, cost(n)]
@@ -164,7 +168,11 @@ RISKY_UPDATES = """
     @.total += cost(@.total + n); for key, old in list(@.sums.items()): @.sums[key] = old + cost(n)
     @.items[:] = [*@.items, cost(n)]; @.sums |= {'a': @.sums['a'] + cost(n)}
     mine = dict(@.sums) | mine['a'] += cost(n) | @.sums.update(mine); (@ or @).total = cost((@ or @).total + n)
-    mine = {} | mine['old'] = @.total | cost(n) | @.total = mine['old'] + n"""
+    mine = {} | mine['old'] = @.total | cost(n) | @.total = mine['old'] + n
+    @.total = first(lambda: @.total + cost(n), lambda: never.wait('w'))
+    @.total = sum([total_of(@) + cost(k) for k in parallel([n])])
+    @.total = first(lambda: with_cost(@, n), lambda: never.wait('w'))
+    mine = [*@.items, cost(n)] | @.items.clear() | @.items.extend(mine)"""
 """`@` stands for an account, and ` | ` separates statements."""
 BRANCHES = [
     ("for order in parallel([Order(one, 1), Order(two, a)]):\n    n = order.n", "order.account", ""),
