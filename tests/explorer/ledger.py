@@ -49,6 +49,8 @@ class Sent(NamedTuple):
     """The interrupts that were sent before it, and whose handlers had not finished."""
     scope: str | None = None
     """The run that it is addressed to, or None if it has a key."""
+    follows: frozenset[Site] = frozenset()
+    """The sleeps of no time that were over in an earlier millisecond, although their threads had not moved on."""
 
 
 class Sending(NamedTuple):

@@ -37,6 +37,7 @@ from konik.testing.engine import Refused
 from konik.testing.worker import _Checkpoints
 from tests.explorer import library
 from tests.explorer.constructs import Block, LimitedTask, OnRequest, Wait
+from tests.explorer.exchanges import Yield
 from tests.explorer.ledger import OK, Ledger, Sent
 from tests.explorer.variants import Emit
 
@@ -186,7 +187,9 @@ class Send(Stimulus):
         after = frozenset(each.content for each in ledger.sent if each.scope == ledger.scope) - finished
         scope = f"run{ledger.generation or 1}" if self.event == "own" else None
         waiters = len(ledger.waiting_for(self.event)) + len(ledger.orphans)  # The child of a deleted run may wait too.
-        return _with_sent(ledger, Sent(self.event, content, waiters, after, scope))
+        sleeps = (each for each in ledger.steps if each.kind == "sleep" and each.outcome is None)
+        follows = frozenset(e.site for e in sleeps if e.site and e.site.is_a(Yield) and e.started_ms < ledger.now_ms)
+        return _with_sent(ledger, Sent(self.event, content, waiters, after, scope, follows))
 
 
 def _publish(cluster, name, content):

@@ -30,6 +30,10 @@ SCRIPTS = [
     f"[Repairable(), Collect(), Task()], [{TWO}, Rewind(0, False), Send('queued'), Time()]",
     f"[OnInterrupt('raises'), Repairable(), Catch([Collect(), Task()]), Sleep()], [{TWO}, Interrupt('raises'), "
     "Rewind(0, False), Time()]",
+    "[OnInterrupt('blocks'), Repairable(), First([Yield()], [Wait()])], [Interrupt('blocks'), Start(), Send('a'), "
+    "Set('is_released')]",
+    "[OnInterrupt('blocks'), Repairable(), First([Yield()], [Wait()])], [Interrupt('blocks'), Send('a'), Start(), "
+    "Set('is_released')]",
 ]
 CLUSTERS = ("OnePartition", "TwoPartitions", "SmallBatches", "Holding")
 

@@ -56,7 +56,9 @@ def poll_finds_the_queued_event(t):
     for mark in (each for each in t.new_marks if each.word == "won"):
         winner, loser = mark.site.blocks[int(mark.value)][0], mark.site.blocks[1 - int(mark.value)][0]
         for content in _queued_for(loser, t) if winner.is_a(Yield) and loser.is_a(Wait) else ():
-            yield f"the sleep has won {mark.site}, although {content} was there"
+            # A handler can hold the race between the end of the sleep and the start of the wait.
+            if not any(each.content == content and winner in each.follows for each in t.before.sent):
+                yield f"the sleep has won {mark.site}, although {content} was there"
 
 
 @rule
