@@ -34,12 +34,13 @@ from konik.api.pb.task_run_pb2 import TaskAttempt, TaskRun
 from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk import WorkflowFunction, from_value, to_value
+from konik.sdk import WorkflowFunction, from_value
 from konik.sdk.client.inspection import dropped_attempts
 from konik.sdk.client.recordings import Recording
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.workflows import with_children
 from konik.sdk.names import step_label
+from konik.sdk.values.conversion import with_classes
 from konik.statemachine import limits
 from konik.statemachine.runs.events.external_events import EXPIRED, TOO_EARLY
 from konik.testing.cluster import OPEN, Cluster
@@ -175,7 +176,7 @@ class _Replay(Cluster):
             case ExternalEvent() as event:
                 is_done = self._send(event, stimulus.run)
             case UserTaskRun() as form:
-                is_done = self._complete_form(form)
+                is_done = self._complete_form(form, stimulus.run)
             case other:
                 raise AssertionError(f"{other!r} does not happen")
         if is_done:
@@ -230,22 +231,30 @@ class _Replay(Cluster):
         run: WfRunId = self._root
         for number in path:
             request = SearchWfRunRequest(parent_wf_run_id=run)
-            children: list[WfRunId] = list(self.engine.get("SearchWfRun", request, WfRunIdList).results)
+            ids = self.engine.get("SearchWfRun", request, WfRunIdList).results
+            children = sorted((self.engine.get("GetWfRun", id, WfRun) for id in ids), key=_start_order)
             if number >= len(children):
                 return None
-            run = children[number]
+            run = children[number].id
         return run
 
-    def _complete_form(self, form: UserTaskRun) -> bool:
-        name = form.user_task_def_id.name
+    def _complete_form(self, form: UserTaskRun, path: RunPath) -> bool:
+        """Of several open forms with its name, the one in its run, with its notes and in its thread is meant."""
+
+        def likeness(other: UserTaskRun) -> tuple[bool, ...]:
+            is_in_thread = other.node_run_id.thread_run_number == form.node_run_id.thread_run_number
+            return other.id.wf_run_id == run, other.notes == form.notes, is_in_thread
+
+        name, run = form.user_task_def_id.name, self._run_of(path)
         try:
             found = self.engine.get(
                 "SearchUserTaskRun", SearchUserTaskRunRequest(user_task_def_name=name), UserTaskRunIdList
             ).results
-            asked = [id for id in found if self.engine.get("GetUserTaskRun", id, UserTaskRun).status in OPEN]
+            forms = (self.engine.get("GetUserTaskRun", id, UserTaskRun) for id in found)
+            asked = [each for each in forms if each.status in OPEN]
             if not asked:
                 return False
-            request = CompleteUserTaskRunRequest(user_task_run_id=asked[0], results=form.results)
+            request = CompleteUserTaskRunRequest(user_task_run_id=max(asked, key=likeness).id, results=form.results)
             request.user_id = form.user_id
             self.engine.call("CompleteUserTaskRun", request)
         except Refused as refused:
@@ -284,6 +293,12 @@ class _Replay(Cluster):
         step = self.engine.get("GetNodeRun", id, NodeRun)
         place = self._places.get((step.wf_spec_id.name, step.node_name))
         return f"{place}: " if place else ""
+
+
+def _start_order(child: WfRun) -> tuple[int, int, int]:
+    """A search lists the children of one millisecond by their ids, which differ in a replay."""
+    step = child.parent_trigger.triggering_node_run
+    return child.start_time.ToMilliseconds(), step.thread_run_number, step.position
 
 
 def _family(of: Recording) -> list[Recording]:
@@ -338,7 +353,7 @@ def _stimuli(of: Recording, paced: Container[str] = (), path: RunPath = ()) -> I
         for each in form.events:
             if each.HasField("completed"):
                 yield _stimulus(each.time, path, form)
-    for number, child in enumerate(of.children):
+    for number, child in enumerate(sorted(of.children, key=lambda each: _start_order(each.run))):
         yield from _stimuli(child, paced, (*path, number))
 
 
@@ -375,7 +390,7 @@ def _stimulus(time: Timestamp, path: RunPath, what: Any) -> Stimulus:
 def _inputs(
     workflow: WorkflowFunction[..., Any], recording: Recording, given: dict[str, Any]
 ) -> dict[str, VariableValue]:
-    found = {name: to_value(value) for name, value in given.items()}
+    found = {name: with_classes(value) for name, value in given.items()}
     names = {each.var_def.name for each in workflow.compile().thread_specs["entrypoint"].variable_defs if each.required}
     for variable in recording.variables:
         name = variable.id.name

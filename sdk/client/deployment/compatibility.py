@@ -8,6 +8,7 @@ A new worker must read every argument that an old run can send, and an old run m
 return. The opposite is not needed, because the cluster gives the calls of a new signature only to new workers.
 """
 
+import copy
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
@@ -271,7 +272,7 @@ class _Comparison:
             own = own + [_SILENT_MISFIT for each in found.values() if _SILENT_MISFIT in each]
             others = (each for at, each in enumerate(wanted) if at not in found)
             return own + [_taken(written, each) for each in others if self._overlaps.exists(written, each)]
-        is_same = Described.within(written, self._writer) == Described.within(wanted[meant], self._reader)
+        is_same = _are_same(Described.within(written, self._writer), Described.within(wanted[meant], self._reader))
         rivals = self._overlaps.rivals(written, wanted, meant, is_same or _kind(written) == "choice")
         # A union that was ambiguous before has caused a warning, and is no worse now.
         known = Overlaps(self._writer, self._writer).rivals(written, given, index, is_exact=True)
@@ -374,6 +375,16 @@ class _Comparison:
 
 def _unless(is_fitting: bool) -> list[Problem]:
     return [] if is_fitting else [_MISFIT]
+
+
+def _are_same(one: Described, other: Described) -> bool:
+    """A module does not describe constraints, so they count only if both sides have them."""
+    one, other = copy.deepcopy(one), copy.deepcopy(other)
+    for id in one.classes.keys() & other.classes.keys():
+        for pair in zip(one.classes[id]["fields"], other.classes[id]["fields"], strict=False):
+            for field in () if all("constraints" in each for each in pair) else pair:
+                field.pop("constraints", None)
+    return one == other
 
 
 def _taken(written: TypeJson, rival: TypeJson) -> Problem:
