@@ -21,6 +21,7 @@ from konik.bench.load import STEPS
 from konik.bench.report import Report, node_figures
 from konik.bench.workloads import Order, order
 from konik.sdk.client.async_client import Client
+from konik.sdk.errors import KonikError
 from konik.sdk.language.limits import COUNT_MAX, PERIOD_MAX, Limit, Rate
 from konik.sdk.language.primitives import parallel, sleep
 from konik.sdk.language.tasks import task
@@ -72,16 +73,18 @@ class _Crowd:
     """
 
     def __init__(self, name: str, waiters: int, keys: int) -> None:
-        keyed = Limit(f"bench-{name}-keys", concurrent=COUNT_MAX)
+        self._keyed = keyed = Limit(f"bench-{name}-keys", concurrent=COUNT_MAX)
         self._queued = queued = Limit(f"bench-{name}-waiters", rate=Rate(COUNT_MAX, per=PERIOD_MAX))
-        self._count = waiters
+        self._count, self._keys = waiters, keys
         self.variants = {f"{waiters:,} waiters": (_limited(queued), 1), f"{keys:,} keys": (_limited(keyed), keys)}
 
         @workflow(name=f"bench-{name}-crowd")
         def crowd(first: int, stop: int, cost: int) -> None:
             for number in parallel(range(first, stop)):
-                with keyed(number % keys), queued(0, cost=cost, share=number % 1_000):
-                    sleep(timedelta())
+                # One `with` for both would give the first permit back while it waits for the second.
+                with keyed(number % keys):
+                    with queued(0, cost=cost, share=number % 1_000):
+                        sleep(timedelta())
 
         self._flow: Flow = crowd
 
@@ -94,6 +97,13 @@ class _Crowd:
             while (await client.limit(self._queued, 0)).waiting < stop:
                 await asyncio.sleep(POLL_S)
             progress.update(bar, completed=stop)
+        await self._require_held(client)
+
+    async def _require_held(self, client: Client) -> None:
+        """Checks one key of each run, and the last key. An idle key is not stored, and would cost nothing."""
+        for key in (*range(0, self._keys, BRANCHES), self._keys - 1):
+            if not (await client.limit(self._keyed, key)).held:
+                raise KonikError(f"no waiter holds the key {key} of {self._keyed.name}, so the figures would be wrong")
 
 
 @dataclass(frozen=True)

@@ -1,13 +1,18 @@
-"""What `konik bench case` runs and `konik bench search` asks for, on the engine alone: both do what they say."""
+"""The loads of `konik bench case`, `search` and `limits`, on the engine alone: they do what they say."""
+
+import asyncio
 
 import pytest
+from rich.progress import Progress
 
+from konik import testing
 from konik.api.pb.queries_pb2 import SearchVariableRequest, VariableIdList, WfRunIdList
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.bench.load import TASK
-from konik.bench.scenarios import search
+from konik.bench.scenarios import limits, search
 from konik.bench.scenarios.cases import CASES, Name, outcome, run_id
 from konik.sdk.builder import Workflow
+from konik.sdk.errors import KonikError
 from tests.engine.reading import status_of
 from tests.engine.workshop import Cluster, value
 
@@ -46,3 +51,14 @@ def test_every_search_finds_something(cluster: Cluster) -> None:
             of_variables = isinstance(request, SearchVariableRequest)
             rpc, answer = ("SearchVariable", VariableIdList) if of_variables else ("SearchWfRun", WfRunIdList)
             assert cluster.get(rpc, request, answer).results
+
+
+def test_the_waiters_of_a_crowd_hold_its_keys() -> None:
+    kit, crowd = testing.Cluster(), limits._Crowd("small", waiters=6, keys=3)
+    asyncio.run(crowd.gather(kit.client(), Progress()))
+    assert [kit.sync_client().limit("bench-small-keys", key).held for key in range(3)] == [2, 2, 2]
+
+
+def test_a_crowd_fails_if_a_key_is_not_held() -> None:
+    with pytest.raises(KonikError, match="no waiter holds the key 2"):
+        asyncio.run(limits._Crowd("small", waiters=2, keys=3).gather(testing.Cluster().client(), Progress()))
