@@ -336,6 +336,11 @@ class Context(Reader):
         message: M | None = slot.message
         return message
 
+    def has(self, key: bytes) -> bool:
+        """Whether `load` would return an object. It parses nothing."""
+        slot = self._slots.get(key)
+        return (self.txn.get(key) if slot is None else slot.message) is not None
+
     def save(self, table: Table[M], key: bytes, message: M | None) -> None:
         """Stores `message` under `key`. Further changes to it are included until the next flush. None deletes."""
         slot = self._slots.get(key)

@@ -49,9 +49,8 @@ class Delivery(NamedTuple):
         task.source.CopyFrom(task_run.source)
         task.total_observed_checkpoints = task_run.total_checkpoints
         if self.secret is not None:
-            task.signature = signatures.of_task_run(self.secret, self.key, task_run)
-            if self.signs_attempt:
-                task.signature = signatures.with_attempt(task.signature, self.attempt_number)
+            plain = signatures.of_task_run(self.secret, self.key, task_run)
+            task.signature = signatures.with_attempt(plain, self.attempt_number) if self.signs_attempt else plain
         if task_run.permits:
             task.is_limited = True
         return answer.SerializeToString()

@@ -59,8 +59,8 @@ def record(context: Context, counted: list[Counted]) -> None:
     for named, change, latency_ms in counted:
         gathered.setdefault(named, {}).setdefault(change, []).append(latency_ms)
     for named, changes in gathered.items():
-        key, window = _current(context, Subject(*named))
-        metrics = _metrics(window)
+        key, window = _current(context, of := Subject(*named))
+        metrics = getattr(window, _METRICS_FIELD[of.type])
         for change, latencies in changes.items():
             _add(getattr(metrics, change), len(latencies), min(latencies), max(latencies), sum(latencies))
         context.txn.put(key, window.SerializeToString(deterministic=True))
@@ -122,5 +122,6 @@ def _add(timing: CountAndTiming, count: int, least_ms: int, most_ms: int, sum_ms
     if least_ms and not 0 < timing.min_latency_ms <= least_ms:
         timing.min_latency_ms = least_ms
     timing.count += count
-    timing.max_latency_ms = max(timing.max_latency_ms, most_ms)
+    if most_ms > timing.max_latency_ms:
+        timing.max_latency_ms = most_ms
     timing.total_latency_ms += sum_ms

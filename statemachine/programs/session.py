@@ -59,6 +59,7 @@ class Session:
         self.meter: Meter = self._runtime
         self.logs: list[LogLine] = self._runtime.logs
         self.drawn = self._runtime.drawn
+        self._decimal_context = DECIMAL_CONTEXT.copy()
 
     def __del__(self) -> None:
         self._runtime.close()
@@ -99,14 +100,17 @@ class Session:
         runtime = self._runtime
         runtime.frame = Frame(runtime, thread, places)
         runtime.place, runtime.stack = places[0] if places else "", frames
-        with decimal.localcontext(DECIMAL_CONTEXT):
-            try:
-                runtime.spend(_START_COST)
-                return action(runtime.frame)
-            except LimitExceeded as limit:
-                failure, is_masked = self._limit_failure(limit), False
-            except Raised as exception:
-                failure, is_masked = self._failure(exception.error), exception.error.is_masked
+        outer = decimal.getcontext()
+        decimal.setcontext(self._decimal_context)  # `localcontext` would copy it for each program and each argument.
+        try:
+            runtime.spend(_START_COST)
+            return action(runtime.frame)
+        except LimitExceeded as limit:
+            failure, is_masked = self._limit_failure(limit), False
+        except Raised as exception:
+            failure, is_masked = self._failure(exception.error), exception.error.is_masked
+        finally:
+            decimal.setcontext(outer)
         raise ProgramFailed(failure, is_masked)
 
     def _limit_failure(self, limit: LimitExceeded) -> Failure:

@@ -171,6 +171,7 @@ def subscriptions_key(tenant: str) -> bytes:
     return keys.SUBSCRIPTIONS + keys.text(tenant)
 
 
+@keys.cached(1024)
 def task_def_key(tenant: str, name: str) -> bytes:
     return keys.TASK_DEF + keys.text(tenant) + keys.text(name)
 
@@ -336,6 +337,7 @@ def workflow_event_key(tenant: str, id: WorkflowEventId) -> bytes:
     return keys.wf_run(tenant, id.wf_run_id) + part
 
 
+@keys.cached(4096)
 def first_input_part(name: str) -> bytes:
     return keys.PART_KEPT_VALUE + variable_part(0, name)
 
@@ -376,6 +378,7 @@ def _correlation(table: bytes, tenant: str, event_def: str, key: str) -> bytes:
     return table + keys.text(tenant) + keys.text(event_def) + keys.text(key)
 
 
+@keys.cached(1024)
 @keys.cached(1024)
 def limit_def_key(tenant: str, name: str) -> bytes:
     return keys.LIMIT_DEF + keys.text(tenant) + keys.text(name)

@@ -28,7 +28,7 @@ def owner_of(permit: Permit) -> Owner:
 def key_of(context: Context, owner: Owner) -> bytes:
     prefix = keys.wf_run(context.tenant, owner.wf_run_id) + keys.PART_CLAIM
     if isinstance(owner, TaskRunId):
-        return prefix + b"\2" + keys.rare_text(owner.task_guid)
+        return prefix + b"\2" + keys.text(owner.task_guid)
     return prefix + b"\1" + keys.number(owner.thread_run_number)
 
 
@@ -60,7 +60,7 @@ def require(context: Context, owner: Owner, wanted: Sequence[Permit], *, may_ask
         del permits[kept:]
         permits.extend(wanted[kept:])
         context.save(CLAIMS, key, claim if permits else None)
-    awaited = next((each for each in permits if not each.is_granted), None)
+    awaited = next((each for each in permits[:] if not each.is_granted), None)  # A list is faster to iterate.
     if awaited is not None and not awaited.id and may_ask:
         if len(permits) > 1:
             if any(each.id and not each.is_granted for each in permits):
@@ -179,7 +179,7 @@ def set_started(context: Context, owner: Owner, has_started: bool = True) -> boo
     if not has_started and claim is not None and any(each.is_strict for each in claim.permits):
         release(context, owner)
         return False
-    for permit in () if claim is None else claim.permits:
+    for permit in () if claim is None else claim.permits[:]:  # A list is faster to iterate.
         if permit.is_metered and permit.has_started != has_started:
             permit.has_started = has_started
             context.save(CLAIMS, key, claim)

@@ -36,10 +36,13 @@ _TOO_COSTLY: Final = bytes(joint.LANE_BYTES)
 
 
 def settings_of(reader: Reader, state: LimitKey) -> LimitSettings:
-    """Returns the settings that apply to the key. A deleted limit has none, and so grants everything."""
-    settings, limit = LimitSettings(), reader.definition(LIMIT_DEFS, limit_def_key(reader.tenant, state.id.name))
+    """Returns the settings that apply to the key. They may be shared, so do not change them."""
+    limit = reader.definition(LIMIT_DEFS, limit_def_key(reader.tenant, state.id.name))
     if limit is None:
-        return settings
+        return LimitSettings()  # A deleted limit grants everything.
+    if not limit.HasField("override") and not state.HasField("override"):
+        return limit.declared
+    settings = LimitSettings()
     apply(settings, limit.declared)
     for layer in (limit.override, state.override):
         if layer.ByteSize():
@@ -74,12 +77,13 @@ class Key:
         self._now_ms = meta.now_ms(context.txn)  # A timer's context has its due time, which can be long ago.
         self.state = context.load(LIMIT_KEYS, self._key) or LimitKey(id=id)
         self._settings = settings_of(context, self.state)
+        self._rate = self._settings.rate
         self._arrived = ""
         """The id of a joint request that this transaction has queued."""
         self._refill()
 
     def _refill(self) -> None:
-        state, rate = self.state, self._settings.rate
+        state, rate = self.state, self._rate
         if state.spent:
             added = (self._now_ms - state.spent_at_ms) * rate.count / rate.period_ms if rate.period_ms else state.spent
             state.spent = state.spent - added if state.spent - added > _ROUNDING else 0
@@ -90,7 +94,7 @@ class Key:
             self._slide_window()
 
     def _slide_window(self) -> None:
-        state, rate = self.state, self._settings.rate
+        state, rate = self.state, self._rate
         if rate.strict:
             state.window.kept_ms = max(state.window.kept_ms, rate.period_ms)
             owed, state.spent = math.ceil(state.spent), 0  # The rate was a bucket until now.
@@ -101,7 +105,7 @@ class Key:
 
     def _spend(self, cost: int) -> None:
         """A negative cost undoes a start. Only a bucket takes it back."""
-        state, rate = self.state, self._settings.rate
+        state, rate = self.state, self._rate
         if not rate.strict:
             state.spent = max(state.spent + cost, 0)
         elif cost > 0:
@@ -114,7 +118,8 @@ class Key:
             self.state.ClearField("closed_until")
         apply(self.state.override, changes)
         self._settings = settings_of(self._context, self.state)
-        if self._settings.rate.strict:
+        self._rate = self._settings.rate
+        if self._rate.strict:
             self._slide_window()
 
     def acquire(self, permit: Permit) -> None:
@@ -152,7 +157,7 @@ class Key:
 
     def update(self, update: PermitUpdate) -> None:
         txn, state, row = self._context.txn, self.state, self._holder(update.id)
-        if update.closes_until_ms > max(self._now_ms, milliseconds(state.closed_until)):
+        if update.closes_until_ms and update.closes_until_ms > max(self._now_ms, milliseconds(state.closed_until)):
             set_timestamp(state.closed_until, update.closes_until_ms)
         if (held := txn.get(row)) is None:
             if update.is_release and (place := waiters.place_of(txn, self._rows, update.id)) is not None:
@@ -163,7 +168,7 @@ class Key:
             permit.has_started, taken = update.has_started, permit.cost if update.has_started else -permit.cost
             state.reserved -= taken
             self._spend(taken)
-            permit.started_ms = self._now_ms if taken > 0 and self._settings.rate.strict else 0
+            permit.started_ms = self._now_ms if taken > 0 and self._rate.strict else 0
         if update.is_release:
             txn.delete(row)
             state.holders -= 1
@@ -231,7 +236,7 @@ class Key:
                     return
 
     def _is_too_costly(self, permit: Permit) -> bool:
-        return self._settings.rate.strict and 0 < self._settings.rate.count < permit.cost
+        return self._rate.strict and 0 < self._rate.count < permit.cost
 
     def _lane_ahead(self, permit: Permit) -> bytes | None:
         """Returns a lane in which an earlier call waits for a key that this one needs too."""
@@ -279,31 +284,30 @@ class Key:
 
     def _ready_ms(self, permit: Permit) -> int | None:
         """Returns when the permit can be granted, or None if time alone does not suffice."""
-        state, settings = self.state, self._settings
+        state, settings, rate = self.state, self._settings, self._rate
         needs_slot = not permit.is_borrowed or not settings.concurrent  # A pause stops borrowers too.
         if needs_slot and settings.HasField("concurrent") and state.holders >= settings.concurrent:
             return None
         ready_ms: int | None = self._now_ms
-        if settings.rate.strict:
-            ready_ms = windows.ready_ms(state.window, settings.rate, state.reserved + permit.cost)
+        if rate.strict:
+            ready_ms = windows.ready_ms(state.window, rate, state.reserved + permit.cost)
         elif settings.HasField("rate"):
-            size = settings.rate.burst or settings.rate.count
-            spare = (
-                size - state.reserved - min(permit.cost, size)
-            )  # A greater cost takes a full bucket, and leaves debt.
+            size = rate.burst or rate.count
+            # A greater cost takes a full bucket, and leaves debt.
+            spare = size - state.reserved - min(permit.cost, size)
             ready_ms = self._refilled_ms(spare) if spare >= 0 else None
         return None if ready_ms is None else max(ready_ms, self._now_ms, milliseconds(state.closed_until))
 
     def _refilled_ms(self, missing: int) -> int | None:
         """Returns when at most that many tokens are missing from the bucket, or None if it does not refill."""
-        rate, excess = self._settings.rate, self.state.spent - missing - _ROUNDING
+        rate, excess = self._rate, self.state.spent - missing - _ROUNDING
         if not rate.count:
             return None
         return min(self._now_ms + max(math.ceil(excess * rate.period_ms / rate.count), 0), limits.TIME_MS_MAX)
 
     def _grant(self, permit: Permit) -> None:
         permit.is_metered = self._settings.HasField("rate") and not permit.is_granted
-        permit.is_strict = permit.is_metered and self._settings.rate.strict
+        permit.is_strict = permit.is_metered and self._rate.strict
         permit.is_granted, permit.has_started = True, False
         if self.state.abandoned_until_ms:
             permit.is_regained = permit.thread == self.state.abandoned_by

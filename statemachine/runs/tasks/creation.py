@@ -45,8 +45,9 @@ def fill_call(run: Run, task_run: TaskRun, node: TaskNode, scope: Scope) -> None
 
 def fill_route(run: Run, task_run: TaskRun, node: TaskNode, scope: Scope) -> None:
     if node.permits:
-        requests.require_limits(run, node.permits, scope)
-        task_run.permits.extend(requests.permits(run, node.permits, scope))
+        wanted = node.permits[:]  # A list is faster to iterate.
+        requests.require_limits(run, wanted, scope)
+        task_run.permits.extend(requests.permits(run, wanted, scope))
     if node.HasField("queue") and (queue := requests.text(node.queue, scope, "the queue")) not in ("", DEFAULT_QUEUE):
         task_run.queue, task_run.is_queue_masked = queue, run.masks(node.queue)
 
@@ -65,7 +66,8 @@ def schedule(run: Run, task_run: TaskRun, *, may_be_held: bool = False) -> None:
         task_run.source.trace_parent = trace_parent
     if headers := run.wf_run.headers:
         task_run.source.headers.extend(headers)
-    if run.plan.semantics.follows_masks and any(each.masked for each in task_run.input_variables):
+    given = task_run.input_variables[:]  # A list is faster to iterate.
+    if run.plan.semantics.follows_masks and any(each.masked for each in given):
         task_run.masked = version.MASKED_TASKS.is_active(run.context.txn)
     key = run.prefix + task_run_part(task_run.id.task_guid)
     run.context.create(TASK_RUNS, key, task_run, grows_by=limits.TASK_RUN_MARGIN_BYTES)

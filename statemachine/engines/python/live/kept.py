@@ -30,7 +30,7 @@ def keep_first_input(run: Run, variable: Variable) -> None:
     """Call it before the Variable of an input is overwritten. In a run of an earlier version, that may not be first."""
     key = run.prefix + first_input_part(variable.id.name)
     is_known = version.RETRACEABLE_HISTORY.is_in(run.wf_run.machine_version) or _is_first_overwrite(run, variable)
-    if is_known and run.context.load(KEPT_VALUES, key) is None:
+    if is_known and not run.context.has(key):
         run.context.save(KEPT_VALUES, key, KeptValue(value=variable.value, masked=variable.masked))
 
 

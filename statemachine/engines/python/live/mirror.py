@@ -21,6 +21,7 @@ from konik.statemachine.runs import variable_waiters
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import VARIABLES, variable_part
+from konik.statemachine.values.value import NULL
 
 _COLLECTIONS = ("json_obj", "json_arr", "struct", "array", "map")
 
@@ -35,7 +36,7 @@ def update(run: Run, session: Session, changes: Iterable[Rebinding], thread: int
         if declared is not None:
             is_kept = change.scalar or _is_indexed(declared)
             value = session.render(change.name, change.thread) if is_kept else None
-            variable = _store(run, change.thread, change.name, value or VariableValue())
+            variable = _store(run, change.thread, change.name, value or NULL)
             if declared.access_level != PRIVATE_VAR:
                 variable_waiters.notify(run.context, variable.id)
     owner = run.thread(thread) if run.plan.has_indexed_documents else None

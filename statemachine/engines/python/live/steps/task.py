@@ -29,13 +29,15 @@ _NAMES: Final = {TASK_OUTPUT_SERDE_ERROR: "VAR_MUTATION_ERROR", TASK_INPUT_VAR_S
 
 
 def _arrive(at: At) -> None:
-    task_run = _with_policy(at)
-    creation.create(at.run, task_run, at.plan.node.task, Scope(at.run, at.thread))
+    node, task_run = at.plan.node.task, _with_policy(at)
+    creation.create(at.run, task_run, node, Scope(at.run, at.thread))
     at.node_run.task.task_run_id.CopyFrom(task_run.id)
 
 
 def _with_policy(at: At) -> TaskRun:
     node, task_run = at.plan.node.task, _new_task_run(at)
+    if not node.HasField("retries_from") and not node.HasField("timeout_from"):
+        return task_run
     retries = optional_int(at, node.retries_from, "retries", 0, _INT32_MAX - 1)
     if retries is not None:
         task_run.total_attempts, task_run.unlimited_retries = 1 + retries, False
