@@ -24,7 +24,7 @@ from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef
 from konik.sdk.client.machine_version import EXCEPTIONS, FACTORIES, LANGUAGE, LOCALS, MASKS, RESTARTS, with_language
 from konik.sdk.compiler import catalog, decimals, graph, hazards, ir, sent_values, zones
 from konik.sdk.compiler.children import Traits, compiling, descendants
-from konik.sdk.compiler.constant_listing import constant_lines
+from konik.sdk.compiler.constant_listing import constant_lines, constants_read
 from konik.sdk.compiler.constructs import blocks, calls, compensation, deadlines, members, names, patterns, restarts
 from konik.sdk.compiler.constructs.concurrency import exit_step
 from konik.sdk.compiler.constructs.functions import new_scope
@@ -157,9 +157,10 @@ def compile_source(
     request = assembler.request(name)
     request.input_index.CopyFrom(input_index(request, {each.name: each.type for each in inputs}, searchable))
     found = to.definitions
+    read = list(constants_read([source, *found.sources]))
     if is_corrected:
-        warn_of_secrets(source, request, found)
-    constants = constant_lines(source, request, found)
+        warn_of_secrets(source, read, request, found)
+    constants = constant_lines(read, request, found)
     request.sources.extend(source_texts([source, *found.sources], found.declarations, constants))
     # Last, so that the number and the paths disclose no constant.
     module = zones.with_zones(_with_locals(_with_exceptions(request.module, to), to, inputs), assembler.zones)

@@ -37,6 +37,9 @@ _UNKNOWN: Final = object()
 _NUMBERS: Final = (int, float, bool)
 _PUBLIC: Final = (Decimal, timedelta, date, time, datetime, ZoneInfo, range, type(None))
 
+ConstantRead = tuple[Source, ast.expr, object]
+"""An expression that names a constant, with its function and its value."""
+
 
 class _Masked:
     """The value of a masked field."""
@@ -45,16 +48,16 @@ class _Masked:
         self.value = value
 
 
-def constant_lines(workflow: Source, request: PutWfSpecRequest, used: Definitions) -> list[str]:
+def constant_lines(read: Iterable[ConstantRead], request: PutWfSpecRequest, used: Definitions) -> list[str]:
     listing, places = _Listing(request, used), dict[str, str]()
-    for source, node, value in constants_read([workflow, *used.sources]):
+    for source, node, value in read:
         for line in listing.lines(ast.unparse(node), value):
             places.setdefault(line, f"{PurePath(source.file).name}:{node.lineno}")
     lines = [f"{line}  # {place}" for line, place in places.items()]
     return sorted([*lines, *(line for limit in used.limits.values() for line in _limit_lines(limit))])
 
 
-def constants_read(sources: Iterable[Source]) -> Iterator[tuple[Source, ast.expr, object]]:
+def constants_read(sources: Iterable[Source]) -> Iterator[ConstantRead]:
     for source in sources:
         local = {*bindings_of(body_of(source.tree)), *parameters_of(source.tree)}
         outside = {name: value for name, value in source.outside.items() if name not in local}

@@ -8,7 +8,7 @@ import warnings
 from typing import Final
 
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
-from konik.sdk.compiler.constant_listing import constants_read, masked_literals, strings_in
+from konik.sdk.compiler.constant_listing import ConstantRead, masked_literals, strings_in
 from konik.sdk.compiler.source import Source
 from konik.sdk.compiler.translator import Definitions
 
@@ -18,7 +18,7 @@ _LENGTH_MIN: Final = 6
 """A shorter string would be found in the code by chance."""
 
 
-def warn_of_secrets(workflow: Source, request: PutWfSpecRequest, used: Definitions) -> None:
+def warn_of_secrets(workflow: Source, read: list[ConstantRead], request: PutWfSpecRequest, used: Definitions) -> None:
     """A warning names the constant or the environment variable, never its value."""
     sources, compiled = [workflow, *used.sources], request.SerializeToString()
 
@@ -32,7 +32,7 @@ def warn_of_secrets(workflow: Source, request: PutWfSpecRequest, used: Definitio
         if (_SECRET_NAME.search(name) or _URL_WITH_PASSWORD.search(value)) and is_exposed(value)
     }
     masked, found = masked_literals(request, used), dict[str, tuple[str, int]]()
-    for source, node, value in constants_read(sources):
+    for source, node, value in read:
         for text, is_masked in strings_in(value):
             if text in environment:
                 found.setdefault(environment[text], (source.file, node.lineno))

@@ -17,6 +17,8 @@ _PATH_LENGTH_MAX = 8
 _PATHS_MAX = 32
 """Of one value. Each `node = node.next` under a condition would double them."""
 
+_ENCODER = json.JSONEncoder(default=lambda variable: ["var", variable.name])
+
 
 @dataclass(frozen=True)
 class Part:
@@ -69,6 +71,8 @@ class _Value(NamedTuple):
         return _Value(self.path if self.path == other.path else (), aliases, self.reads | other.reads)
 
     def after_step(self) -> "_Value":
+        if not self.path and all(each.is_stale for each in self.reads):
+            return self
         return _Value((), self.aliases, frozenset(each._replace(is_stale=True) for each in self.reads))
 
 
@@ -80,7 +84,7 @@ def code_of(path: Path) -> Code:
 
 
 def _part(kind: str, code: Code) -> Part:
-    return Part(kind, json.dumps(code, default=lambda variable: ["var", variable.name]), code)
+    return Part(kind, _ENCODER.encode(code), code)
 
 
 WHOLE = _part("item", ["slice", None, None, None])
@@ -185,6 +189,8 @@ class Flow:
 
     def _value(self, code: Code) -> _Value:
         match code:
+            case str() | int() | None | ir.Constant():
+                return _Value()
             case Variable():
                 found, path = self._values.get((code.name, code.thread), _Value()), (_part("root", code),)
                 if code in self._contested:
@@ -192,8 +198,6 @@ class Flow:
                 return _Value(path, found.aliases | {path}, found.reads) if code.thread else found
             case ir.Sensitivity():
                 return self._value(code.code)
-            case ir.Constant():
-                return _Value()
             case ["output", _]:
                 return self._output
             case ["assign" | "let", target, given]:
