@@ -136,6 +136,7 @@ _ADDED_IN_4: Final = {
     "ExternalEventNode": "drops_earlier",
     "InterruptDef": "drops_earlier",
     "LimitRate": "strict",
+    "ThreadGroup": "starts_all",
     "CompleteUserTaskRunRequest": "scheduled_time",
     "RunChildWfNode": "passed defaulted",
     "Node": "defaults action_defaults",

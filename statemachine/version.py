@@ -291,6 +291,14 @@ POSTPONED_ENDS: Final = Change(4)
 """A result from outside ends an attempt only when its function no longer runs under a limit with `concurrent`."""
 EXACT_ANSWERS: Final = Change(4)
 """The answer to a form reaches a `@workflow` with the tags of its fields, and can have a float that is not finite."""
+LATE_ANSWERS: Final = Change(4)
+"""A form whose race is decided refuses an answer that names it, and an aborted thread logs that it had an answer."""
+CHECKED_COMPLETIONS: Final = Change(4)
+"""A result from outside is checked, and compared with its repetition, as the type that its `@workflow` reads."""
+WHOLE_GATHERS: Final = Change(4)
+"""Every thread of a `gather` starts, even after another one has failed."""
+LOST_CONTENTS: Final = Change(4)
+"""In this language version, a failure records that its content was dropped, and a program cannot read that content."""
 UNUSED_CLOSURES: Final = Change(4)
 """A step logs a warning if its task asks to close a limit that the call does not use."""
 KEPT_LOCKS: Final = Change(4)

@@ -411,7 +411,7 @@ class SleepNodeRun(_message.Message):
     def __init__(self, maturation_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., matured: bool = ...) -> None: ...
 
 class Failure(_message.Message):
-    __slots__ = ("failure_name", "message", "content", "was_properly_handled", "failure_handler_threadrun_id", "classes", "text", "cause", "has_lost_cause", "place", "masked", "raising_thread", "origins", "unmasked_message", "attributes")
+    __slots__ = ("failure_name", "message", "content", "was_properly_handled", "failure_handler_threadrun_id", "classes", "text", "cause", "has_lost_cause", "has_lost_content", "place", "masked", "raising_thread", "origins", "unmasked_message", "attributes")
     FAILURE_NAME_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     CONTENT_FIELD_NUMBER: _ClassVar[int]
@@ -421,6 +421,7 @@ class Failure(_message.Message):
     TEXT_FIELD_NUMBER: _ClassVar[int]
     CAUSE_FIELD_NUMBER: _ClassVar[int]
     HAS_LOST_CAUSE_FIELD_NUMBER: _ClassVar[int]
+    HAS_LOST_CONTENT_FIELD_NUMBER: _ClassVar[int]
     PLACE_FIELD_NUMBER: _ClassVar[int]
     MASKED_FIELD_NUMBER: _ClassVar[int]
     RAISING_THREAD_FIELD_NUMBER: _ClassVar[int]
@@ -436,10 +437,11 @@ class Failure(_message.Message):
     text: str
     cause: Failure
     has_lost_cause: bool
+    has_lost_content: bool
     place: str
     masked: bool
     raising_thread: int
     origins: _values_pb2.ClassOrigins
     unmasked_message: str
     attributes: str
-    def __init__(self, failure_name: _Optional[str] = ..., message: _Optional[str] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., was_properly_handled: bool = ..., failure_handler_threadrun_id: _Optional[int] = ..., classes: _Optional[_Iterable[str]] = ..., text: _Optional[str] = ..., cause: _Optional[_Union[Failure, _Mapping]] = ..., has_lost_cause: bool = ..., place: _Optional[str] = ..., masked: bool = ..., raising_thread: _Optional[int] = ..., origins: _Optional[_Union[_values_pb2.ClassOrigins, _Mapping]] = ..., unmasked_message: _Optional[str] = ..., attributes: _Optional[str] = ...) -> None: ...
+    def __init__(self, failure_name: _Optional[str] = ..., message: _Optional[str] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., was_properly_handled: bool = ..., failure_handler_threadrun_id: _Optional[int] = ..., classes: _Optional[_Iterable[str]] = ..., text: _Optional[str] = ..., cause: _Optional[_Union[Failure, _Mapping]] = ..., has_lost_cause: bool = ..., has_lost_content: bool = ..., place: _Optional[str] = ..., masked: bool = ..., raising_thread: _Optional[int] = ..., origins: _Optional[_Union[_values_pb2.ClassOrigins, _Mapping]] = ..., unmasked_message: _Optional[str] = ..., attributes: _Optional[str] = ...) -> None: ...

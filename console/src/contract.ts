@@ -609,6 +609,7 @@ export interface Failure {
   text?: string;
   cause?: Failure;
   hasLostCause?: boolean;
+  hasLostContent?: boolean;
   place?: string;
   masked?: boolean;
   raisingThread?: number;
@@ -2616,6 +2617,7 @@ export interface ThreadGroup {
   first?: boolean;
   counts?: VariableAssignment[];
   isTaskGroup?: boolean;
+  startsAll?: boolean;
 }
 
 export interface ThreadHaltReason {
