@@ -161,6 +161,8 @@ class WorkflowStructure(Structure):
             node.task.CopyFrom(task)
         elif node.HasField("run_child_wf"):  # Versions before 4 have not stored these.
             del node.run_child_wf.passed[:], node.run_child_wf.defaulted[:]
+        elif node.start_multiple_threads.group.starts_all:  # Nor this.
+            node.start_multiple_threads.group.starts_all = False
         elif given := node.exit.restart.inputs:
             for parameter in sorted(given):
                 given[self._name(parameter)].CopyFrom(given[parameter])

@@ -352,6 +352,8 @@ def fingerprints(workflows: Sequence[CompiledWorkflow], distinct: Collection[str
             node.ClearField("shielded_if")  # This and the deadline follow from the code, and release 0.2.0 had neither.
             if node.HasField("run_child_wf") and request.name not in distinct:
                 del node.run_child_wf.passed[:], node.run_child_wf.defaulted[:]  # Release 0.3.0 had neither.
+            if node.start_multiple_threads.group.starts_all:
+                node.start_multiple_threads.group.starts_all = False  # Nor did it have this.
         for thread in request.thread_specs.values():
             thread.ClearField("deadline")
         children = {node.run_child_wf.wf_spec_name for node in nodes_of(request) if node.HasField("run_child_wf")}

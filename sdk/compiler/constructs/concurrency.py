@@ -142,7 +142,8 @@ def gather(node: ast.Call, to: Translator) -> Operand:
     if isinstance(calls[0], bound_calls.Calls):
         found = _gather_items(calls[0], outcome, to)
     else:
-        _, results = valued_branches([partial(outcome, each) for each in calls], "gather", node, to, is_asyncio=True)
+        step, results = valued_branches([partial(outcome, each) for each in calls], "gather", node, to, is_asyncio=True)
+        step.node.start_multiple_threads.group.starts_all = True
         found = Computed(["list", *results], generic(list, common(each.type for each in results)))
     if binder.values and any(each.is_mutation for each in to.accesses[start:]):
         to.has_shared_objects = True  # Two of the values may be one object.
@@ -255,6 +256,7 @@ def _fan_out(
     sharing.check([sharing.Branch(thread, accesses, is_repeated=True)], to, is_asyncio=is_asyncio)
     group = Node()
     group.start_multiple_threads.thread_spec_name = thread.name
+    group.start_multiple_threads.group.starts_all = is_asyncio
     step = to.step("parallel", group, items)
     to.argument(step, group.start_multiple_threads.group.count, ir.call("len", listed), "int")
     if not is_none(at_once):

@@ -196,6 +196,8 @@ def _check_group(node: Node, spec: WfSpec) -> None:
         raise invalid("A thread group needs either branches or a count")
     if len(start.group.counts) not in (0, len(start.group.branches)):
         raise invalid("A thread group with counts needs one for each of its branches")
+    if start.group.starts_all and (start.group.first or start.group.HasField("limit")):
+        raise invalid("a group with starts_all can have neither first nor a limit")
     if start.group.is_task_group and (start.group.first or start.group.HasField("limit")):
         raise invalid("A task group starts all its threads and waits for them, so it has neither first nor a limit")
     for name in (start.thread_spec_name, *start.group.branches):

@@ -13,7 +13,7 @@ from konik.api.pb.node_run_pb2 import GroupRun, NodeRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
 from konik.api.pb.wf_spec_pb2 import StartMultipleThreadsNode
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import task_groups
 from konik.statemachine.engines.python.live import threads, wakeups
 from konik.statemachine.engines.python.live.control import abort
@@ -75,11 +75,14 @@ def start_member(at: At) -> ThreadRun | None:
 
 
 def _will_start_member(at: At) -> bool:
-    """In asyncio, every task of a TaskGroup runs up to its first `await` before any can be cancelled."""
+    """In asyncio, every task of a TaskGroup or a gather runs up to its first `await` before any can be cancelled."""
     group = at.node_run.start_multiple_threads.group
-    return group.started < group.count and (
-        not group.stopping or at.plan.node.start_multiple_threads.group.is_task_group
-    )
+    return group.started < group.count and (not group.stopping or _starts_all(at))
+
+
+def _starts_all(at: At) -> bool:
+    group = at.plan.node.start_multiple_threads.group
+    return group.is_task_group or (group.starts_all and version.WHOLE_GATHERS.is_active(at.run.context.txn))
 
 
 def node_run_of(run: Run, member: ThreadRun) -> NodeRun:
