@@ -147,8 +147,6 @@ class Plan:
             | {each.external_event_def_id.name for each in self.entrypoint.spec.interrupt_defs if each.drops_earlier}
         )
         """The events that a run drops if they were sent before its start."""
-        has_children = any("wait_for_child_wf" in thread.kinds for thread in self.threads.values())
-        self.needs_start_arrival = has_children or bool(self.events_since_start)
         self.has_blocks = any("acquire" in thread.kinds for thread in self.threads.values())
         """Whether it has blocks under a limit."""
         self.has_limits = any(limits_of(x.node) for thread in self.threads.values() for x in thread.nodes.values())

@@ -39,10 +39,9 @@ def start_wf_run(
     wf_run.status = RUNNING
     set_timestamp(wf_run.start_time, context.now_ms)
     run = Run(context, keys.wf_run(context.tenant, wf_run.id), wf_run, plan)
-    if plan.needs_start_arrival and version.EARLIER_EVENTS.is_in(wf_run.machine_version):
+    if version.EARLIER_EVENTS.is_in(wf_run.machine_version):
         wf_run.start_arrival = context.next_arrival()
-        for name in plan.events_since_start:
-            external_events.drop_early(run, name)
+        external_events.drop_early(run)
     launch(run, new_thread(run, plan.entrypoint, ENTRYPOINT, None), inputs)
     if plan.spec.input_index.fields:
         indexed_inputs.update(run)

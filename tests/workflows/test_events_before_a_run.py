@@ -107,6 +107,36 @@ def test_an_event_for_the_id_counts_only_if_it_comes_with_the_start_or_later(flo
     assert (cluster.calls, dropped(cluster, run)) == ([("note", "new")], ["old"])
 
 
+def subscription(before_run):
+    event = Event("cancelled", str, queue=10, before_run=before_run)
+
+    @workflow
+    def subscribes() -> str:
+        sleep(DAY)
+        return event.wait("ada")
+
+    return subscribes
+
+
+@workflow
+def cancels(text: str, is_for_id: bool) -> None:
+    if is_for_id:
+        cancelled.interrupt("ada", text)
+    else:
+        cancelled.send("ada", text)
+
+
+@pytest.mark.parametrize("is_for_id", [False, True])
+def test_a_moved_run_drops_the_same_events_as_a_new_one(is_for_id):
+    cluster = Cluster(old := subscription(True), cancels)
+    cluster.start(cancels, "old", is_for_id)
+    run = cluster.start(old.options(id="ada"))
+    cluster.start(cancels, "new", is_for_id)
+    cluster.deploy(subscription(False), migrate=True)
+    cluster.skip(2 * DAY)
+    assert (run.result, dropped(cluster, run)) == ("new", ["old"])
+
+
 def test_it_needs_a_queue():
     with pytest.raises(WorkflowError, match="Add queue"):
         Event("cancelled", str, before_run=False)

@@ -173,13 +173,19 @@ def claim_as_interrupt(context: Context, event: ExternalEvent) -> None:
     context.save(EXTERNAL_EVENTS, external_event_key(context.tenant, event.id), event)
 
 
-def drop_early(run: Run, name: str) -> None:
-    """Drops the events of this name that were sent to the id of a run that is just starting."""
-    unclaimed = _list_prefix(run.prefix, name, None, None)
-    for place, guid in list(run.context.txn.scan(unclaimed, keys.after(unclaimed))):
-        event = Unclaimed(b"", place, name, guid.decode()).load(run)
-        event.dropped_reason = TOO_EARLY
-        claim_as_interrupt(run.context, event)
+def start_of(run: Run) -> bytes:
+    """Returns the run's start as an arrival. A run of an earlier release knows only its millisecond."""
+    return run.wf_run.start_arrival or keys.long(milliseconds(run.wf_run.start_time))
+
+
+def drop_early(run: Run) -> None:
+    """Drops the events that were sent to a run's id before its start, if the version that it has just got asks so."""
+    for name in run.plan.events_since_start:
+        unclaimed = _list_prefix(run.prefix, name, None, None)
+        for place, guid in list(run.context.txn.scan(unclaimed, unclaimed + start_of(run))):
+            event = Unclaimed(b"", place, name, guid.decode()).load(run)
+            event.dropped_reason = TOO_EARLY
+            claim_as_interrupt(run.context, event)
 
 
 def unclaim(context: Context, event: ExternalEvent) -> None:

@@ -153,6 +153,7 @@ def transfer(run: Run, new: Plan, found: Carryover, given: Mapping[str, Variable
     run.follow(None)
     run.changed_versions()
     run.save()
+    external_events.drop_early(run)
     move_variables(run, main)
     indexed_inputs.update(run)
     pruning.on_migrated(run, old)
@@ -170,6 +171,7 @@ def adopt_version(run: Run, plan: Plan) -> None:
     wf_run.wf_spec_id.CopyFrom(plan.spec.id)
     wf_run.ClearField("pending_switch")
     run.changed_versions()
+    external_events.drop_early(run)
     wf_run.has_stored_interrupts = external_events.next_interrupt(run) is not None
 
 

@@ -16,7 +16,7 @@ from konik.statemachine.engines.python.live import current_version, masks, origi
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.storage import cells
 from konik.statemachine.runs import indexed_inputs, variables
-from konik.statemachine.runs.events import drops
+from konik.statemachine.runs.events import drops, external_events
 from konik.statemachine.runs.incidents import compensations
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.starts import new_node_run, record_passed
@@ -120,6 +120,7 @@ def _reset(run: Run, plan: Plan) -> None:
     main.thread_spec_name = plan.entrypoint.name
     run.follow(None)
     run.changed_versions()
+    external_events.drop_early(run)
     run.save()
 
 
