@@ -29,8 +29,11 @@ from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.tasks import attempts, closures, completion, history, revisions, task_runs
 from konik.statemachine.runs.tasks.task_runs import FINAL, OPEN, Task
+from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import TASK_DEFS, task_def_key
 from konik.statemachine.timing import timers
@@ -96,8 +99,20 @@ def complete_task(context: Context, request: CompleteTaskRequest) -> Empty:
     completion.take_over(task)
     if _record(task, report, status) != status:
         raise invalid(f"the task {task.task_def} cannot take this result: {task.attempt.error.message}")
+    run = _reader_of_result(task, status)
+    if run is not None and not engine_of(run.plan).takes_result(run, task.node_run_id, task.attempt.output):
+        # The reason could quote a masked value.
+        raise invalid(
+            f"the task {task.task_def} cannot take this result: it does not fit the task's return annotation. "
+            "Pass task= to see why"
+        )
     completion.finish(task, status, _back_off(task, report, status))
     return Empty()
+
+
+def _reader_of_result(task: Task, status: TaskStatus) -> Run | None:
+    is_checked = status == TASK_SUCCESS and version.CHECKED_COMPLETIONS.is_active(task.context.txn)
+    return wf_runs.find(task.context, task.task_run.id.wf_run_id) if is_checked else None
 
 
 def _outcome(task: Task) -> TaskStatus:
@@ -111,7 +126,11 @@ def _require_repeat(task: Task, report: ReportTaskRun, status: TaskStatus) -> No
         how = "was cancelled" if task.task_run.cancelled else f"has finished with {TaskStatus.Name(stored.status)}"
         raise failed_precondition(f"the task {task.task_def} {how}, so it takes no result")
     again = Task(task.context, task.key, copy.deepcopy(task.task_run))
-    if _record(again, report, status) != _outcome(task) or again.attempt != stored:
+    status = _record(again, report, status)
+    if again.attempt.output != stored.output and (run := _reader_of_result(task, status)) is not None:
+        if engine_of(run.plan).results_read_alike(run, task.node_run_id, stored.output, again.attempt.output):
+            again.attempt.output.CopyFrom(stored.output)
+    if status != _outcome(task) or again.attempt != stored:
         raise failed_precondition(f"the task {task.task_def} has already been completed with another result")
 
 
@@ -212,7 +231,8 @@ def _copy_result(task: Task, request: ReportTaskRun, status: TaskStatus) -> Task
             return _unusable(attempt, VAR_SUB_ERROR, f"Task output incompatible with declared return type: {error}")
     if result in ("exception", "error"):
         for cause in getattr(attempt, result).causes:
-            cause.content.CopyFrom(_storable(context, cause.content, "content"))
+            if cause.HasField("content"):
+                cause.content.CopyFrom(_storable(context, cause.content, "content"))
     return status
 
 

@@ -24,6 +24,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
 from konik.statemachine.runs import user_tasks, wf_runs
+from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.node_type import At, at_node
 from konik.statemachine.runs.nodes.user_task import cancellation_name
 from konik.statemachine.runs.user_tasks import OPEN, require, save
@@ -70,7 +71,7 @@ def complete_user_task_run(context: Context, request: CompleteUserTaskRunRequest
     """Completes the task with its results. Does nothing if it has already finished.
 
     Raises NOT_FOUND, INVALID_ARGUMENT for invalid results, or FAILED_PRECONDITION if the UserTaskDef was deleted.
-    With `scheduled_time`, also FAILED_PRECONDITION if the task was cancelled or has another answer.
+    With `scheduled_time`, also FAILED_PRECONDITION if the task was cancelled, has lost a race or has another answer.
     """
     task = require(context, request.user_task_run_id)
     is_named = request.HasField("scheduled_time") and version.NAMED_FORMS.is_active(context.txn)
@@ -83,6 +84,12 @@ def complete_user_task_run(context: Context, request: CompleteUserTaskRunRequest
     if task.status not in OPEN:
         _require_repetition(context, task, request)
         return Empty()
+    if is_named and run is not None and version.LATE_ANSWERS.is_active(context.txn):
+        if engine_of(run.plan).is_beaten(run, task.node_run_id.thread_run_number):
+            raise failed_precondition(
+                f"another branch of first() has finished before the form {task.user_task_def_id.name}, "
+                "so this answer has no effect"
+            )
     if request.user_id and request.user_id != task.user_id:
         user_tasks.set_assignee(
             context, task, request.user_id, task.user_group if task.HasField("user_group") else None

@@ -59,6 +59,10 @@ class Engine(ABC):
     def fail(self, run: Run, reason: str) -> None:
         """Ends an unfinished run with an INTERNAL_ERROR that it cannot handle."""
 
+    def is_beaten(self, run: Run, thread: int) -> bool:
+        """Returns whether the thread has lost a race, and only a pause or a handler delays its abort."""
+        return False
+
     # Control by an operator or by the parent run
 
     @abstractmethod
@@ -149,6 +153,14 @@ class Engine(ABC):
         self, context: Context, plan: Plan, pairs: Mapping[str, tuple[VariableValue, VariableValue]]
     ) -> bool:
         """Returns whether a run would get the same value from both encodings of each input, whose bytes differ."""
+
+    def takes_result(self, run: Run, step: NodeRunId, result: VariableValue) -> bool:
+        """Returns whether the code after a task can read this result, which fits the TaskDef."""
+        return True
+
+    def results_read_alike(self, run: Run, step: NodeRunId, one: VariableValue, other: VariableValue) -> bool:
+        """Like `reads_alike`, for two results of a task."""
+        return False
 
     @abstractmethod
     def on_assigned(self, run: Run, name: str, by: Run) -> None:

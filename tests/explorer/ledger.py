@@ -440,6 +440,8 @@ class _Reader:
         for node in cluster.get("ListNodeRuns", ListNodeRunsRequest(wf_run_id=id), NodeRunList).results:
             kind, failures = node.WhichOneof("node_type"), node.failures
             for line in node.logs:
+                if kind == "user_task" and line.text.startswith("The form was answered"):  # The engine writes it.
+                    continue
                 site, scope, word, value = line.text.split(" ", 3)
                 time_ms = node.arrival_time.ToMilliseconds()
                 self.marks.append(Mark(self._program.sites[int(site)], scope, word, value, time_ms))

@@ -16,6 +16,7 @@ from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent
 from konik.api.pb.ids_pb2 import ExternalEventDefId, UserTaskRunId, WfRunId
 from konik.api.pb.incidents_pb2 import Incident, ResolveIncidentRequest
 from konik.api.pb.limits_pb2 import OverrideLimitRequest
+from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
 from konik.api.pb.run_requests_pb2 import (
     IF_EXISTS_FAIL,
     IF_EXISTS_REPLACE,
@@ -264,8 +265,8 @@ class Answer(Stimulus):
 
     def apply(self, ledger, cluster):
         step = self._forms(ledger)[self.index]
-        if not _answer(step, cluster):
-            return ledger  # A timeout has closed the form while its run was held.
+        if not _answer(step, ledger, cluster):
+            return ledger  # A timeout or a rival has come first while the run was held.
         return ledger._replace(answered=ledger.answered | {step.call})
 
 
@@ -281,21 +282,26 @@ class AnswerAgain(Stimulus):
     def apply(self, ledger, cluster):
         for step in ledger.steps:
             if step.kind == "user_task" and step.call in ledger.answered and step.outcome in (None, OK):
-                _answer(step, cluster)
+                _answer(step, ledger, cluster)
         return ledger
 
 
-def _answer(step, cluster):
+def _answer(step, ledger, cluster):
     """Names the form as the clients do, and returns whether the answer was accepted."""
     form = cluster.get("GetUserTaskRun", UserTaskRunId.FromString(step.work), UserTaskRun)
     request = CompleteUserTaskRunRequest(user_task_run_id=form.id, scheduled_time=form.scheduled_time, user_id="ada")
     request.results["text"].str = step.call
     try:
         cluster.call("CompleteUserTaskRun", request, Empty)
-    except Refused:
-        assert form.status == CANCELLED
+    except Refused as refusal:
+        assert form.status == CANCELLED or ("first()" in str(refusal) and _has_thread_in_line(ledger, cluster))
         return False
     return True
+
+
+def _has_thread_in_line(ledger, cluster):
+    requests = (ListNodeRunsRequest(wf_run_id=WfRunId.FromString(run.id)) for run in ledger.runs)
+    return any(node.turn for each in requests for node in cluster.get("ListNodeRuns", each, NodeRunList).results)
 
 
 class Time(Stimulus):

@@ -34,6 +34,8 @@ SCRIPTS = [
     "Set('is_released')]",
     "[OnInterrupt('blocks'), Repairable(), First([Yield()], [Wait()])], [Interrupt('blocks'), Send('a'), Start(), "
     "Set('is_released')]",
+    "[First([Form()], [Sleep()])], [Start(), Pause(), Time(), Time(), Answer(0), Resume()]",
+    "[First([Form()], [Form()])], [Start(), Pause(), Answer(0), Answer(0), Resume()]",
 ]
 CLUSTERS = ("OnePartition", "TwoPartitions", "SmallBatches", "Holding")
 

@@ -14,7 +14,7 @@ from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.engines.python import early_switches, scheduler
-from konik.statemachine.engines.python.live import inputs, migration, mirror, rescue, timeouts
+from konik.statemachine.engines.python.live import inputs, migration, mirror, races, rescue, results, timeouts
 from konik.statemachine.engines.python.live.control import abort, failure_holds, pause, termination
 from konik.statemachine.engines.python.live.evaluation import evaluator
 from konik.statemachine.engines.python.retrace import assignments, cleanups, inspection, moves, rewinds, workspace
@@ -43,6 +43,9 @@ class PythonEngine(Engine):
 
     def fail(self, run: Run, reason: str) -> None:
         termination.terminate(run, failures.technical("INTERNAL_ERROR", reason))
+
+    def is_beaten(self, run: Run, thread: int) -> bool:
+        return races.is_beaten(current_node(run, run.thread(thread)))
 
     def pause(self, run: Run, thread: ThreadRun, *, by_parent: bool = False) -> None:
         pause.pause(run, thread, by_parent=by_parent)
@@ -126,6 +129,12 @@ class PythonEngine(Engine):
         self, context: Context, plan: Plan, pairs: Mapping[str, tuple[VariableValue, VariableValue]]
     ) -> bool:
         return inputs.reads_alike(context, plan, pairs)
+
+    def takes_result(self, run: Run, step: NodeRunId, result: VariableValue) -> bool:
+        return results.fits(run, step, result)
+
+    def results_read_alike(self, run: Run, step: NodeRunId, one: VariableValue, other: VariableValue) -> bool:
+        return results.read_alike(run, step, one, other)
 
     def on_assigned(self, run: Run, name: str, by: Run) -> None:
         with evaluator(run, 0) as programs:

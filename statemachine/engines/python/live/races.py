@@ -27,6 +27,7 @@ from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 
 _MAY_TAKE_EVENTS = frozenset(("external_event", "start_multiple_threads", "wait_for_child_wf"))
+_WAITS = frozenset(("sleep", "external_event", "user_task"))
 
 
 def has_rivals(at: At, arrival: bytes) -> bool:
@@ -146,6 +147,30 @@ def _beaten_in_parent(at: At) -> At | None:
         thread = parent.parent(thread) if thread.type == CHILD else None
     held = (parent.thread(each) for each in rivals if wakeups.contains(parent, wakeups.INTERRUPTED, each))
     return waiting if any(parent.node_run(each).turn for each in held) else None
+
+
+def is_beaten(at: At) -> bool:
+    """Returns whether a rival has finished its last wait during a hold, and so will abort this step afterwards."""
+    if at.plan.node.shielded or at.plan.node.HasField("shielded_if"):
+        return False
+    run = at.run
+    rivals = (
+        run.active_thread(each) for race in _races_of(at) for each in race.start_multiple_threads.child_thread_ids
+    )
+    if any(each is not None and _ends_in_its_turn(run, run.node_run(each)) for each in rivals):
+        return True
+    if wf_runs.awaiting_parent(run) is None:
+        return False
+    waiting = at_node(run.context, run.wf_run.parent_trigger.waiting_node_run)
+    return waiting is not None and is_beaten(waiting)
+
+
+def _ends_in_its_turn(run: Run, node_run: NodeRun) -> bool:
+    if not node_run.turn or node_run.HasField("cancellation") or run.node_plan(node_run).kind not in _WAITS:
+        return False
+    plan, thread = run.plan_of(node_run), node_run.thread_spec_name
+    following = plan.programs.clauses[thread].following(node_run.node_name)
+    return all(plan.threads[thread].nodes[each].kind in ("nop", "exit") for each in following)
 
 
 def _was_there(at: At, arrival: bytes) -> bool:

@@ -10,7 +10,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.statemachine import version
 from konik.statemachine.engines.python.live import kept, migration, origins
-from konik.statemachine.engines.python.live.steps import STEPS, child_wf, task
+from konik.statemachine.engines.python.live.steps import STEPS, answers, child_wf, task
 from konik.statemachine.engines.python.retrace import history
 from konik.statemachine.engines.python.retrace.history import Incomplete, PastStep, Untraceable
 from konik.statemachine.plan.compiled import Plan
@@ -170,7 +170,7 @@ def output(step: PastStep) -> VariableValue:
                 raise Incomplete(_EXPIRED)
         case "user_task":
             step.work = user_tasks.require(step.run.context, step.node_run.user_task.user_task_run_id)
-            found = STEPS["user_task"].output(step)
+            found = answers.answer(step)
         case "start_multiple_threads" if (group := step.node_run.start_multiple_threads.group).deciding_thread:
             found = VariableValue(int=step.run.thread(group.deciding_thread).group_index)
         case "run_child_wf":

@@ -1,6 +1,7 @@
 """Steps that wait for time, an event, a person or a condition."""
 
 from konik.api.pb.enums_pb2 import HALTED, TASK_RUNNING
+from konik.api.pb.node_run_pb2 import LogLine
 from konik.api.pb.user_task_pb2 import CANCELLED, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, messages, version
@@ -12,7 +13,7 @@ from konik.statemachine.engines.python.live.steps.step import StepType
 from konik.statemachine.runs import user_tasks, wf_runs
 from konik.statemachine.runs.events import external_events as events
 from konik.statemachine.runs.events import remote_waits
-from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.node_type import WARNING, At
 from konik.statemachine.runs.nodes import user_task
 from konik.statemachine.runs.nodes.external_event import EXTERNAL_EVENT_NODE
 from konik.statemachine.runs.nodes.sleep import SLEEP_NODE
@@ -20,7 +21,6 @@ from konik.statemachine.runs.nodes.user_task import USER_TASK_NODE
 from konik.statemachine.runs.tasks import attempts, task_runs
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import TERMINAL
-from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.values.expressions.evaluate import condition
 from konik.statemachine.values.value import MASK
@@ -72,7 +72,7 @@ def _earliest_arrival(at: At) -> bytes:
     run = at.run
     while (parent := wf_runs.awaiting_parent(run)) is not None:
         run = parent
-    return run.wf_run.start_arrival or keys.long(milliseconds(run.wf_run.start_time))
+    return events.start_of(run)
 
 
 def _expect_event(at: At) -> None:
@@ -185,6 +185,14 @@ def _is_answered(at: At) -> bool:
     return USER_TASK_NODE.proceed(at)
 
 
+def _take_answer(at: At) -> VariableValue:
+    is_aborted = at.thread.aborted_by_parent and abort.is_pending(at.thread) and _is_overruled(at)
+    if is_aborted and version.LATE_ANSWERS.is_active(at.run.context.txn):
+        text = "The form was answered, but its branch or child workflow is aborted, so the answer may have no effect"
+        at.node_run.logs.append(LogLine(level=WARNING, text=text, place=next(iter(at.plan.places), "")))
+    return answers.answer(at)
+
+
 def _cancel_form(at: At) -> bool:
     has_stopped = USER_TASK_NODE.can_halt(at)
     _drop_reminders(at, user_tasks.require(at.run.context, at.node_run.user_task.user_task_run_id))
@@ -217,5 +225,5 @@ def _holds(at: At) -> bool:
 
 SLEEP = StepType(_begin_sleep, _has_slept)
 EXTERNAL_EVENT = StepType(_expect_event, _claim_event, _event_content, _cancel_event, change=_change_event)
-USER_TASK = StepType(_open_form, _is_answered, answers.answer, _cancel_form, change=_change_form)
+USER_TASK = StepType(_open_form, _is_answered, _take_answer, _cancel_form, change=_change_form)
 CONDITION = StepType(proceed=_holds)
