@@ -2,6 +2,7 @@
 
 import pytest
 
+from konik.sdk import workflow
 from konik.sdk.worker.executors import run_blocking
 from konik.testing import Cluster
 from konik.testing.client import EngineClient
@@ -73,3 +74,24 @@ def test_a_caller_who_may_only_write_is_told_what_was_not_checked(load, caplog):
     assert register(cluster, load(APPENDED)).id.revision == 1
     assert "changes from the current version of review was skipped" in caplog.text
     assert "other declarations of the event decided was skipped" in caplog.text
+
+
+def family(price):
+    @workflow
+    def child() -> int:
+        return price
+
+    @workflow
+    def parent() -> int:
+        return child()
+
+    return parent
+
+
+def test_a_parent_that_brings_an_older_child_says_so(caplog):
+    cluster = Cluster(old := family(1))
+    cluster.deploy(family(2))
+    register(cluster, old)
+    assert "child 0.0, and the current version stays 0.1" in caplog.text and "older code" not in caplog.text
+    cluster.deploy(old)
+    assert "child 0.1 with the older code of 0.0" in caplog.text

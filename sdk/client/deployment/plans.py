@@ -42,9 +42,12 @@ from konik.sdk.client.migrations import Destination
 from konik.sdk.client.schedules import list_schedules
 from konik.sdk.errors import DeployError, FailedPrecondition, abridged
 from konik.sdk.language.workflows import WorkflowFunction, with_children
+from konik.sdk.logs import logger
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 
 _PROTECTS_DEPLOYS_VERSION = 3
+
+log = logger(__name__)
 
 
 @dataclass(frozen=True)
@@ -124,6 +127,8 @@ async def plan_deploy(client: ApiClient, workflows: Sequence[WorkflowFunction[..
         request.module = with_latest(request.module, current)
         is_changed = current is None or not has_same_code(current, request)
         changes.append(await _change(client, request, current, is_changed, each.function))
+        if current is not None and each not in workflows and current.fingerprint != request.fingerprint:
+            await _warn_if_older(client, request, current)
     tasks = {task.function: task for each in every for task in each.compiled.tasks}.values()
     replaced = [each.current for each in changes if each.current is not None]
     changed_tasks = [change for task in tasks if (change := await task_change(client, task, replaced))]
@@ -140,6 +145,14 @@ async def plan_deploy(client: ApiClient, workflows: Sequence[WorkflowFunction[..
         if not planned.is_changed:
             await meanings.warn_of_registered(client, candidate(fitting, planned.current, compiled, refused))
     return DeployPlan(every, changes, changed_tasks, values)
+
+
+async def _warn_if_older(client: ApiClient, child: PutWfSpecRequest, current: WfSpec) -> None:
+    if (known := await latest_version(client, child.name, child.fingerprint)) is not None:
+        log.warning(
+            "this deploy replaces the child workflow %s %s with the older code of %s, which its parent imports",
+            *(child.name, version_text(current.id), version_text(known.id)),
+        )
 
 
 async def deploy(client: MetadataClient, plan: DeployPlan, *, force: bool = False) -> list[WfSpec]:
