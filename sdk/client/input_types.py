@@ -12,6 +12,7 @@ the cluster.
 import difflib
 import json
 import math
+import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from copy import copy
@@ -112,6 +113,11 @@ class InputType:
         """Returns the document as the cluster reads it, such as "1h30m" in seconds, and a message for each mismatch."""
         reader = _Reader(self._classes, self._allows_unknown_fields)
         return reader.read(name, document, self._description), reader.problems
+
+    @property
+    def is_plain_json(self) -> bool:
+        """Whether the type names no class that a value could be read as."""
+        return {"any", "dict", "list", "none", "str", "union"}.issuperset(re.findall(r"\w+", str(self._description)))
 
     def problems(self, name: str, value: object, declared: Any) -> list[str]:
         """Returns a message for each mismatch of a Python value that is sent as the type `declared`."""

@@ -22,6 +22,7 @@ from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.forms import form_name
 from konik.sdk.logs import logger
 from konik.sdk.names import step_label
+from konik.sdk.values import losses
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.envelopes import envelopes_in
 from konik.sdk.values.records import is_record
@@ -106,6 +107,8 @@ def _problems(spec: WfSpec, values: Mapping[str, object], types: Mapping[str, An
             yield f"{name} is masked, and the asterisks would replace its value. Pass the real value, or leave it out"
         if name in expected and not isinstance(value, VariableValue):
             yield from expected[name].problems(name, value, declared)
+        if name in types or (name in expected and expected[name].is_plain_json):
+            losses.report(value, declared, f"the variable {name}")
 
 
 def rewinding(to: Step, compensate: bool, accept: Iterable[str] = ()) -> RepairAction:

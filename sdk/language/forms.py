@@ -9,9 +9,10 @@ from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.errors import TaskSignatureError
 from konik.sdk.names import dashed
+from konik.sdk.values import losses
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect, walk
-from konik.sdk.values.conversion import to_value, within_json
+from konik.sdk.values.conversion import within_json
 from konik.sdk.values.records import library_of, record_of
 from konik.sdk.values.schema import constant_default, require_sendable
 from konik.sdk.values.typedefs import type_definition
@@ -54,7 +55,7 @@ def form_results(answer: object, asked: UserTaskDef | None = None) -> dict[str, 
     for name, field in record_of(type(answer)).fields.items():
         value, key = getattr(answer, name), field.written
         if key in types if types is not None else value is not None or field.default is not None:
-            results[key] = to_value(value, field.type)
+            results[key] = losses.sent(value, field.type, f"the field {name} of the form {type(answer).__name__}")
             if results[key].HasField("struct"):  # The fields of a form have only primitive types.
                 results[key] = within_json(value, field.type)
             if types is not None and types[key] == DOUBLE and results[key].HasField("int"):

@@ -15,6 +15,7 @@ from konik.sdk.language.completion import CompleteLater
 from konik.sdk.language.error_attributes import ALL_LOST, attributes_of
 from konik.sdk.language.retries import RetryAfter
 from konik.sdk.transport.sizes import USE_STORED
+from konik.sdk.values import losses
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.envelopes import envelopes_in
 from konik.sdk.values.records import hints_of
@@ -89,7 +90,7 @@ def _causes(error: BaseException, is_hidden: bool) -> Iterator[ReportedCause]:
         cause = ReportedCause(classes=_classes(error), origins=origins_of(type(error)))
         cause.text, cause.attributes = HIDDEN_TEXT, ALL_LOST
         if isinstance(error, TaskException):
-            cause.name, cause.content.str = storable(str(error.name), MESSAGE_CHARACTERS_MAX), HIDDEN_TEXT
+            cause.name = storable(str(error.name), MESSAGE_CHARACTERS_MAX)
             declared = _content_type(error)
             is_hidden = is_hidden or is_masked(declared) or holds_envelope(declared)
             if not is_hidden:
@@ -134,7 +135,7 @@ def _content_type(error: TaskException) -> Any:
 
 def _business_exception(error: TaskException) -> ReportTaskRun:
     declared = _content_type(error)
-    content = _require_size(to_value(error.content, declared))
+    content = _require_size(losses.sent(error.content, declared, f"the content of {type(error).__name__}"))
     is_enclosed = error.message is error.content and any(envelopes_in(content))  # A Failure repeats a string.
     exception = LHTaskException(name=error.name, message="" if is_enclosed else error.message, content=content)
     exception.masked = masks_whole_value(declared)

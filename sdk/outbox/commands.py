@@ -30,7 +30,7 @@ from konik.sdk.language.interceptors import Interceptor, enter_start
 from konik.sdk.language.primitives import Event
 from konik.sdk.language.workflows import WorkflowFunction
 from konik.sdk.outbox.rows import NAME_CHARACTERS_MAX, Kind
-from konik.sdk.values import transfers
+from konik.sdk.values import losses, transfers
 from konik.sdk.values.codec.shape import IS_PROBING
 from konik.sdk.values.conversion import from_value, to_value
 from konik.sdk.values.object_names import Owner
@@ -146,7 +146,8 @@ class Send(Command[PutCorrelatedEventRequest]):
         super().__init__(Owner(tenant, "events", (event.name, self._key)))
 
     def _request(self) -> PutCorrelatedEventRequest:
-        name, content = ExternalEventDefId(name=self._event.name), to_value(self._content, self._event.content)
+        name = ExternalEventDefId(name=self._event.name)
+        content = losses.sent(self._content, self._event.content, f"the event {self._event.name}")
         request = PutCorrelatedEventRequest(key=self._key, external_event_def_id=name, content=content, guid=self._id)
         _check_sizes({"the event's content": request})
         return request

@@ -4,7 +4,7 @@ from typing import Final
 
 from konik.api.pb.node_run_pb2 import Failure
 from konik.statemachine import limits, version
-from konik.statemachine.programs.errors import BUILT_IN_ERRORS, Error, type_error, unsupported
+from konik.statemachine.programs.errors import BUILT_IN_ERRORS, Error, raised, type_error, unsupported
 from konik.statemachine.programs.meter import OBJECT_COST, Meter
 from konik.statemachine.programs.objects import Value, loaded
 from konik.statemachine.programs.operations import exception_arguments, exception_attributes
@@ -108,6 +108,13 @@ def content_of(runtime: Runtime, error: Error) -> Value:
     if "TaskException" not in error.classes:
         raise unsupported(f"{error.classes[0]}.content")
     if error.content is None and (original := _original(runtime, error)) is not None:
+        if original.has_lost_content:
+            raise raised(
+                "Unsupported",
+                f"{error.classes[0]}.content has not arrived from its task or workflow. It can have "
+                f"{limits.FAILURE_CONTENT_BYTES_MAX:,} bytes. In a cause it can have {limits.CAUSE_BYTES_MAX:,}, "
+                "and no masked, Stored or Sealed part",
+            )
         error.content = runtime.definitions.exception_class(error)[1].decode(original.content, runtime)
     return loaded(error.content)
 

@@ -117,6 +117,7 @@ def add_causes(plan: Plan, failure: Failure, causes: Sequence[ReportedCause]) ->
         classes, failure = reported_classes(plan, each.classes, each.origins), failure.cause
         if each.name:
             failure.CopyFrom(business(plan, each.name, each.text, each.content, classes))
+            failure.has_lost_content = not each.HasField("content")
         else:
             message = ": ".join(filter(None, (*each.classes[:1], each.text)))
             failure.CopyFrom(technical("TASK_FAILURE", message, classes, each.text))
@@ -215,15 +216,19 @@ def mask(state: Readable, failure: Failure) -> None:
         failure = failure.cause
 
 
-def shorten(failure: Failure) -> None:
-    """Cuts the failure and its causes to a size that every object which stores them has room for."""
+def shorten(failure: Failure, plan: Plan | None = None) -> None:
+    """Cuts the failure and its causes to a size that every object which stores them has room for.
+
+    `plan` is that of the programs which may catch it.
+    """
+    marks_loss = plan is not None and version.LOST_CONTENTS.is_in(plan.programs.module.definitions.language)
     text_max, content_max = limits.FAILURE_MESSAGE_BYTES_MAX, limits.FAILURE_CONTENT_BYTES_MAX
     for _ in range(limits.FAILURE_CAUSES_MAX):
-        _shorten_one(failure, text_max, content_max)
+        _shorten_one(failure, text_max, content_max, marks_loss)
         if not failure.HasField("cause"):
             return
         failure, text_max, content_max = failure.cause, limits.CAUSE_BYTES_MAX, limits.CAUSE_BYTES_MAX
-    _shorten_one(failure, text_max, content_max)
+    _shorten_one(failure, text_max, content_max, marks_loss)
     failure.ClearField("cause")
 
 
@@ -243,7 +248,7 @@ def cut(text: str, bytes_max: int) -> str:
     return text.encode()[:bytes_max].decode(errors="ignore")
 
 
-def _shorten_one(failure: Failure, text_max: int, content_max: int) -> None:
+def _shorten_one(failure: Failure, text_max: int, content_max: int, marks_loss: bool = False) -> None:
     failure.failure_name = cut(failure.failure_name, limits.PLACE_BYTES_MAX)
     failure.message, failure.text = cut(failure.message, text_max), cut(failure.text, text_max)
     if failure.unmasked_message:
@@ -259,6 +264,7 @@ def _shorten_one(failure: Failure, text_max: int, content_max: int) -> None:
         failure.attributes = ALL_LOST
     if failure.content.ByteSize() > content_max:
         failure.ClearField("content")
+        failure.has_lost_content = marks_loss
         failure.message += f" (its content was dropped because it exceeds {content_max:,} bytes)"
 
 

@@ -4,7 +4,9 @@ import warnings
 
 import pytest
 
-from konik.sdk import RunFailed
+from konik.sdk import Event, Failure, RunFailed
+from konik.sdk.language import reports
+from konik.sdk.outbox.commands import Send
 from konik.sdk.values import losses
 from konik.testing import Cluster
 from tests.workflows.secrets.reader import answers
@@ -126,6 +128,25 @@ def test_a_client_and_a_task_are_told_once_of_a_lost_class(program, caplog):
     assert [each.partition(" arrives")[0] for each in caplog.messages] == [
         "In the input given of flow, a key of class int",
         "In the result of the task load, a value of class Decimal",
+    ]
+
+
+def test_the_other_routes_report_a_lost_class_too(program, caplog):
+    class Refused(Failure):
+        content: dict
+
+    shop = program("row: dict = dict(a=secret, b=1); ask(Box, group='staff'); keep([given, str(price)]); store(row)")
+    run = (cluster := Cluster(shop.flow)).start(shop.flow)
+    run.set(given=[shop.PRICES], row=shop.PRICES, price=shop.Decimal(2))
+    cluster.answer(shop.Box(shop.PRICES))
+    reports.raised(Refused(shop.PRICES))
+    Send(Event("priced", dict), "key", shop.PRICES, None, "default")._request()
+    assert [each.partition(", a value of class Decimal")[0] for each in caplog.messages] == [
+        "In the variable given",
+        "In the variable row",
+        "In the field data of the form Box",
+        "In the content of Refused",
+        "In the event priced",
     ]
 
 

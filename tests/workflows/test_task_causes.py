@@ -74,6 +74,16 @@ def test_the_end_of_a_chain_that_was_cut_does_not_pass_for_its_root(step, longes
     assert outcome_of(cluster.start(flow, "x" * (longest + 1))).startswith("Unsupported")
 
 
+@pytest.mark.parametrize(("step", "raised"), [("charge", "RuntimeError() from Long(card)"), ("wraps", "Long(card)")])
+def test_content_that_was_too_large_for_a_cause_cannot_be_read(step, raised):
+    prelude = PRELUDE.replace("RAISED", raised) + CHAINS + "class Long(Failure):\n    content: str\n"
+    read = "  if isinstance(c := e.__cause__, Long):\n    return c.content"
+    body = f"try:\n  {step}(card)\nexcept Exception as e:\n{read}\nreturn ''"
+    cluster = Cluster(flow := flow_of(prelude, "card: str", body))
+    assert cluster.start(flow, "*****").result == "*****"
+    assert str(outcome_of(cluster.start(flow, "x" * 5_000))).startswith("Unsupported")
+
+
 def test_the_cause_of_a_masked_tasks_failure_is_masked_in_its_run():
     prelude = PRELUDE.replace("RAISED", "RuntimeError() from Down(card)")
     flow = flow_of(prelude, "card: Annotated[str, Var(masked=True)]", "charge(card)\nreturn ''")

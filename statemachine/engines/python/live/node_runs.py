@@ -29,7 +29,7 @@ def fail(at: At, failure: Failure) -> Failure:
     recorded = at.node_run.failures.add()
     recorded.CopyFrom(failure)
     recorded.was_properly_handled = False
-    failures.shorten(recorded)
+    failures.shorten(recorded, at.run.plan)
     if not recorded.place and at.plan.places:
         recorded.place = at.plan.places[0]
     at.node_run.status = failures.status_of(recorded)

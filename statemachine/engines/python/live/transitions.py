@@ -208,7 +208,7 @@ def _continue_at(
             node_runs.fail(at, failure)
             return
         run.context.fuel += limits.FUEL_PER_WAKEUP
-        failures.shorten(failure)
+        failures.shorten(failure, run.plan)
         name, output, caught, clause = sink, None, failure, None
     assert clause is not None
     at = enter(run, thread, nodes[clause])

@@ -413,7 +413,7 @@ class Tracer:
             node, failure, _ = flow.advance(nodes, node, admits, thread.aborted, programs)
             cursor.node, self.host.ms = node.name, ms
             if failure is not None:
-                failures.shorten(failure)
+                failures.shorten(failure, self.plan)
                 self._fail(cursor, failure)
                 if not self.catches(cursor, failure):
                     self.session.on_crash()
