@@ -573,3 +573,11 @@ def test_a_new_timeout_does_not_change_the_branches_that_a_rewind_has_abandoned(
     versions = (version(each, "hold_failures=timedelta(hours=1)") for each in bodies)
     cluster = moved(versions, (420, "rewind", "note"), (420, MOVE), (720, "wait"))
     assert cluster.run().threads_held == 2
+
+
+def test_a_variable_that_a_skipped_step_has_assigned_is_shown_as_none():
+    body = "total, items, order = 1, [1], Order(key, Decimal(1), [])"
+    body += "\nlabel = paid.wait(key, timeout=timedelta(minutes=1))"
+    case = Case((version(f"{body}\nshow(total, label, items, order)", ""),), ((120, "rescue", True),))
+    comparison = replayed(case, [KEY], scripts.close)
+    assert not comparison.failures and len(comparison.cluster.calls) == 1

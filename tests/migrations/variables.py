@@ -66,7 +66,8 @@ def check_shown(cluster):
             return 0  # An earlier release has started the run, and it has since assigned an input.
         before = {name.removesuffix("_renamed"): value for name, value in before.items()}
         given = dict(zip(SHOWN, shown[step.task.task_run_id.task_guid].arguments, strict=True))
-        _require_equal(f"before {step.node_name}", {name: before.get(name) for name in SHOWN}, given)
+        # `variables_at` leaves out a variable that is None, as after a skipped step.
+        _require_equal(f"before {step.node_name}", {name: before.get(name, "None") for name in SHOWN}, given)
     return len(_some(steps))
 
 
