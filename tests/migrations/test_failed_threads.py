@@ -107,3 +107,19 @@ ERRORS = {
 def test_a_thread_may_have_failed_with_another_error_only_once_its_parent_has_raised_that(error, thread, is_raised):
     old, new = (code(thread, "").replace("flaky(2)", f"note(key); {each}") for each in ERRORS[error])
     assert counts(old, new, *[(240, "report")] * is_raised)["moved"] == is_raised
+
+
+GROUP = "with parallel():\n    own.wait(key)\n    note(key)"
+REACTIONS = {
+    "undo": f"undo(note, key)\n{GROUP}",
+    "finally": guarded(GROUP, "finally: note(key)"),
+    "except": guarded(GROUP, "except Aborted: note(key)"),
+    "none": guarded(GROUP, "except KeyError: note(key)"),
+}
+
+
+@pytest.mark.parametrize(("reaction", "head"), sample(product(REACTIONS, [BRANCH, HANDLER]), 8))
+def test_a_new_reaction_to_the_cancellation_of_a_rescued_group_needs_a_consent(reaction, head):
+    rest = "flaky(2)\npaid.wait(key)" if head == HANDLER else "with parallel():\n    branch()\n    flaky(2)"
+    old, new = (f"{head}\n{indent(each, '    ')}\n{rest}" for each in (GROUP, REACTIONS[reaction]))
+    assert counts(old, new, (180, "rescue"))["moved" if reaction == "none" else "moved with consent"]

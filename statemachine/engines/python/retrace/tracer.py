@@ -1,6 +1,6 @@
 """Feeds the outcomes of a history's steps to the kernel, with the code of one version. It writes no state."""
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import partial
 from operator import eq
@@ -282,6 +282,8 @@ class Tracer:
             return clause
         if self._reacts(step, failure, record.ms):
             turn.findings.append(findings.rescued(node))
+        if "Aborted" in failure.classes and version.WHOLE_REQUESTS.is_active(self.run.context.txn):
+            turn.findings += map(findings.rescued, self._groups_that_react(step.thread, failure))
         if outcomes.was_skipped(step):
             cursor.node = flow.after_skip(self.plan.threads[cursor.thread_spec].nodes, node).edges[0].sink
         return None
@@ -341,6 +343,16 @@ class Tracer:
             if is_member and thread is not None:
                 failure = task_groups.raised_at(self.node(self.cursors[thread.number]), failure)
         return False
+
+    def _groups_that_react(self, member: ThreadRun, cancellation: Failure) -> Iterator[NodePlan]:
+        """Like `_reacts`, for the groups above a cancelled step. The rescue has erased which were cancelled with it.
+
+        Only the failure of a parent run can have cancelled thread 0.
+        """
+        while member.type == CHILD and (member.parent_thread_id or self.run.wf_run.id.HasField("parent_wf_run_id")):
+            member = self.run.thread(member.parent_thread_id)
+            if self._sink(member.number, cursor := self.cursors[member.number], cancellation) is not None:
+                yield self.node(cursor)
 
     def reacts_to_rescued_child(self, wait: PastStep) -> bool:
         """Like `_reacts`, for a wait that was rescued with its child workflow. It has not kept the child's error."""
