@@ -77,6 +77,24 @@ def test_a_key_knows_the_ids_of_the_latest_dropped_steps_until_the_run_is_delete
     assert desk.texts == [*"12345615"]
 
 
+def test_a_key_knows_the_id_of_an_event_from_before_the_run_until_the_run_is_deleted():
+    cancelled = Event("cancelled", str, queue=10, before_run=False)
+
+    @workflow
+    def subscribes(key: str) -> None:
+        note(cancelled.wait(key))
+
+    desk = Desk(subscribes)
+    desk.send(cancelled, "a", "old", id="1")
+    (run,) = desk.begin(subscribes, "a")
+    desk.send(cancelled, "a", "old", id="1")
+    assert desk.texts == []
+    desk.delete(run)
+    desk.begin(subscribes, "a")
+    desk.send(cancelled, "a", "new", id="1")
+    assert desk.texts == ["new"]
+
+
 def test_a_repeated_request_whose_reply_was_dropped_is_refused():
     desk = Desk(forever)
     (run,) = desk.begin(forever, "a")

@@ -8,10 +8,11 @@ from collections.abc import Sequence
 from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent
 from konik.api.pb.ids_pb2 import ExternalEventId, NodeRunId
+from konik.api.pb.internal_pb2 import EventOffer, SentGuid
 from konik.statemachine import messages
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.runs import dispatch, wf_runs
-from konik.statemachine.runs.events import external_events, memory
+from konik.statemachine.runs.events import external_events, guids, memory
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS, WF_RUNS, external_event_key, wf_run_key, wf_spec_key
@@ -35,13 +36,17 @@ def record_early(context: Context, event: CorrelatedEvent, waiter: NodeRunId) ->
     copy = external_events.addressed_copy(context, event, waiter)
     copy.created_at.CopyFrom(event.created_at)
     copy.claimed, copy.dropped_reason = True, external_events.TOO_EARLY
-    context.send(_on_early, copy)
+    guids.retain(context, event.id, event.guid)  # Otherwise a repetition would count as an event since the start.
+    context.send(_on_early, EventOffer(id=event.id, event=copy, sent_guid=event.guid))
 
 
-@messages.on("RecordEarlyEvent", ExternalEvent)
-def _on_early(context: Context, event: ExternalEvent) -> None:
-    if wf_runs.find(context, event.id.wf_run_id) is not None:
-        context.create(EXTERNAL_EVENTS, external_event_key(context.tenant, event.id), event)
+@messages.on("RecordEarlyEvent", EventOffer)
+def _on_early(context: Context, early: EventOffer) -> None:
+    if (run := wf_runs.find(context, early.event.id.wf_run_id)) is not None:
+        context.create(EXTERNAL_EVENTS, external_event_key(context.tenant, early.event.id), early.event)
+    if early.sent_guid:
+        sent = SentGuid(id=early.id, guid=early.sent_guid)
+        guids.on_event_dropped(context, None if run is None else run.prefix, sent)
 
 
 def record_expired(run: Run, event: ExternalEvent) -> None:

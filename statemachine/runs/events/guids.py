@@ -44,8 +44,20 @@ def on_node_run_dropped(context: Context, run: bytes, node_run: NodeRun) -> None
     if not version.REMEMBERED_EVENTS.is_active(context.txn):
         on_node_run_deleted(context, node_run)
     elif node_run.external_event.sent_guid:
-        if (oldest := memory.append(context, run + keys.PART_SENT_GUID, _reference(node_run))) is not None:
-            release(context, oldest)
+        _remember(context, run, _reference(node_run))
+
+
+def on_event_dropped(context: Context, run: bytes | None, sent: SentGuid) -> None:
+    """A run that drops an event from before its start takes over the event's reference, unless the run is gone."""
+    if run is None:
+        context.send(_on_release, sent)
+    else:
+        _remember(context, run, sent.SerializeToString(deterministic=True))
+
+
+def _remember(context: Context, run: bytes, reference: bytes) -> None:
+    if (oldest := memory.append(context, run + keys.PART_SENT_GUID, reference)) is not None:
+        release(context, oldest)
 
 
 def _reference(node_run: NodeRun) -> bytes:
