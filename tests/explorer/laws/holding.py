@@ -2,7 +2,7 @@
 A paused run starts no attempt and sends no reminder."""
 
 from tests.explorer import stimuli
-from tests.explorer.constructs import Deadline, OnRequest
+from tests.explorer.constructs import Child, Deadline, OnRequest, Undo
 from tests.explorer.exchanges import Collect
 from tests.explorer.laws.rules import history_rule, rule
 from tests.explorer.ledger import CANCELLATIONS, LEAVES, OK
@@ -19,12 +19,21 @@ def _is_overdue(site, ledger):
     return any(ledger.limit_ms(each) <= ledger.now_ms for each in deadlines)
 
 
+def _is_retried_by_a_finished_child(attempt, site, ledger):
+    """A child that has ended is not paused with its parent, and an operator can retry its failed compensation."""
+    has_ended = any(each.site in site.inside(Child)[:1] and each.outcome is not None for each in ledger.runs)
+    return site.is_a(Undo) and attempt.number > 0 and has_ended
+
+
 @rule
 def paused_run_starts_no_attempt(t):
     own = {t.after.scope, *(each.scope for each in t.after.handlers)}
     for attempt in t.new_attempts if _stays_paused(t) else ():
-        scope, _, site = attempt.call.partition("/")
-        if scope in own and not _is_overdue(t.after.program.sites[int(site)], t.after):
+        scope, _, number = attempt.call.partition("/")
+        if scope not in own:
+            continue
+        site = t.after.program.sites[int(number)]
+        if not _is_overdue(site, t.after) and not _is_retried_by_a_finished_child(attempt, site, t.after):
             yield f"attempt {attempt.number} of {attempt.task}({attempt.call}) has started during a pause"
 
 

@@ -6,7 +6,7 @@ Law 13: a lock has one holder from the start of its block to the end, and its co
 from tests.explorer import library
 from tests.explorer.constructs import Block, LimitedTask, Locked, OnInterrupt, Undo
 from tests.explorer.laws.rules import rule
-from tests.explorer.ledger import LEAVES, OK, STEPS
+from tests.explorer.ledger import LEAVES, MAIN, OK, STEPS
 
 OF_TASKS = ("slot", "toll")
 
@@ -39,6 +39,22 @@ def _compensating(ledger):
     marks = () if ledger.is_terminated else ledger.marked("registered")
     calls = {each.call for each in ledger.open_attempts}
     return {block for each in marks if each.call in calls for block in each.site.inside(Locked)}
+
+
+def _failed_before_handlers(ledger):
+    """The body's last step, if it has failed and its blocks last until the handlers that it aborts have stopped."""
+    is_stopping = any(each.is_aborted for each in ledger.open_handlers)
+    last = [each for each in ledger.steps if each.thread == MAIN][-1:]
+    return [each for each in last if is_stopping and each.outcome not in (None, OK)]
+
+
+def _has_left_a_lock_inside(limit, ledger):
+    """Whether a thread has gone from a lock inside a block of that limit straight to its compensations."""
+    steps = sorted((*ledger.steps, *ledger.repairs.abandoned_steps), key=lambda each: each.position)
+    compensating = {each.thread for each in steps if each.kind == "compensation" and each.outcome is None}
+    last = {each.thread: each.site for each in steps if each.thread in compensating and each.site is not None}
+    locks = (each for site in last.values() for each in (site, *site.inside(Locked)) if each.is_a(Locked))
+    return any(limit in outer.construct.limits for each in locks for outer in each.inside(Block))
 
 
 @rule
@@ -106,6 +122,7 @@ def no_permit_without_its_work(t):
     is_entering = any(each.site.construct.pauses for each in after.open_handlers)  # Its turn can come meanwhile.
     # A pause delays what an operator has decided about a held step.
     held = [each for each in after.steps if each.was_held] if after.is_paused else after.held_steps
+    held += _failed_before_handlers(after)
     steps = [*after.open_steps, *held, *(after.repairs.abandoned_steps if after.is_paused else ())]
     is_in_code = any(each.kind not in STEPS for each in held)  # Code that has failed can keep its last step's lock.
     is_compensating = any(each.task == library.compensate.name for each in after.open_attempts) or any(
@@ -117,7 +134,9 @@ def no_permit_without_its_work(t):
             is_used = _attempts(after) or (after.is_live and not after.has_worker)
         else:
             is_used = _inside(limit, steps) or is_entering or is_in_code or after.repairs.is_rewinding
-            is_used = is_used or (limit == "lock" and is_compensating and _locked_undos(after))
+            if is_compensating and _locked_undos(after):
+                # A compensation takes over the lock together with the permits outside it.
+                is_used = is_used or limit == "lock" or (after.lock_holders and _has_left_a_lock_inside(limit, after))
         # A claim can have its first permits while it waits for the next one.
         if key.holders and not is_used and not any(each.waiters for each in keys.values() if each is not key):
             yield f"{limit} is held for nothing"

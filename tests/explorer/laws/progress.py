@@ -62,7 +62,8 @@ def stuck_run_is_an_incident(t):
         return
     waits = [each for each in after.free_steps if each.kind in (*LEAVES, "compensation")]
     # Only the run itself, its orphans and its retried compensations can hold a limit.
-    is_alone = not after.orphans and not after.open_attempts
+    awaits_worker = not after.has_worker and any(each.kind == "compensation" for each in after.open_steps)
+    is_alone = not after.orphans and not after.open_attempts and not awaits_worker
     if any(each.kind != "wait_for_condition" and not (each.kind == "acquire" and is_alone) for each in waits):
         return
     is_locked_out = any(each.kind == "acquire" and each.site.within[-1].is_a(Release) for each in waits)

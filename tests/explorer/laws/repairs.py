@@ -8,7 +8,7 @@ from collections import Counter
 from konik.api.pb.ids_pb2 import VariableId, WfRunId
 from konik.api.pb.variable_pb2 import Variable
 from tests.explorer.abandonment import MARKER
-from tests.explorer.constructs import Block, Child, Repairable, Timeout
+from tests.explorer.constructs import Block, Child, Locked, Repairable, Timeout
 from tests.explorer.exchanges import Collect
 from tests.explorer.laws.rules import rule
 from tests.explorer.ledger import LEAVES, MAIN
@@ -151,5 +151,9 @@ def rewind_waits_only_for_steps(t):
         for each in repairs.abandoned_steps
         if each.held_until_ms is not None or each.outcome is None and each.kind in (*LEAVES, "compensation")
     ]
+    # A compensation has no step until it has its lock.
+    needs_lock = any(each.word == "registered" and each.site.inside(Locked) for each in repairs.abandoned_marks)
+    if needs_lock and (after.is_closed or after.orphans) and t.cluster.limit("lock").key.waiters:
+        return
     if repairs.is_rewinding and not waits and not after.is_held and after.is_connected and after.is_live:
         yield "the rewind has not finished, and no step is open"
