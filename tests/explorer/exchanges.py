@@ -1,5 +1,6 @@
 """Batches, polls, callbacks, published events and spawned runs, and the campaign that adds them."""
 
+from dataclasses import replace
 from random import Random
 
 from tests.explorer.constructs import Child, Compound, Construct, First, Form, RetriedTask, Sleep, Task, Wait, construct
@@ -68,7 +69,16 @@ class Exchanging(Varied):
         return f"{self.plain}, with exchanges"
 
     def workflow(self, job):
-        return _exchanged(self.plain.workflow(job), Random(f"exchanges {job}"), is_racing=False)
+        random = Random(f"exchanges {job}")
+        workflow = _exchanged(self.plain.workflow(job), random, is_racing=False)
+        return tuple(map(_with_fresh_events, workflow)) if random.random() < 0.35 else workflow
+
+
+def _with_fresh_events(statement):
+    """Makes each wait use the event that has `before_run=False`."""
+    if isinstance(statement, Compound):
+        return type(statement)(*(map(_with_fresh_events, block) for block in statement.blocks))
+    return replace(statement, event="fresh") if isinstance(statement, Wait) else statement
 
 
 def _exchanged(block, random, is_racing):

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, HALTED
 from konik.api.pb.ids_pb2 import VariableId, WfRunId
-from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
+from konik.api.pb.queries_pb2 import ExternalEventList, ListExternalEventsRequest, ListNodeRunsRequest, NodeRunList
 from konik.api.pb.runs_pb2 import ListThreadRunsRequest, ThreadRunList
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import INTERRUPT, WfRun
@@ -24,6 +24,8 @@ WAITS = frozenset(("external_event", "sleep", "user_task", "wait_for_condition",
 LEAVES = WAITS | {"task", "send_event"}
 STEPS = LEAVES | {"compensation", "start_multiple_threads", "wait_for_child_wf"}
 CANCELLATIONS = ("Aborted", "DeadlineReached")
+WARNINGS = ("The code before this step ran after", "The form was answered")
+"""The starts of the warnings that the engine may log in these histories. Every other log line is a mark."""
 
 
 class Outcome(NamedTuple):
@@ -51,6 +53,9 @@ class Sent(NamedTuple):
     """The run that it is addressed to, or None if it has a key."""
     follows: frozenset[Site] = frozenset()
     """The sleeps of no time that were over in an earlier millisecond, although their threads had not moved on."""
+    generation: int | None = None
+    time_ms: int | None = None
+    """The ledger's generation and time when it was sent. Only `fresh` has them, so that more ledgers are equal."""
 
 
 class Sending(NamedTuple):
@@ -168,6 +173,7 @@ class Repairs(NamedTuple):
     is_rewinding: bool = False
     abandoned_steps: tuple[Step, ...] = ()
     abandoned_marks: tuple[Mark, ...] = ()
+    abandoned_children: tuple[Run, ...] = ()
 
 
 class Ledger(NamedTuple):
@@ -209,6 +215,8 @@ class Ledger(NamedTuple):
     handlers: tuple[Handler, ...] = ()
     receipts: frozenset[Mark] = frozenset()
     """The marks of all waits that have received an event, also in earlier runs."""
+    dropped: frozenset[str] = frozenset()
+    """The `fresh` events that this run or an earlier one has listed as dropped."""
     sends: frozenset[Sending] = frozenset()
     """Also those of earlier runs, and those that a rewind has abandoned."""
 
@@ -347,6 +355,7 @@ def observed(ledger, cluster):
         marks=frozenset(current.marks),
         handlers=tuple(current.handlers),
         receipts=ledger.receipts | {each for each in current.marks + earlier.marks if each.word == "received"},
+        dropped=ledger.dropped | current.dropped | earlier.dropped,
         sends=_with_sends(ledger, current, earlier),
         aborted=ledger.aborted - raised,
     )
@@ -376,9 +385,13 @@ def _without_abandoned(ledger, abandonment):
         parts=tuple(each for each in ledger.parts if each.partition(":")[0] in reported),
         answered=ledger.answered - {e.call for e in found.steps if e.kind == "user_task" and e.work not in known},
         receipts=ledger.receipts | {each for each in found.marks if each.word == "received"},
+        dropped=ledger.dropped | found.dropped,
         sends=_with_sends(ledger, found),
         repairs=ledger.repairs._replace(
-            is_rewinding=abandonment.is_pending, abandoned_steps=tuple(found.steps), abandoned_marks=tuple(found.marks)
+            is_rewinding=abandonment.is_pending,
+            abandoned_steps=tuple(found.steps),
+            abandoned_marks=tuple(found.marks),
+            abandoned_children=tuple(found.runs[1:]),
         ),
     )
     return (ledger._replace(is_paused=True) if is_paused else ledger), Part(abandonment, is_abandoned=False)
@@ -413,6 +426,7 @@ class _Reader:
         self.runs, self.steps, self.marks, self.handlers, self.sends = [], [], [], [], []
         self.first_position, self.switch_position, self.is_restarting = 0, 0, False
         self._program, self._scope, self._cluster = ledger.program, ledger.scope, cluster
+        self.dropped, self._fresh = set(), {each.content for each in ledger.sent if each.name == "fresh"}
 
     def read_handlers(self, id):
         if not self._program.handlers:
@@ -436,11 +450,14 @@ class _Reader:
         self.runs.append(Run(id.SerializeToString(), started_by, run.status, _outcome(run.status, run.failure)))
         if started_by is None:
             self.first_position, self.switch_position = run.first_position, run.switch_position
+        if self._fresh:
+            events = cluster.get("ListExternalEvents", ListExternalEventsRequest(wf_run_id=id), ExternalEventList)
+            self.dropped |= self._fresh & {each.content.str for each in events.results if each.dropped_reason}
         scopes = {} if started_by else {each.thread: each.scope for each in self.handlers}
         for node in cluster.get("ListNodeRuns", ListNodeRunsRequest(wf_run_id=id), NodeRunList).results:
             kind, failures = node.WhichOneof("node_type"), node.failures
             for line in node.logs:
-                if kind == "user_task" and line.text.startswith("The form was answered"):  # The engine writes it.
+                if line.text.startswith(WARNINGS):
                     continue
                 site, scope, word, value = line.text.split(" ", 3)
                 time_ms = node.arrival_time.ToMilliseconds()

@@ -21,9 +21,11 @@ EVENTS = {
     "reply": Event("reply", str),
     "own": Event("own", str),
     "mail": Event("mail", str, queue=2),
+    "fresh": Event("fresh", str, queue=2, before_run=False),
 }
 """Only handlers wait for `reply`. `own` is sent to the run, and the others to the key. Only workflows send `mail`."""
-a, b, queued, reply, own, mail = EVENTS.values()
+a, b, queued, reply, own, mail, fresh = EVENTS.values()
+_fresh_or_early = Event("fresh", str, queue=2)
 
 lock, slot = Limit("lock", concurrent=1), Limit("slot", concurrent=1)
 pool, room = Limit("pool", concurrent=2), Limit("room", concurrent=2)
@@ -95,6 +97,8 @@ def next_waiter(key: str, names: list[str]) -> list[str]:
                     found.append(queued.wait(key, timeout=timedelta()))
                 elif name == "mail":
                     found.append(mail.wait(key, timeout=timedelta()))
+                elif name == "fresh":
+                    found.append(_fresh_or_early.wait(key, timeout=timedelta()))
                 else:
                     found.append(reply.wait(key, timeout=timedelta()))
     return found

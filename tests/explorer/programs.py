@@ -3,6 +3,7 @@
 import linecache
 import sys
 import types
+import warnings
 from contextlib import contextmanager, nullcontext
 from copy import copy
 from functools import cached_property
@@ -27,7 +28,7 @@ import asyncio
 from datetime import timedelta
 from konik.sdk import Event, Request, ask, first, interrupt, parallel, reminder, sleep, timeout, undo, wait_until
 from konik.sdk import restart, run_id, spawn, workflow
-from tests.explorer.library import bystander, deferred, news
+from tests.explorer.library import bystander, deferred, fresh, news
 from tests.explorer.library import Approval, a, b, compensate, mark, own, queued, remind, reply, retried, work
 from tests.explorer.library import QUEUE, pool, room, toll
 from tests.explorer.library import limited, lock, mail, slot
@@ -195,7 +196,10 @@ class Program:
         sys.modules[name] = module = types.ModuleType(name)
         try:
             exec(compile(text, f"{name}.py", "exec"), vars(module))
-            return [each.compiled for each in with_children(module.flow)]
+            with warnings.catch_warnings():
+                # The explorer writes these hazards on purpose.
+                warnings.filterwarnings("ignore", ".* (are dropped when it completes|can still lose after)")
+                return [each.compiled for each in with_children(module.flow)]
         finally:
             del sys.modules[name], linecache.cache[f"{name}.py"]
 

@@ -144,7 +144,7 @@ class Rewind(Stimulus):
         except Refused as refused:
             return _with(ledger, refusal=refused.message)
         # The consent has discarded the open batches, so they count as received. That of a child workflow returns.
-        waits = [each for each in ledger.waiting_for("queued") if each.site.is_a(Collect) and not each.thread[0]]
+        waits = [e for e in ledger.open_steps if e.site and e.site.is_a(Collect) and not e.thread[0]]
         discarded = {
             Mark(each.site, each.scope, "received", content, ledger.now_ms)
             for each in waits

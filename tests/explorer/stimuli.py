@@ -117,12 +117,13 @@ class Start(Stimulus):
 
     def apply(self, ledger, cluster):
         kept = ("has_worker", "partitions", "is_connected", "is_closed", "sent", "attempts", "parts")
-        kept += ("receipts", "sends")
+        kept += ("receipts", "dropped", "sends")
+        children = (*ledger.runs[1:], *ledger.repairs.abandoned_children)
         ledger = Ledger(
             ledger.program,
             ledger.now_ms,
             generation=ledger.generation + 1,
-            orphans=(*ledger.orphans, *(each.id for each in ledger.runs[1:] if each.outcome is None)),
+            orphans=(*ledger.orphans, *(each.id for each in children if each.outcome is None)),
             **{name: getattr(ledger, name) for name in kept},
         )
         variables = {"scope": VariableValue(str=ledger.scope), "key": VariableValue(str=cluster.key)}
@@ -190,7 +191,10 @@ class Send(Stimulus):
         waiters = len(ledger.waiting_for(self.event)) + len(ledger.orphans)  # The child of a deleted run may wait too.
         sleeps = (each for each in ledger.steps if each.kind == "sleep" and each.outcome is None)
         follows = frozenset(e.site for e in sleeps if e.site and e.site.is_a(Yield) and e.started_ms < ledger.now_ms)
-        return _with_sent(ledger, Sent(self.event, content, waiters, after, scope, follows))
+        sent = Sent(self.event, content, waiters, after, scope, follows)
+        if self.event == "fresh":
+            sent = sent._replace(generation=ledger.generation, time_ms=ledger.now_ms)
+        return _with_sent(ledger, sent)
 
 
 def _publish(cluster, name, content):
@@ -313,6 +317,20 @@ class Time(Stimulus):
 
     def apply(self, ledger, cluster):
         cluster.advance(ledger.next_timer_ms())
+        return ledger
+
+
+class Tick(Stimulus):
+    """Lets a millisecond pass between a `fresh` event and the start. Only the time orders them in two partitions."""
+
+    weight = 8.0
+
+    @staticmethod
+    def is_possible(ledger):
+        return ledger.partitions > 1 and not ledger.generation and any(e.time_ms == ledger.now_ms for e in ledger.sent)
+
+    def apply(self, ledger, cluster):
+        cluster.advance(ledger.now_ms + 1)
         return ledger
 
 

@@ -6,6 +6,7 @@ from tests.explorer.scripts import parse
 from tests.samples import sample
 
 TWO = "Start(), Send('queued'), Send('queued')"
+EARLY = "Send('fresh'), Tick(), Start(), Send('fresh')"
 SCRIPTS = [
     f"[OnInterrupt('raises'), Catch([Collect(), Task()]), Collect()], [{TWO}, Interrupt('raises'), Time()]",
     f"[OnInterrupt('calls'), Repairable(), Collect(), Task()], [{TWO}, Interrupt('calls'), Fail(0), Migrate(), "
@@ -36,6 +37,12 @@ SCRIPTS = [
     "Set('is_released')]",
     "[First([Form()], [Sleep()])], [Start(), Pause(), Time(), Time(), Answer(0), Resume()]",
     "[First([Form()], [Form()])], [Start(), Pause(), Answer(0), Answer(0), Resume()]",
+    f"[Sleep(), Child([Collect('fresh')])], [{EARLY}, Time(), Repeat(), Time()]",
+    f"[Restart([Task()]), Poll('fresh')], [{EARLY}]",
+    f"[Collect('fresh')], [{EARLY}, Replace(), Send('fresh'), Time()]",
+    f"[Repairable(), Task(), Wait('fresh')], [{EARLY}, Migrate(), Rewind(0, False)]",
+    "[Wait('fresh')], [Send('fresh'), Tick(), Start(), Repeat()]",
+    "[Repairable(), Child([Wait()])], [Start(), Pause(), Send('a'), Rewind(0, True), DeleteAndStart()]",
 ]
 CLUSTERS = ("OnePartition", "TwoPartitions", "SmallBatches", "Holding")
 

@@ -25,7 +25,7 @@ def run_agrees_with_asyncio(space, history):
         return
     if not all(type(site.construct) in _CONSTRUCTS for site in ledger.program.sites.values()):
         return
-    if any(each.was_held for each in ledger.steps):
+    if ledger.dropped or any(each.was_held for each in ledger.steps):
         return
     model = _Model(ledger.program)
     expected = model.play(history)

@@ -41,7 +41,7 @@ def _reply_code(site, sent, cluster):
 
 def _unreceived(ledger):
     received = {each.value for each in ledger.receipts}
-    received.update(*map(ledger.batch_before, ledger.open_steps))
+    received.update(ledger.dropped, *map(ledger.batch_before, ledger.open_steps))
     return [
         each
         for each in ledger.sent
@@ -56,8 +56,23 @@ def event_is_received_once(t):
     counts = Counter(each.value for each in t.after.receipts)
     for sent in t.after.sent:
         count = counts[sent.content]
-        if count > 1 and (sent.name in ("queued", "own") or sent.content in earlier and count > sent.waiters):
+        if count > 1 and (sent.name in ("queued", "fresh", "own") or sent.content in earlier and count > sent.waiters):
             yield f"{sent.content} was received {count} times"
+
+
+@rule
+def run_drops_exactly_the_events_from_before_its_start(t):
+    """This is `before_run=False`. In two partitions, an event in the millisecond of the start counts as later."""
+    after = t.after
+    for sent in (each for each in after.sent if each.name == "fresh"):
+        is_early = sent.generation < after.generation
+        receivers = {each.scope for each in after.receipts if each.value == sent.content}
+        if sent.content in after.dropped and (receivers or not is_early):
+            yield f"{sent.content} is listed as dropped, although it was received or came after the start"
+        if is_early and after.scope in receivers:
+            run = t.cluster.get("GetWfRun", WfRunId(id=t.cluster.run_id), WfRun)
+            if after.partitions == 1 or sent.time_ms < run.start_time.ToMilliseconds():
+                yield f"the run has received {sent.content}, which was sent before its start"
 
 
 @rule

@@ -38,7 +38,7 @@ def _queued_for(site, t):
     has_rivals = sum(each.construct.event == name for each in after.program.find(Wait)) > 1
     if has_rivals or t.before.waiting_for(name) or after.generation > 1:
         return []
-    received = {each.value for each in after.receipts}
+    received = {each.value for each in after.receipts} | after.dropped
     return [
         e.content
         for e in t.before.sent

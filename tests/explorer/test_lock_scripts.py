@@ -1,0 +1,24 @@
+"""Histories of locks that a random search rarely reaches."""
+
+import pytest
+
+from tests.explorer.scripts import parse
+from tests.samples import sample
+
+SCRIPTS = [
+    "[Pooled([Locked([Undo(), Task()])])], [Start(), Fail(0), Abort()], Holding",
+    "[LockedHandler('compensates'), Wait('own')], [StopWorker(), Start(), Interrupt('compensates'), Abort(), "
+    "Interrupt('compensates')]",
+    "[Beside('calls'), Locked([Task()])], [Start(), Interrupt('calls'), Fail(1)]",
+    "[Beside('calls'), LockedRoom([Wait()])], [Close(), Start(), Interrupt('calls'), Open(), Fail(0), Rescue()], "
+    "TwoPartitions",
+    "[Finally([Locked([Child([Undo(), Task()])])], [Task()])], [Start(), Fail(0), Abort(), Fail(0), Close(), Rescue(), "
+    "Pause(), Open()], Holding",
+    "[Switchable(), LockedRoom([Undo()]), Until()], [Start(), Close(), Rewind(0, True)], TwoPartitions",
+]
+
+
+@pytest.mark.parametrize("text", sample(SCRIPTS, every=6))
+def test_the_laws_hold(text):
+    script = parse(f"Script({text})")
+    assert not script.replay()[1], script.described()
