@@ -279,6 +279,8 @@ WHOLE_REQUESTS: Final = Change(4)
 """A move compares everything that the code asks of a step, and gives each open step what the new code asks."""
 RETURNED_BATCHES: Final = Change(4)
 """A batch of events that is cut short goes back to its queue, unless the code can still process it."""
+BEATEN_DESCENDANTS: Final = Change(4)
+"""If a child workflow has lost during a handler of its parent, its own children take no events either."""
 REMEMBERED_EVENTS: Final = Change(4)
 """A `@workflow` run knows the ids of its latest events after their steps are gone, and records those that expire."""
 EARLIER_EVENTS: Final = Change(4)

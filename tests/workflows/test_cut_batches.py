@@ -196,3 +196,32 @@ def test_a_large_batch_returns(count, size):
     run = cluster.start(counts)
     cluster.skip(2 * HOUR)
     assert run.result == list(range(count))
+
+
+@workflow
+def delegates() -> list[str]:
+    return fetches()
+
+
+@pytest.mark.parametrize("child", [fetches, delegates])
+@pytest.mark.parametrize("is_race", [True, False])
+def test_a_child_that_has_lost_during_a_handler_does_not_finish_its_batch(child, is_race):
+    @workflow
+    def parent() -> None:
+        @interrupt(poke)
+        def linger(number: int) -> None:
+            sleep(3 * HOUR)
+
+        if is_race:
+            first(child, lambda: sleep(MINUTE))
+        else:
+            with suppress(TimeoutError), timeout(MINUTE):
+                store(child())
+        drains()
+
+    cluster = Cluster(parent)
+    run = cluster.start(parent)
+    cluster.send(row, "k", "a")
+    cluster.interrupt(run, poke, 1)
+    cluster.skip(5 * HOUR)
+    assert cluster.calls == [("store", ["a"])]

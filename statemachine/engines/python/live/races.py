@@ -35,7 +35,7 @@ def has_rivals(at: At, arrival: bytes) -> bool:
     wf_run = at.run.wf_run
     has_any = bool(wf_run.pending_interrupts) or _race_of(at) is not None
     if not has_any and wf_run.parent_trigger.HasField("waiting_node_run"):
-        has_any = _was_there(at, arrival) or _beaten_in_parent(at) is not None
+        has_any = _was_there(at, arrival) or has_lost_in_parent(at)
     return has_any and version.ORDERED_TURNS.is_active(at.run.context.txn)
 
 
@@ -118,9 +118,11 @@ def settle(at: At) -> None:
 
 def is_undecided(at: At) -> bool:
     """Returns whether an earlier rival may exist that cannot take its turn yet. The thread is then woken later."""
-    if (waiting := _beaten_in_parent(at)) is not None:
+    if lineage := _beaten_lineage(at):
+        *below, waiting = lineage
         wakeups.add(waiting.run, wakeups.INTERRUPTED, waiting.thread.number)
-        wakeups.add(at.run, wakeups.BEATEN, at.thread.number)
+        for each in below:
+            wakeups.add(each.run, wakeups.BEATEN, each.thread.number)
         return True
     if not remote_waits.are_possible(at.run.context):
         return False
@@ -131,6 +133,24 @@ def is_undecided(at: At) -> bool:
         return False
     wakeups.add(at.run, _of(wakeups.UNDECIDED, race), at.thread.number)
     return True
+
+
+def has_lost_in_parent(at: At) -> bool:
+    return bool(_beaten_lineage(at))
+
+
+def _beaten_lineage(at: At) -> list[At]:
+    """Returns the node and those that wait for its run, up to one that is beaten during a handler, or else nothing."""
+    lineage = [at]
+    while (waiting := _beaten_in_parent(at)) is None:
+        parent, context = wf_runs.awaiting_parent(at.run), at.run.context
+        if parent is None or at.plan.node.shielded or not version.BEATEN_DESCENDANTS.is_active(context.txn):
+            return []
+        above = at_node(context, at.run.wf_run.parent_trigger.waiting_node_run)
+        if above is None or parent.plan.semantics is not at.run.plan.semantics:
+            return []
+        lineage.append(at := above)
+    return [*lineage, waiting]
 
 
 def _beaten_in_parent(at: At) -> At | None:

@@ -11,7 +11,7 @@ from konik.statemachine.engines.python.live.control import abort, deadline
 from konik.statemachine.engines.python.live.steps import STEPS
 from konik.statemachine.engines.python.live.steps.step import value_of
 from konik.statemachine.runs import failures
-from konik.statemachine.runs.events import remote_waits
+from konik.statemachine.runs.events import open_batches, remote_waits
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import At, at_node
 from konik.statemachine.runs.wf_runs import TERMINAL
@@ -102,5 +102,7 @@ def _expire(at: At) -> None:
     node_run, overdue_ms = at.node_run, races.overdue_limit_ms(at)
     if overdue_ms is not None and not node_run.turn and node_run.status not in TERMINAL:
         turns.record(at, turns.at_time(at.run, overdue_ms))
+    if not node_run.turn and node_run.status not in TERMINAL and open_batches.size(at) and races.has_lost_in_parent(at):
+        turns.record(at, turns.at_time(at.run, at.run.now_ms))  # The batch stays open, so the abort can return it.
     is_deadline = node_run.HasField("deadline") and milliseconds(node_run.deadline) == node_runs.due_ms(node_run)
     cancel(at, failures.deadline_reached() if is_deadline else failures.not_in_time(at.plan.node))

@@ -62,7 +62,7 @@ def _wait(at: At) -> None:
 
 def _has_completed(at: At) -> bool:
     child = child_of(at)
-    if child is not None and at.run.plan.entrypoint.interrupts:
+    if child is not None and (at.run.plan.entrypoint.interrupts or at.run.wf_run.HasField("parent_trigger")):
         wakeups.wake_all(child, wakeups.BEATEN, removes=True)
     if child is not None and discarding.reopen_child(at, child):
         return False
