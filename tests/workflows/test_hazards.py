@@ -108,3 +108,21 @@ def test_closing_a_limit_that_the_call_does_not_use_is_logged_once(closed, count
     run = cluster.start(flow)
     cluster.skip(timedelta(seconds=2))
     assert (len(cluster.calls), str(run.logs).count("closed nothing")) == (3, count)
+
+
+@pytest.mark.parametrize(("key", "count"), [(None, 1), ("acme", 0)])
+def test_a_shared_limit_around_a_task_that_takes_a_key_is_logged_once(key, count):
+    crm, imports = Limit("crm", concurrent=5), Limit("imports", concurrent=1)
+
+    @task
+    def push(customer: str) -> None:
+        for _ in range(2):
+            with imports(customer):
+                pass
+
+    @workflow
+    def flow() -> None:
+        push.options(limit=crm(key))("acme")
+
+    run = Cluster(flow).start(flow)
+    assert (run.status, str(run.logs).count("block the other keys")) == ("COMPLETED", count)

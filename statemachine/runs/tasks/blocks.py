@@ -89,7 +89,20 @@ def enter(task: Task, permit: Permit) -> None:
         _borrow(task, permit, own)
     else:
         _ask(task.context, permit)
+    if own is None and permit.limit.key:
+        _warn_of_shared_limits(task, permit.limit.name)
     _review_stalls(task)
+
+
+def _warn_of_shared_limits(task: Task, keyed: str) -> None:
+    """A deploy does not see the keys inside a task, and a worker does not see the permits around its call."""
+    for outer in (each.limit for each in (*task.task_run.permits, *closures.of_blocks(task))):
+        if not outer.key and _counts_holders(task.context, outer.name):
+            closures.warn(
+                task,
+                f"{task.task_def} runs under the limit {outer.name} while it waits for a key of {keyed}, so one key's "
+                f"backlog can block the other keys. Take {outer.name} in the task, inside the block of {keyed}",
+            )
 
 
 def _review_stalls(task: Task) -> None:

@@ -28,11 +28,12 @@ def close(task: Task, limit: str, until_ms: int) -> None:
         task.context.send(protocol.UPDATE, PermitUpdate(limit=permit.limit, closes_until_ms=until_ms))
     # A block inside the attempt may already have closed the key, and then leaves no record.
     if not used and not blocks.ByteSize() and version.UNUSED_CLOSURES.is_active(task.context.txn):
-        _warn(task)
+        reason = f"this call of {task.task_def} does not use that limit"
+        warn(task, f"RetryAfter has closed nothing, because {reason}. Add limit=")
 
 
-def _warn(task: Task) -> None:
-    text = f"RetryAfter has closed nothing, because this call of {task.task_def} does not use that limit. Add limit="
+def warn(task: Task, text: str) -> None:
+    """Logs the text at the call's step, once."""
     at, line = at_node(task.context, task.node_run_id), LogLine(level=WARNING, text=text)
     if at is not None and line not in at.node_run.logs:
         at.node_run.logs.append(line)
