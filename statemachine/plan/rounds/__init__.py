@@ -16,6 +16,7 @@ Each line below is a layer, which imports only the lines under it.
     kept_values.py                whether the new code can read a kept value
     compensations.py steps.py     owed compensations; steps that a switch would repeat or skip
     matching.py                   the new loop for each old one
+    permits.py                    the limits around a loop
     masks.py inference.py         the masks and types that a version does not record
     first_values.py               the statements that give a name its value before a loop
     loops.py                      the loops of one version

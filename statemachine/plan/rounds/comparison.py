@@ -6,7 +6,7 @@ from weakref import WeakKeyDictionary
 
 from konik.statemachine.plan import misreadings
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.rounds import matching, step_pairs, steps
+from konik.statemachine.plan.rounds import matching, permits, step_pairs, steps
 from konik.statemachine.plan.rounds.budget import VISITS_MAX, TooComplex, VisitBudget
 from konik.statemachine.plan.rounds.carry import Carry, LoopComparison, LoopVerdict, Remark
 from konik.statemachine.plan.rounds.compensations import Compensations
@@ -96,10 +96,11 @@ def _verdict(old: Loop, pairs: dict[Loop, Loop]) -> LoopVerdict:
     old.version.budget.spend(60 * (len(old.variables) + len(new.variables)))
     names, owed = Variables(old, new, pairs), Compensations(old, new)
     obstacles = [*_split_rounds(old, pairs, names)] or [*names.obstacles, *owed.obstacles, *_lost_constants(old, new)]
+    obstacles += permits.obstacles(old, new)
     if obstacles:
         return _refusal(old, *obstacles)
     remarks = [*names.remarks, *owed.notes, *_alternatives(new, pairs), *_misread_events(old, new)]
-    remarks += steps.abandoned_events(old, new)
+    remarks += [*steps.abandoned_events(old, new), *permits.consents(old, new)]
     for loop in (old, *(each for each in old.enclosing if each in pairs)):
         remarks += step_pairs.broken(loop, pairs[loop])
         remarks += [*steps.crossings(loop, pairs[loop], {}, {}), *steps.moves(loop, pairs[loop])]

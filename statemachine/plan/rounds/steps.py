@@ -8,10 +8,11 @@ from typing import Final, NamedTuple
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.dataflow import OUTCOME
 from konik.statemachine.plan.labels import Label, label
+from konik.statemachine.plan.rounds import permits
 from konik.statemachine.plan.rounds.carry import Remark
-from konik.statemachine.plan.rounds.code import Code, forms_in, names_in, plain_name, shape
-from konik.statemachine.plan.rounds.first_values import CodeSlice, copied_name
-from konik.statemachine.plan.rounds.graph import Point, expressions_in, with_branches
+from konik.statemachine.plan.rounds.code import Code, forms_in, plain_name, shape
+from konik.statemachine.plan.rounds.first_values import copied_name
+from konik.statemachine.plan.rounds.graph import Point, with_branches
 from konik.statemachine.plan.rounds.loops import Loop, Version, source_order, steps_in
 
 _PURE_WAITS: Final = ("sleep", "external_event", "wait_for_condition")
@@ -252,17 +253,9 @@ def first_waits(old: Loop, new: Loop) -> dict[str, str]:
     are_races = all(not x.branches or x.node.node.start_multiple_threads.group.first for x in (before, after))
     is_replaceable = is_idle and has_only_waits and are_races and labels[0] & labels[1]
     # A wait that must first get a permit begins only then, so its timer would lose its start.
-    has_permits = not after.node.node.blocks or _permits(old, before) == _permits(new, after)
+    needed = permits.described(new, after.node.node.blocks)
+    has_permits = not needed or needed == permits.described(old, before.node.node.blocks)
     return {before.node.name: after.node.name} if is_replaceable and has_permits else {}
-
-
-def _permits(loop: Loop, step: Point) -> list[object]:
-    """Describes the limits around the step, with the code that computes their keys."""
-    found: list[object] = []
-    for permit in (each for block in step.node.node.blocks for each in block.permits):
-        code = expressions_in(permit.key)
-        found += permit.limit, permit.key.literal_value, shape(code, bool), CodeSlice(loop, names_in(code)).signature
-    return found
 
 
 def _first_step(loop: Loop, start: Point) -> Point | None:

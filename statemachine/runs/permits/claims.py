@@ -156,6 +156,14 @@ def _serves(held: Permit, wanted: Permit) -> bool:
     return terms(held) == terms(wanted)
 
 
+def release_at(context: Context, owner: Owner, indexes: Sequence[int]) -> None:
+    """Releases some permits of blocks that the thread has entered, and keeps those after them."""
+    if indexes and (claim := find(context, owner)) is not None:
+        for index in sorted(indexes, reverse=True):
+            give_back(context, claim.permits.pop(index))
+        context.save(CLAIMS, key_of(context, owner), claim)
+
+
 def release(context: Context, owner: Owner) -> None:
     require(context, owner, ())
 

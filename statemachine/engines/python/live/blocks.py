@@ -51,6 +51,7 @@ def may_start(run: Run, thread: ThreadRun, step: NodePlan) -> bool:
 def hold(run: Run, thread: ThreadRun, blocks: Iterable[AcquireNode], *, may_ask: bool = True) -> bool:
     """Makes the thread's claim that of these blocks, and returns whether it is granted."""
     wanted = permits(run, thread, blocks)
+    locks.keep_after_move(run, thread, wanted)
     return claims.require(run.context, run.id_of(thread), wanted, may_ask=may_ask and thread.status != HALTED)
 
 

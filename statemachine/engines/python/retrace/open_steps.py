@@ -19,6 +19,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.definitions import child_key
 from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.live import migration
+from konik.statemachine.engines.python.live.control import locks
 from konik.statemachine.engines.python.live.steps import STEPS, task, waits
 from konik.statemachine.engines.python.retrace import alignment, findings, history, outcomes
 from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
@@ -103,6 +104,7 @@ def compare(record: PastStep, own: Tracer, new: Tracer, earlier: Sequence[Findin
     if unknown := [each for each in changed if each not in RECONCILED]:
         raise Untraceable(f"it has {findings.done(step)} with another `{unknown[0]}`; try again after that step", place)
     _require_blocks(old, request, earlier if step.kind in alignment.WAITS else (), place)
+    _require_kept_locks(record, old, request, place)
     if cursor.replaces:
         yield findings.replaced(record.plan, step)
     elif not set(changed).isdisjoint(OPTIONS):
@@ -139,6 +141,19 @@ def _require_blocks(old: Node, new: Node, earlier: Sequence[Finding], place: str
         if (each.limit, each.key.literal_value) not in held and each.limit not in named:
             text = f"it has no permit of {each.limit}, under which the new code takes its open step; try again later"
             raise Untraceable(text, place)
+
+
+def _require_kept_locks(record: PastStep, old: Node, new: Node, place: str) -> None:
+    """A thread cannot keep a lock while it waits for a permit outside it."""
+    before, after = (
+        [each for block in node.blocks for each in sorted((x.limit, x.key.literal_value.str) for x in block.permits)]
+        for node in (old, new)
+    )
+    for index, kept in enumerate(after):
+        is_held_lock = kept in before and locks.is_lock(record.run, kept[0])
+        if is_held_lock and (added := set(after[:index]) - set(before[: before.index(kept)])):
+            text = f"it would have to give up the lock {kept[0]} to wait for {min(added)[0]}"
+            raise Untraceable(f"{text}; try again after that block", place)
 
 
 def awaits_permits(last: PastStep) -> bool:

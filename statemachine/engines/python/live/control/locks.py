@@ -5,7 +5,7 @@ read under them. It *abandons* them, and each key remembers that until it has an
 a lock back unused, its run pauses in an incident, and an operator decides.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 
 from konik.api.pb.enums_pb2 import COMPLETED
@@ -67,6 +67,28 @@ def abandon(run: Run, thread: ThreadRun, permits: Iterable[Permit]) -> None:
             threads.save(run, thread)
 
 
+def keep_after_move(run: Run, thread: ThreadRun, wanted: Sequence[Permit]) -> None:
+    """Call it before the claim becomes `wanted`. New code may have other permits outside a lock that the thread holds.
+
+    Those that are gone are released alone. Waiting for a new one could deadlock, so the thread then abandons the lock.
+    """
+    if not run.wf_run.old_wf_spec_versions:
+        return
+    needed = [each.limit for each in wanted]
+    for index, limit in enumerate(needed):
+        held = claimed(run, thread)
+        entered = [each.limit for each in held if each.is_granted and not each.HasField("joint")]
+        if limit not in entered or not is_lock(run, limit.name):
+            continue
+        outer = entered[: entered.index(limit)]
+        if [each for each in outer if each in needed[:index]] != needed[:index]:
+            abandon(run, thread, [each for each in held[len(outer) :] if each.limit in needed[index:]])
+            claims.require(run.context, run.id_of(thread), held[: len(outer)], may_ask=False)
+        else:
+            gone = [place for place, each in enumerate(outer) if each not in needed[:index]]
+            claims.release_at(run.context, run.id_of(thread), gone)
+
+
 def may_resume(run: Run, thread: ThreadRun, step: NodePlan) -> bool:
     """Returns whether a thread that has its permits again may take the step. If not, its run is now paused."""
     if not thread.abandoned_locks or step.node.compensates:
@@ -78,7 +100,7 @@ def may_resume(run: Run, thread: ThreadRun, step: NodePlan) -> bool:
     for name in () if is_decided else sorted(around(run, step) & _lost(run, thread)):
         if has_relied_on(run, thread, name, thread.current_node_position):
             reason = (
-                f"others may have held the lock {name} since the run failed, so what it has read may be stale. "
+                f"others may have held the lock {name} since the run lost it, so what it has read may be stale. "
                 "It is paused: rewind it to the start of the block if that matters, and resume it"
             )
             membership.on_stall(run, run.node_run(thread), reason, cause)

@@ -3,7 +3,7 @@
 from konik.api.pb.enums_pb2 import HALTED, RUNNING
 from konik.api.pb.permits_pb2 import Permit
 from konik.statemachine.engines.python.live import blocks
-from konik.statemachine.engines.python.live.control import abort
+from konik.statemachine.engines.python.live.control import abort, locks
 from konik.statemachine.engines.python.live.steps.step import StepType
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.permits import claims, requests
@@ -20,6 +20,7 @@ def _change(old: At, at: At) -> None:
     _arrive(at)
     owner, wanted = run.id_of(at.thread), blocks.permits(run, at.thread, (*node.blocks, node.acquire))
     may_ask = at.thread.status != HALTED or not _has_missed_turn(at, wanted)
+    locks.keep_after_move(run, at.thread, blocks.permits(run, at.thread, node.blocks))
     claims.revise(run.context, owner, wanted)
     if at.node_run.status == RUNNING and not at.node_run.HasField("cancellation") and abort.due_at(at) is None:
         # It asks now, because the threads take their next turns in another order than that of their waits.
