@@ -379,7 +379,6 @@ def _correlation(table: bytes, tenant: str, event_def: str, key: str) -> bytes:
 
 
 @keys.cached(1024)
-@keys.cached(1024)
 def limit_def_key(tenant: str, name: str) -> bytes:
     return keys.LIMIT_DEF + keys.text(tenant) + keys.text(name)
 
