@@ -15,6 +15,10 @@ SCRIPTS = [
     "[Finally([Locked([Child([Undo(), Task()])])], [Task()])], [Start(), Fail(0), Abort(), Fail(0), Close(), Rescue(), "
     "Pause(), Open()], Holding",
     "[Switchable(), LockedRoom([Undo()]), Until()], [Start(), Close(), Rewind(0, True)], TwoPartitions",
+    "[Locked([Task(), Undo()])], [Start(), Abort(), Succeed(0)]",
+    "[Locked([Undo(), Task()]), Task()], [Start(), Abort(), Succeed(0)]",
+    "[LockedHandler('waits_and_raises'), Wait()], [Start(), Interrupt('waits_and_raises'), "
+    "Interrupt('waits_and_raises'), Send('reply')], Holding",
 ]
 
 

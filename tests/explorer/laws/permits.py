@@ -80,6 +80,12 @@ def work_has_its_permit(t):
             yield f"a step is open inside a block that does not hold {limit}"
 
 
+def _was_left(block, steps):
+    """Whether the first failure among the steps came after the block's end, as an abort does after its last task."""
+    failed = [each for each in steps if each.outcome != OK][:1]
+    return any(each.kind == "exit" or (each.site is not None and each.site not in block.within) for each in failed)
+
+
 @rule
 def lock_has_one_holder_throughout_its_block(t):
     """A failure leads to the block's compensations without a gap, unless clean-up comes between or a handler waits."""
@@ -88,8 +94,11 @@ def lock_has_one_holder_throughout_its_block(t):
         return
     blocks = _protected(after)
     if not after.marked("finally") and not after.handlers and {each.thread[1] for each in after.steps} == {0}:
-        blocks |= _compensating(after)
-    is_another_call = before.handlers != after.handlers
+        blocks |= {each for each in _compensating(after) if not _was_left(each, t.ended_steps)}
+    # A handler whose code has raised at the end of the block is held, and has not finished.
+    is_another_call = before.handlers != after.handlers or any(
+        each.was_held and each.kind not in STEPS and each.thread[1] for each in t.ended_steps
+    )
     for block in _protected(before) & blocks:
         if before.lock_holders != after.lock_holders and not (is_another_call and block.inside(OnInterrupt)):
             yield f"{block} has released its lock before its end"
