@@ -66,6 +66,8 @@ def stuck_run_is_an_incident(t):
     is_alone = not after.orphans and not after.open_attempts and not awaits_worker
     if any(each.kind != "wait_for_condition" and not (each.kind == "acquire" and is_alone) for each in waits):
         return
+    if not waits and not is_alone and after.lock_holders and t.cluster.limit("lock").key.waiters:
+        return  # A rescued run has no step until it has its lock again.
     is_locked_out = any(each.kind == "acquire" and each.site.within[-1].is_a(Release) for each in waits)
     if waits and _can_be_released(after) and not is_locked_out:
         return
