@@ -19,6 +19,13 @@ SCRIPTS = [
     "[Locked([Undo(), Task()]), Task()], [Start(), Abort(), Succeed(0)]",
     "[LockedHandler('waits_and_raises'), Wait()], [Start(), Interrupt('waits_and_raises'), "
     "Interrupt('waits_and_raises'), Send('reply')], Holding",
+    "[LockedRoom([Finally([Child([Undo(), Task()])], [Task()])])], [Start(), Abort(), Fail(0), Fail(0), Fail(0), "
+    "Rescue()]",
+    *(
+        f"[Beside('calls'), {body}], [Close(), Start(), Interrupt('calls'), Abort(), Open()]"
+        for body in ("Locked([Wait()])", "Undo(), Locked([Wait()])", "LockedRoom([Wait()])")
+    ),
+    "[Beside('calls'), Pooled([Locked([Undo(), Task()])])], [Start(), Interrupt('calls'), Fail(1)]",
 ]
 
 

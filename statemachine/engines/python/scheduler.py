@@ -288,8 +288,8 @@ def _end(at: At) -> list[int]:
     """Ends the thread with the outcome of its NodeRun. Returns its parent, which may be waiting for that."""
     run, thread = at.run, at.thread
     if thread.number == 0 and run.wf_run.concurrent_handlers:
-        if run.may_have_blocks and at.node_run.failures and blocks.may_block_handlers(run):
-            blocks.on_failed(at)
+        if run.may_have_blocks and at.node_run.failures:
+            blocks.on_awaiting_handlers(at)
         return _stop_handlers(run, run.wf_run.concurrent_handlers, "the workflow has failed")
     failure = at.node_run.failures[-1] if at.node_run.failures else None
     if failure is not None and run.may_have_blocks:

@@ -10,6 +10,7 @@ workflows wait likewise, because a rescue resumes them first.
 
 from collections.abc import Iterable
 from contextlib import suppress
+from itertools import takewhile
 
 from konik.api.pb.enums_pb2 import HALTED
 from konik.api.pb.ids_pb2 import NodeRunId
@@ -115,6 +116,16 @@ def on_failed(at: At) -> None:
     is_final = thread.number == 0 and not thread.aborted_by_parent and "Aborted" in at.node_run.failures[-1].classes
     locks.abandon(run, thread, () if is_final else locks.claimed(run, thread))
     claims.release(run.context, run.id_of(thread))
+
+
+def on_awaiting_handlers(at: At) -> None:
+    """A failed thread 0 can keep the blocks that it has entered until its handlers stop, but it waits for no permit."""
+    run, thread = at.run, at.thread
+    if may_block_handlers(run):
+        on_failed(at)
+    else:
+        entered = takewhile(lambda each: each.is_granted and not each.HasField("joint"), locks.claimed(run, thread))
+        claims.require(run.context, run.id_of(thread), list(entered), may_ask=False)
 
 
 def may_block_handlers(run: Run) -> bool:
