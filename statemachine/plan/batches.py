@@ -5,21 +5,24 @@ then returns to its queue, which loses nothing.
 """
 
 import json
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Collection, Iterator
 from functools import cached_property
-from itertools import takewhile
 from typing import Any
 
-from konik.api.pb.wf_spec_pb2 import FailureEdge, ThreadSpec
+from konik.api.pb.wf_spec_pb2 import FailureEdge, WfSpec
+from konik.statemachine.plan.batch_uses import receivers
 from konik.statemachine.plan.clauses import Clauses, is_finally
-from konik.statemachine.plan.dataflow import Dataflow, lists_in, names_in, programs_of
+from konik.statemachine.plan.dataflow import lists_in, names_in, programs_of
 
 
 class CollectCall:
     """One call of `collect`. `first` and `later` are the names of its two waits."""
 
-    def __init__(self, thread: ThreadSpec, clauses: Clauses, first: str, later: str) -> None:
-        self._nodes, self._clauses, self.first, self.later = thread.nodes, clauses, first, later
+    def __init__(self, spec: WfSpec, thread: str, clauses: Clauses, first: str, later: str) -> None:
+        self._spec, self._thread, self._nodes = spec, thread, spec.thread_specs[thread].nodes
+        self._clauses, self.first, self.later = clauses, first, later
+        self.event = self._nodes[first].external_event.external_event_def_id.name
+        self._readers: dict[str, bool] = {}
 
     @cached_property
     def _following(self) -> list[str]:
@@ -52,6 +55,13 @@ class CollectCall:
                             found.update(names_in([target[:2]]))
         return found
 
+    @cached_property
+    def is_result(self) -> bool:
+        """Whether the thread can return the events."""
+        start = self._nodes[self.later].outgoing_edges[0].sink_node_name
+        steps = receivers(self._spec, self._thread, start, names_in(self._code(start)), in_finally=False)
+        return any(each.HasField("exit") and not each.exit.HasField("restart") for each in steps)
+
     def time_limits(self) -> Iterator[tuple[str, Any]]:
         """Yields the clause of each enclosing `timeout`, innermost first, and the test on which it re-raises."""
         for edge in self._clauses.around(self.first):
@@ -63,29 +73,22 @@ class CollectCall:
         """Returns whether a `finally` clause around the call reads the batch."""
         return any(self._is_read_in(each) for each in self._clauses.edges(self.first) if is_finally(each))
 
-    def is_read_after(self, node: str, classes: Collection[str], dataflow: Callable[[], Dataflow | None]) -> bool:
+    def is_read_after(self, node: str, classes: Collection[str]) -> bool:
         """Returns whether the batch is read after the node has failed with these classes."""
         for edge in self._clauses.edges(node):
             if is_finally(edge):
                 if self._is_read_in(edge):
                     return True
             elif not edge.only_if and (not edge.classes or any(each in classes for each in edge.classes)):
-                return (flow := dataflow()) is not None and not self._holders.isdisjoint(flow.live(edge.sink_node_name))
+                return self._is_read_in(edge)
         return False
 
     def _is_read_in(self, clause: FailureEdge) -> bool:
-        """The liveness of a `finally` clause would include the code after it, which a failure does not reach."""
-        pending, seen = [clause.sink_node_name], set[str]()
-        while pending:
-            node = self._nodes[name := pending.pop()]
-            if name not in seen and (node.HasField("nop") or node.shielded):
-                seen.add(name)
-                inside = list(takewhile(lambda each: not _ends_finally(each), code := self._code(name)))
-                if not self._holders.isdisjoint(names_in(inside)):
-                    return True
-                if len(inside) == len(code):
-                    pending += (edge.sink_node_name for edge in node.outgoing_edges)
-        return False
+        """Only code that passes the events to a step counts as reading them."""
+        if (start := clause.sink_node_name) not in self._readers:
+            steps = receivers(self._spec, self._thread, start, self._holders, in_finally=is_finally(clause))
+            self._readers[start] = next(steps, None) is not None
+        return self._readers[start]
 
     def _code(self, name: str) -> list[Any]:
         """Returns the statements of a program, or the arguments of a step."""
@@ -93,17 +96,18 @@ class CollectCall:
         return programs[0] if self._nodes[name].nop.program else programs
 
 
-def batches_of(thread: ThreadSpec, clauses: Clauses) -> dict[str, CollectCall]:
+def batches_of(spec: WfSpec, thread: str, clauses: Clauses) -> dict[str, CollectCall]:
     """Returns the thread's batches by the names of both their waits."""
-    waits = {name: node for name, node in sorted(thread.nodes.items()) if node.HasField("external_event")}
+    nodes = spec.thread_specs[thread].nodes
+    waits = {name: node for name, node in sorted(nodes.items()) if node.HasField("external_event")}
     later = {name for name, node in waits.items() if node.external_event.gives_way and node.failure_edges}
     found = {}
     for first in sorted(waits.keys() - later) if later else ():
         name = first
         for _ in range(3):  # The program that starts the list, the head of the loop, and its wait.
-            name = next((edge.sink_node_name for edge in thread.nodes[name].outgoing_edges), name)
+            name = next((edge.sink_node_name for edge in nodes[name].outgoing_edges), name)
         if name in later:
-            found[first] = found[name] = CollectCall(thread, clauses, first, name)
+            found[first] = found[name] = CollectCall(spec, thread, clauses, first, name)
     return found
 
 
@@ -114,11 +118,4 @@ def _is_whole(value: Any, holders: set[str]) -> bool:
             return name in holders
         case ["inplace" | "binary", "+", *parts] | ["call", "list" | "sorted" | "tuple", parts, _]:
             return any(_is_whole(each, holders) for each in parts)
-    return False
-
-
-def _ends_finally(statement: Any) -> bool:
-    match statement:
-        case ["if", ["compare", "==", _, -1], [*_, ["raise", ["var", _]]], []]:
-            return True
     return False

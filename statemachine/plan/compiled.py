@@ -168,7 +168,7 @@ class Plan:
     @cached_property
     def batches(self) -> dict[str, dict[str, CollectCall]]:
         """By the names of the ThreadSpec and of a wait."""
-        return {name: batches_of(each.spec, self.programs.clauses[name]) for name, each in self.threads.items()}
+        return {name: batches_of(self.spec, name, self.programs.clauses[name]) for name in self.threads}
 
 
 def _is_indexed_document(variable: ThreadVarDef) -> bool:

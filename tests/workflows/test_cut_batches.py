@@ -2,6 +2,7 @@
 
 from contextlib import suppress
 from datetime import timedelta
+from itertools import product
 
 import pytest
 
@@ -10,6 +11,7 @@ from konik.sdk.client.recordings import record
 from konik.testing import Cluster, replay
 from konik.testing.client import EngineClient, finish
 from tests.samples import sample
+from tests.workflows.python import module_of
 
 MINUTE, HOUR = timedelta(minutes=1), timedelta(hours=1)
 row, poke = Event("row", str, queue=100), Event("poke", int)
@@ -225,3 +227,86 @@ def test_a_child_that_has_lost_during_a_handler_does_not_finish_its_batch(child,
     cluster.interrupt(run, poke, 1)
     cluster.skip(5 * HOUR)
     assert cluster.calls == [("store", ["a"])]
+
+
+CLEANS_UP = """
+import logging
+from konik.sdk import Aborted, parallel, workflow
+from tests.workflows.test_cut_batches import HOUR, row, store
+
+@workflow
+def flow() -> None:
+    rows: list[str] = []
+    other: list[str] = []
+    try:
+        rows = row.collect("k", quiet=HOUR)
+        store(rows)
+    {}:
+        {}
+"""
+LOOKS = [
+    "logging.info('lost %s', rows)",
+    "for each in rows: logging.info(f'lost {each}')",
+    "count = len(rows); store([f'{count} rows'])",
+    "if rows: store(['some'])",
+    "store(['some' if rows else 'none'])",
+    "if rows: store([rows[0], rows[-1]])",
+    "store(rows[:1])",
+    "other = rows; other = []; store(other)",
+    "for each in parallel(rows): store(['one'])",
+]
+PROCESSES = [
+    "if len(rows) > 0: store(rows)",
+    "for each in rows: store([each])",
+    "for each in parallel(rows): store([each])",
+    "store([]); store([each.lower() for each in rows])",
+    "for each in rows: other.append(each)\n        store(other)",
+    "for at in range(0, len(rows), 2): store(rows[at : at + 2])",
+    "while rows: store([rows.pop(0)])",
+]
+
+
+@pytest.mark.parametrize(
+    ("clause", "code"), sample([(x, y) for x in ("except Aborted", "finally") for y in LOOKS + PROCESSES], every=9)
+)
+def test_only_a_clause_that_passes_the_events_to_a_step_gets_the_batch(clause, code):
+    flow = module_of(CLEANS_UP.format(clause, code)).flow
+    cluster = Cluster(flow, drains)
+    run = cluster.start(flow)
+    for each in "abc":
+        cluster.send(row, "k", each)
+    cluster.abort(run)
+    assert (stored(cluster) == list("abc")) == (code in PROCESSES)
+    cluster.calls.clear()
+    cluster.start(drains)
+    cluster.skip(2 * HOUR)
+    assert stored(cluster) == ([] if code in PROCESSES else list("abc"))
+
+
+@pytest.mark.parametrize(
+    ("child", "is_race", "how"),
+    sample(product([fetches, delegates, drains], [False, True], ["raise", "abort", "return"]), every=10),
+)
+def test_a_run_warns_if_it_gets_a_childs_batch_together_with_a_failure(child, is_race, how):
+    @workflow
+    def parent() -> None:
+        @interrupt(poke)
+        def linger(number: int) -> None:
+            sleep(3 * HOUR)
+            if how == "raise":
+                raise ValueError
+
+        with suppress(ValueError):
+            rows = first(child, lambda: sleep(9 * HOUR)) if is_race else child()
+            store(rows or [])
+
+    cluster = Cluster(parent)
+    run = cluster.start(parent)
+    cluster.send(row, "k", "a")
+    cluster.interrupt(run, poke, 1)
+    cluster.skip(2 * HOUR)
+    if how == "abort":
+        cluster.abort(run)
+    cluster.skip(2 * HOUR)
+    warnings = [level for level, text in run.logs if "a batch of the event row" in text]
+    assert (stored(cluster), warnings) == ((["a"], []) if child is drains or how == "return" else ([], ["WARNING"]))

@@ -5,21 +5,20 @@ wait itself raises it, and the events return to their queue. The thread then con
 """
 
 import json
-from functools import partial
 from typing import Any
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
-from konik.api.pb.node_run_pb2 import Failure
+from konik.api.pb.node_run_pb2 import Failure, NodeRun
 from konik.statemachine import version
 from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.live.control import abort, handler_failures
 from konik.statemachine.engines.python.live.evaluation import evaluator
 from konik.statemachine.plan.batches import CollectCall
 from konik.statemachine.plan.compiled import NodePlan
-from konik.statemachine.runs import failures, node_type
+from konik.statemachine.runs import failures, node_type, wf_runs
 from konik.statemachine.runs.events import open_batches
 from konik.statemachine.runs.events.external_events import Unclaimed
-from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.node_type import WARNING, At
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.values.expressions.evaluate import evaluate
@@ -56,6 +55,32 @@ def on_left(at: At) -> None:
     """Closes a batch that is full."""
     if _batch(at) is not None and not flow.gives_way(node_type.current_node(at.run, at.thread).plan):
         open_batches.close(at)
+
+
+def on_child_result(at: At) -> None:
+    """Warns if a child's batch arrives together with a failure. The child has completed, so the batch cannot return."""
+    is_failing = at.thread.HasField("pending_failure") or at.run.threads[0].HasField("pending_failure")
+    if is_failing and version.RETURNED_BATCHES.is_active(at.run.context.txn) and not abort.is_cleanup(at):
+        for event in _events_in_result(at):
+            text = (
+                f"The child workflow has returned a batch of the event {event}, but this run is about to raise an "
+                "exception. The events do not return to their queue. Process them in the child, or in `finally`"
+            )
+            at.node_run.logs.add(level=WARNING, text=text, place=next(iter(at.plan.places), ""))
+            at.run.save_node_run(at.node_run)
+
+
+def _events_in_result(at: At) -> list[str]:
+    """A child whose last step was a child of its own may pass that one's result on."""
+    found = set[str]()
+    step: NodeRun | None = at.node_run
+    while step is not None and step.HasField("wait_for_child_wf"):
+        child = wf_runs.find(at.run.context, step.wait_for_child_wf.child_wf_run_id)
+        if child is None or child.plan.semantics is not at.run.plan.semantics:
+            break
+        found.update(each.event for calls in child.plan.batches.values() for each in calls.values() if each.is_result)
+        step = child.find_node_run(0, child.threads[0].current_node_position - 1)
+    return sorted(found)
 
 
 def outcome(at: At, failure: Failure) -> Failure:
@@ -113,5 +138,4 @@ def _holds(at: At, test: Any) -> bool:
 
 
 def _is_read(at: At, batch: CollectCall, places: list[str], failure: Failure) -> bool:
-    dataflow = partial(at.run.plan.programs.dataflow_of, at.thread.thread_spec_name)
-    return batch.is_read_in_finally() or all(batch.is_read_after(each, failure.classes, dataflow) for each in places)
+    return batch.is_read_in_finally() or all(batch.is_read_after(each, failure.classes) for each in places)

@@ -47,6 +47,8 @@ def leave(at: At, output: VariableValue | None) -> None:
             fail(at, failure)
             return
         clause = _clause_for_pending(at)
+    if at.plan.kind == "wait_for_child_wf":
+        batches.on_child_result(at)
     waited_ms = _time_before_switch(at) if at.plan.kind == "entrypoint" else 0
     _continue_at(at.run, at.thread, at.plan.edges[0].sink, output, None, clause, waited_ms)
     if at.plan.kind == "external_event":
