@@ -2,6 +2,7 @@
 
 import asyncio
 import threading
+import time
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future, wait
 from contextlib import suppress
@@ -41,6 +42,8 @@ class Attempt(Blocks):
         self.driver: Future[None] | None = None
         """The thread that advances the clock while it waits there."""
         self._blocked_s = 0.0
+        """The real time for which it has been watched since the last log entry, such as a heartbeat."""
+        self._last_entry = engine.index, time.monotonic()
         self._engine, self._on_wait = engine, on_wait
         self.timeout_ms = (self.stored() or TaskRun()).timeout_seconds * 1000
         self._active_ms = engine.now_ms
@@ -91,6 +94,11 @@ class Attempt(Blocks):
 
     def pass_on_cancellation(self) -> None:
         if (task_run := self.stored()) is not None and task_run.cancelled:
+            self._cancel()
+
+    def _cancel(self) -> None:
+        if not self.cancellation.is_requested():
+            self._blocked_s = 0  # The kit waits for its clean-up.
             self.cancellation.request()
 
     def wake(self) -> bool:
@@ -108,7 +116,7 @@ class Attempt(Blocks):
         task_run = self.stored()
         must_stop = (task_run is None or task_run.cancelled) and not self.cancellation.is_requested()
         if must_stop:
-            self.cancellation.request()
+            self._cancel()
         return self.wake() or must_stop or self.report.done() or not self._is_stopped(others_wait=True)
 
     def has_stopped(self, *, others_wait: bool) -> bool:
@@ -119,7 +127,9 @@ class Attempt(Blocks):
             task_loop.start(_turns()).result()
         if is_done:
             return True
-        self._blocked_s = self._blocked_s + LOOK_S if others_wait and self._engine.index == index else 0
+        if self._last_entry[0] != self._engine.index:
+            self._last_entry = self._engine.index, time.monotonic()
+        self._blocked_s = time.monotonic() - self._last_entry[1]
         with self._engine.lock:
             is_quiet = not self.wake() and self._engine.index == index and len(self._asked) == len(self.waiting)
             return was_stopped and is_quiet and self._is_stopped(others_wait=others_wait)
@@ -127,9 +137,11 @@ class Attempt(Blocks):
     def _is_stopped(self, *, others_wait: bool) -> bool:
         """An attempt that waits for a permit may hold a lock that this one needs.
 
-        Only asyncio's locks can be seen. For any other, the attempt's timeout must pass in real time.
+        Only asyncio's locks can be seen. For any other, the attempt's timeout must pass in real time. So it must for an
+        `async def` task that ends only when it is cancelled.
         """
-        return self.is_waiting() or (others_wait and (self._awaits_lock() or self._blocked_s * 1000 > self.timeout_ms))
+        is_overdue = (others_wait or self.is_async) and self._blocked_s * 1000 > self.timeout_ms
+        return self.is_waiting() or is_overdue or (others_wait and self._awaits_lock())
 
     def _awaits_lock(self) -> bool:
         """Whether the task's function waits for a Lock or a Semaphore of asyncio."""

@@ -65,7 +65,7 @@ class InProcessWorker:
         self._running: list[Attempt] = []
         """The attempts that have not been reported."""
         self._parked: list[Attempt] = []
-        """Those of them that wait for permits. No call of `work` watches them."""
+        """Those of them that wait for permits, or have outlasted their timeouts. No call of `work` watches them."""
         self._limited: dict[int, tuple[object, bool]] = {}
         """Each function by its id, and whether it names limits. A mock need not be hashable."""
         self._has_waited = False
@@ -147,7 +147,7 @@ class InProcessWorker:
         return None
 
     def _watch(self, attempt: Attempt, looks: int = LOOKS_MAX) -> bool:
-        """Waits until the attempt has finished or waits for a permit, and reports or parks it.
+        """Waits until the attempt has finished or cannot continue by itself, and reports or parks it.
 
         Returns False if it is slow. It may then be waiting for a task that has not started, as through a queue.
         """

@@ -118,6 +118,7 @@ TESTING = "\n\n".join(
     [
         *re.findall(r"^```python\n(.*?)^```$", (ROOT / "docs/guides/testing.md").read_text(), re.MULTILINE | re.DOTALL),
         "test_only_a_paid_order_is_shipped()",
+        "test_stop()",
         "test_the_state_of_an_order()",
         "assert Cluster(buy).start(buy.every('0 8 * * *', timezone='Europe/Berlin'), '1').status.next_time",
     ]

@@ -6,7 +6,7 @@ from datetime import timedelta
 
 import pytest
 
-from konik.sdk import Event, interrupt, sleep, task, workflow
+from konik.sdk import Event, Stream, first, interrupt, sleep, task, task_context, workflow
 from konik.testing import Cluster, rehearse
 
 shared = {}
@@ -100,3 +100,38 @@ def test_a_task_can_wait_at_a_queue_for_a_later_task():
         return taken
 
     assert Cluster(both).start(both).result == "item"
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("ending", ["stopped", "timed out", "finished"])
+def test_the_test_continues_when_a_task_has_run_for_its_timeout_without_a_heartbeat(ending):
+    words, ended = Stream("words", str), []
+
+    @task(timeout=timedelta(seconds=1))
+    async def think() -> str:
+        try:
+            while ending != "finished":
+                words.write("hm")
+                await asyncio.sleep(0.05)
+            for _ in range(30):
+                task_context().heartbeat()
+                await asyncio.sleep(0.05)
+            return ending
+        finally:
+            await asyncio.sleep(0.05)
+            ended.append(ending)
+
+    @workflow
+    async def turn() -> str:
+        try:
+            return first(lambda: think(), lambda: poke.wait("k"))
+        except TimeoutError:
+            return "timed out"
+
+    cluster = Cluster(turn)
+    run = cluster.start(turn)
+    if ending == "stopped":
+        cluster.send(poke, "k", ending)
+    elif ending == "timed out":
+        cluster.skip(timedelta(minutes=1))
+    assert [run.result] == ended == [ending]
