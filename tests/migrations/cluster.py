@@ -7,6 +7,7 @@ import linecache
 import re
 import sys
 import types
+import warnings
 from contextlib import contextmanager, suppress
 from itertools import count
 from math import inf
@@ -62,6 +63,15 @@ _numbers = count()
 _restart = restarts.restart
 
 
+@contextmanager
+def without_hazard_warnings():
+    """Generated workflows have hazards on purpose. Warnings about any other file are still shown."""
+    with warnings.catch_warnings():
+        warnings.filterwarnings("ignore", category=UserWarning, module=r"\w+_\d+/flows$")
+        yield
+
+
+@without_hazard_warnings()
 def compiled(source):
     """Returns the function `flow` of a module's source. Raises WorkflowSyntaxError."""
     file = f"version_{next(_numbers)}/flows.py"

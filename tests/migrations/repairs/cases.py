@@ -11,6 +11,7 @@ from random import Random
 from konik import sdk
 from konik.sdk import Event, FailedPrecondition, WorkflowSyntaxError, task, task_context
 from konik.testing import Cluster
+from tests.migrations.cluster import without_hazard_warnings
 from tests.migrations.repairs import workflows
 from tests.migrations.repairs.oracle import RESULT, Oracle
 from tests.migrations.repairs.workflows import LISTS, RENAMED, TASKS, VARIABLES, Author
@@ -53,6 +54,7 @@ _NAMES = {
 
 
 @lru_cache(maxsize=16)
+@without_hazard_warnings()
 def _compiled(source):
     file, names = f"repaired_{next(_files)}/flows.py", dict(_NAMES)
     linecache.cache[file] = (len(source), None, source.splitlines(keepends=True), file)
