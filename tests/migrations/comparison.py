@@ -24,7 +24,7 @@ from tests.migrations.allowed_stays import (
     may_lack_history,
 )
 from tests.migrations.cluster import MOVE, Cluster, compiled, has_failed, has_just_failed, is_live
-from tests.migrations.lines import has_queued_again
+from tests.migrations.lines import has_missed_turns, has_queued_again, join_like_the_run, lacks_joint_requests
 from tests.migrations.moments import Moment, running_options
 from tests.migrations.other_pasts import (
     fixed_failures,
@@ -234,6 +234,8 @@ class Comparison:
                 name for name, value in cluster.variables().items() if value not in (values.get(name, value), MASKED)
             ]:
                 broken.append(("a verdict lists each change", f"it is SAME, although {changed} change"))
+        if cluster.has_done("upgrade") and lacks_joint_requests(before.records, after.records, twin.records):
+            twin, is_plain = self._with_joint_requests(before, after, twin), False
         # A thread that gets past an old failure starts its next step now, even if no step has ended since.
         fixed = fixed_failures(before.records, after.records, lifts=not has_other_holds(old, new, verdict))
         is_late = any(is_old(each, cluster) or is_interrupted(each, before.records) for each in fixed)
@@ -250,6 +252,8 @@ class Comparison:
             reason = "a step before a rewind may have got a random value that the new code draws elsewhere"
         if not reason and has_queued_again(cluster.engine.tenant, before.records, after.records, twin.records):
             reason = "an open step would have asked for its new permit before another step"
+        if not reason and has_missed_turns(before.records, after.records, twin.records):
+            reason = "an open step would have had a turn at one of its new limits"
         if reason:
             self.counts[f"have no twin: {reason}"] += 1
             if has_waited and verdict.kind == Verdict.SAME and (is_late or before.past != after.past):
@@ -284,6 +288,13 @@ class Comparison:
         self.cluster.restore(moment.snapshot)
         self.cluster.crash()
         return Moment(self.cluster)
+
+    def _with_joint_requests(self, before, after, twin):
+        self.cluster.restore(twin.snapshot)
+        join_like_the_run(self.cluster, before.records, after.records, twin.records)
+        joined = Moment(self.cluster)
+        self.cluster.restore(after.snapshot)
+        return joined
 
     def _new_declarations(self, version):
         return [each for each in self._codes[version].declarations if each not in self._declared]

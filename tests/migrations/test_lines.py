@@ -9,6 +9,7 @@ from tests.migrations.test_cases import version
 
 LIMITS = 'gate, barrier = Limit("gate", concurrent=0), Limit("barrier", concurrent=0)\n'
 LIMITS += 'wide, lock = Limit("wide", concurrent=9), Limit("lock", concurrent=1)\n'
+LIMITS += 'ample = Limit("ample", concurrent=9)\n'
 BRANCHES = """\
 def late() -> None:
     {}
@@ -51,3 +52,37 @@ def test_a_retry_queues_for_a_new_limit_by_the_end_of_its_backoff():
 @pytest.mark.parametrize("turn", [[], [(180, "open", "barrier")]])
 def test_a_paused_block_is_in_line_on_its_new_terms_unless_its_turn_has_come(limit, turn):
     assert has_twin(*(("pass", f"with {each}: slow(1)") for each in ("barrier()", limit)), (120, "pause"), *turn)
+
+
+SEVERAL = ["slow.options(limit=[{}])(1)", "with {}: slow(1)"]
+UPGRADES = [[], [(240, "upgrade", 3)]]
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("step", SEVERAL)
+@pytest.mark.parametrize("upgrade", UPGRADES)
+@pytest.mark.parametrize("old", ["gate()", "ample(), barrier()"])
+def test_a_moved_step_keeps_no_permit_while_it_waits_for_another(step, upgrade, old):
+    assert has_twin(*(("pass", step.format(each)) for each in (old, "ample(), gate()")), *upgrade)
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("step", SEVERAL)
+@pytest.mark.parametrize("script", [*UPGRADES, [(240, "pause")]])
+def test_a_waiting_step_that_gains_a_later_limit_keeps_its_place_in_a_joint_request(step, script):
+    late = SLEEP + CALL.format("gate", 2)
+    assert has_twin(*((late, step.format(each)) for each in ("gate()", "gate(), wide()")), *script)
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("step", SEVERAL)
+@pytest.mark.parametrize("old", ["gate(), wide()", "ample(), gate()"])
+def test_a_step_queues_again_if_another_of_its_limits_changes(step, old):
+    assert not has_twin(*((SLEEP + CALL.format("gate", 2), step.format(each)) for each in (old, "gate()")))
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("step", SEVERAL)
+def test_a_step_has_lost_no_turn_at_a_limit_that_it_gains(step):
+    bodies = (("pass", step.format(each)) for each in ("gate()", "barrier(), gate()"))
+    assert not has_twin(*bodies, (180, "open", "barrier"))

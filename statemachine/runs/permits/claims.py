@@ -60,6 +60,10 @@ def require(context: Context, owner: Owner, wanted: Sequence[Permit], *, may_ask
         del permits[kept:]
         permits.extend(wanted[kept:])
         context.save(CLAIMS, key, claim if permits else None)
+        if 0 < kept < len(permits) and (last := permits[kept - 1]).id and not last.is_granted:
+            # A move has added a limit to a step that is in line. The key announces only the waits of joint requests.
+            _join(context, owner, claim)
+            on_waiting(context, owner, claim, last, JointRequest.QUEUED)
     awaited = next((each for each in permits[:] if not each.is_granted), None)  # A list is faster to iterate.
     if awaited is not None and not awaited.id and may_ask:
         if len(permits) > 1:
@@ -89,7 +93,7 @@ def _join(context: Context, owner: Owner, claim: Claim) -> None:
 def on_granted(context: Context, owner: Owner, claim: Claim, permit: Permit, granted: Permit) -> None:
     """Records the grant of `permit`, which is in the claim."""
     if len(claim.permits) > 1:
-        _join(context, owner, claim)  # It may have asked before an upgrade, or before a move added a permit.
+        _join(context, owner, claim)  # It may have asked before an upgrade.
     permit.is_granted, permit.is_metered, permit.is_strict = True, granted.is_metered, granted.is_strict
     permit.is_regained = granted.is_regained
     context.save(CLAIMS, key_of(context, owner), claim)
