@@ -40,7 +40,7 @@ SUITES = {
 
 
 def uv(*arguments: str | Path) -> None:
-    subprocess.run([sys.executable, "-m", "uv", "--quiet", "--native-tls", *arguments], cwd=ROOT, check=True)
+    subprocess.run([sys.executable, "-m", "uv", "--quiet", "--system-certs", *arguments], cwd=ROOT, check=True)
 
 
 def passes(which: str, extras: tuple[str, ...], tests: tuple[str, ...]) -> bool:

@@ -171,7 +171,7 @@ def test_every_extra_has_a_program():
 @pytest.mark.thorough
 @pytest.mark.parametrize("extra", PROGRAMS, ids=lambda extra: extra or "plain")
 def test_an_extra_works_alone_in_an_empty_environment(extra, wheel, tmp_path):
-    uv, python = [sys.executable, "-m", "uv", "--quiet", "--native-tls"], tmp_path / "environment" / "bin" / "python"
+    uv, python = [sys.executable, "-m", "uv", "--quiet", "--system-certs"], tmp_path / "environment" / "bin" / "python"
     subprocess.run([*uv, "venv", "--python", sys.executable, tmp_path / "environment"], check=True)
     subprocess.run([*uv, "pip", "install", "--python", python, f"{wheel}[{extra}]" if extra else wheel], check=True)
     (tmp_path / "program.py").write_text(PROGRAMS[extra])

@@ -94,7 +94,7 @@ def test_the_code_uses_only_names_that_the_system_has(system, packages):
 def test_the_dependencies_have_wheels_for_the_system(system, extras):
     """Needs the package index."""
     command = [sys.executable, "-m", "uv", "pip", "compile", "pyproject.toml", "--python-platform", system]
-    command += ["--native-tls", "--only-binary", ":all:", "--no-binary", "pysyncobj"]  # pure Python, but has no wheel
+    command += ["--system-certs", "--only-binary", ":all:", "--no-binary", "pysyncobj"]  # pure Python, but has no wheel
     done = subprocess.run([*command, *(f"--extra={each}" for each in extras)], cwd=ROOT, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     assert "grpcio==" in done.stdout
