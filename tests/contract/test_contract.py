@@ -71,6 +71,7 @@ EXTENSION_MESSAGES = {
     "PendingSwitch",
     "Switch",
     "PermitRequest",
+    "PostponedEnd",
     "Repair",
     "ReportedCause",
     "Restart",
