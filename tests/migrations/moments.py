@@ -49,6 +49,7 @@ class Moment:
     def grants(self):
         """What options have decided: the spent rates, the past and paused attempts, and the starts of branches."""
         rates = [(each.id, each.spent, each.spent_at_ms) for each in self.records["LIMIT_KEY"] if each.spent]
+        rates += [(each.id, each.window) for each in self.records["LIMIT_KEY"] if each.HasField("window")]
         attempts = [it for _, each in self.records.ordered("PART_TASK_RUN") for it in each.attempts]
         threads = [each.thread_run for each in self.records["PART_INACTIVE_THREAD_RUN"]]
         members = [(each.parent_thread_id, each.group_index, each.start_time) for each in threads if each.group_index]

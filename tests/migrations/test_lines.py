@@ -10,6 +10,7 @@ from tests.migrations.test_cases import version
 LIMITS = 'gate, barrier = Limit("gate", concurrent=0), Limit("barrier", concurrent=0)\n'
 LIMITS += 'wide, lock = Limit("wide", concurrent=9), Limit("lock", concurrent=1)\n'
 LIMITS += 'ample = Limit("ample", concurrent=9)\n'
+LIMITS += 'exact = Limit("exact", rate=Rate(3, per=timedelta(minutes=10), strict=True))\n'
 BRANCHES = """\
 def late() -> None:
     {}
@@ -23,10 +24,14 @@ CALL, BLOCK = "slow.options(limit={})({})", "with {}(): slow({})"
 SLEEP = "sleep(timedelta(minutes=2))\n    "
 
 
-def has_twin(old, new, *script):
+def compared(old, new, *script):
     sources = (version(BRANCHES.format(*each), "").source for each in (old, new))
     versions = tuple(Version(each.replace("@workflow", f"{LIMITS}@workflow")) for each in sources)
-    comparison = replayed(Case(versions, (*script, (300, MOVE))), [KEY], scripts.close)
+    return replayed(Case(versions, (*script, (300, MOVE))), [KEY], scripts.close)
+
+
+def has_twin(old, new, *script):
+    comparison = compared(old, new, *script)
     assert [violation for _, violation in comparison.failures] == []
     assert comparison.counts["moved"] == 1
     return not any(each.startswith("have no twin") for each in comparison.counts)
@@ -86,3 +91,16 @@ def test_a_step_queues_again_if_another_of_its_limits_changes(step, old):
 def test_a_step_has_lost_no_turn_at_a_limit_that_it_gains(step):
     bodies = (("pass", step.format(each)) for each in ("gate()", "barrier(), gate()"))
     assert not has_twin(*bodies, (180, "open", "barrier"))
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize(("queue", "is_unstarted"), [("", False), (", queue='gpu'", True)])
+def test_a_strict_rate_keeps_the_cost_with_which_a_call_has_started(queue, is_unstarted):
+    assert has_twin(*(("pass", CALL.format(f"exact(cost={each}){queue}", 1)) for each in (1, 2))) == is_unstarted
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("step", SEVERAL)
+def test_a_move_to_a_cost_above_a_strict_rate_is_refused_with_the_reason(step):
+    ((_, refusal),) = compared(*(("pass", step.format(f"exact(cost={each}), gate()")) for each in (1, 9))).failures
+    assert refusal.rule == "Refused" and "no cost exceeds a strict rate" in refusal.detail
