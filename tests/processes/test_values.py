@@ -140,6 +140,7 @@ def renews(login: Login) -> Login:
     return renew(login)
 
 
+@pytest.mark.filterwarnings("ignore:.*sees the masked fields of its result")
 async def test_a_task_that_was_registered_without_masks_gets_them(client):
     def as_registered_before(login: dict) -> dict: ...
 

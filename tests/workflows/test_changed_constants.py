@@ -78,6 +78,7 @@ def versions(tmp_path):
         ("QUEUE = 'q71'", "charge.options(queue=QUEUE)(1)", "QUEUE = 'q71'"),
     ],
 )
+@pytest.mark.filterwarnings("ignore:.*is part of the compiled code")
 def test_a_changed_constant_is_shown_with_the_line_that_reads_it(versions, constant, use, shown):
     old, new = versions(constant, use)
     before, after = (f"{each.sources[0].file}:{each.sources[0].first_line + 2}" for each in (old, new))

@@ -112,6 +112,7 @@ class Lock:
         (Lock, Lock(5)),
     ],
 )
+@pytest.mark.filterwarnings("ignore:.*is part of the compiled code")
 def test_a_masked_result_reaches_a_parent_but_no_client(annotation, value):
     @workflow
     def issues() -> annotation:
@@ -127,6 +128,7 @@ def test_a_masked_result_reaches_a_parent_but_no_client(annotation, value):
         _ = cluster.start(issues).result
 
 
+@pytest.mark.filterwarnings("ignore:.*sees the masked fields of its result")
 def test_a_result_is_readable_if_only_a_field_of_its_class_is_masked():
     @workflow
     def issues() -> Login:
