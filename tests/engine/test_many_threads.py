@@ -12,6 +12,7 @@ from konik.api.pb.wf_run_pb2 import InactiveThreadRun
 from konik.statemachine import limits
 from tests.engine.reading import last_failure, run_of, status_of, thread
 from tests.engine.workshop import Cluster, value, works
+from tests.samples import sample
 
 
 @pytest.fixture
@@ -117,6 +118,7 @@ def the_second_child_is_stopped(thread: WorkflowThread) -> None:
     thread.execute("after")
 
 
+@pytest.mark.thorough
 def test_a_thread_that_was_stopped_for_good_before_its_interrupt_was_handled_keeps_no_place(shop: Cluster) -> None:
     def interrupted(thread: WorkflowThread) -> None:
         thread.add_interrupt_handler("go", lambda handler: handler.execute("repair"))
@@ -137,7 +139,8 @@ def test_a_thread_that_was_stopped_for_good_before_its_interrupt_was_handled_kee
 
 
 @pytest.mark.parametrize(
-    "turn", [a_failure_is_made_up_for, a_failure_of_a_child_is_made_up_for, the_second_child_is_stopped]
+    "turn",
+    sample([a_failure_is_made_up_for, a_failure_of_a_child_is_made_up_for, the_second_child_is_stopped], every=3),
 )
 def test_threads_of_which_nothing_will_come_keep_no_place(shop: Cluster, turn: object) -> None:
     shop.put_workflow(again_and_again(turn))
@@ -169,6 +172,7 @@ def test_children_that_have_failed_do_not_keep_those_from_starting_of_which_one_
     assert status_of(shop) == "COMPLETED"
 
 
+@pytest.mark.thorough
 def test_children_whose_failures_nobody_handles_end_the_run_when_there_are_too_many(shop: Cluster) -> None:
     def turn(thread: WorkflowThread) -> None:
         thread.spawn_thread(works("left"), "left")

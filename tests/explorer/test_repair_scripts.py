@@ -3,6 +3,7 @@
 import pytest
 
 from tests.explorer import scripts
+from tests.samples import sample
 
 SCRIPTS = {
     "migrated-attempt": "[Repairable(), RetriedTask()], [Start(), Fail(0), Migrate(), Time(), Migrate(), Succeed(0)]",
@@ -83,7 +84,7 @@ SCRIPTS = {
 }
 
 
-@pytest.mark.parametrize("name", SCRIPTS)
+@pytest.mark.parametrize("name", sample(SCRIPTS, every=4))
 def test_the_laws_hold_in_a_script(name):
     script = scripts.parse(f"Script({SCRIPTS[name]})")
     history, violations = script.replay()

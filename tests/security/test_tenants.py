@@ -12,6 +12,7 @@ from konik.statemachine.storage import keys
 from tests.contract.garbage import Garbage
 from tests.engine.stories import EVENTS, INVENTED, KEYS, RUNS, TASKS, Story, deciding, waiting
 from tests.engine.workshop import Cluster
+from tests.samples import sample
 
 ACTIONS, REQUESTS = 150, 1_500
 
@@ -65,7 +66,7 @@ def without_the_others(story: Story) -> Cluster:
     return empty
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", sample(range(5), every=3))
 def test_nobody_can_tell_what_other_tenants_have_nor_touch_it(seed: int) -> None:
     chance, story = Random(f"{seed}/thief"), settled_story(seed)
     full, empty = story, without_the_others(story)

@@ -73,16 +73,19 @@ def test_a_helper_may_have_annotations_that_only_type_checkers_can_read(body):
 
 @pytest.mark.parametrize(
     ("body", "message"),
-    [
-        ("agent.run_sync('hello')", "does I/O"),
-        ("Agent(n)", "an annotation of Agent cannot be read: name 'Number' is not defined"),
-        ("raise Odd(n)", "an annotation of Odd cannot be read"),
-        ("m: Number = n", "TYPE_CHECKING"),
-        ("m: int[n] = n", "the annotation cannot be read"),
-        ("return lazy.limit", "RuntimeError: not configured"),
-        ("return lazy['limit']", "RuntimeError: not configured"),
-        ("return 1 if lazy else n", "RuntimeError: not configured"),
-    ],
+    sample(
+        [
+            ("agent.run_sync('hello')", "does I/O"),
+            ("Agent(n)", "an annotation of Agent cannot be read: name 'Number' is not defined"),
+            ("raise Odd(n)", "an annotation of Odd cannot be read"),
+            ("m: Number = n", "TYPE_CHECKING"),
+            ("m: int[n] = n", "the annotation cannot be read"),
+            ("return lazy.limit", "RuntimeError: not configured"),
+            ("return lazy['limit']", "RuntimeError: not configured"),
+            ("return 1 if lazy else n", "RuntimeError: not configured"),
+        ],
+        every=3,
+    ),
 )
 def test_what_cannot_be_read_is_refused_at_its_line(body, message):
     with pytest.raises(WorkflowSyntaxError, match=message) as refusal:

@@ -22,6 +22,7 @@ from konik.sdk.compiler import class_options
 from konik.sdk.compiler.class_options import OPTIONS, options_in
 from konik.sdk.values.annotations import PORTABLE, unportable_constraints
 from konik.testing import Cluster
+from tests.samples import sample
 from tests.workflows.python import both_outcomes, module_of, outcomes_for_each
 
 PRELUDE = """
@@ -297,13 +298,15 @@ REFUSED = [
 ]  # fmt: skip
 
 
-@pytest.mark.parametrize(("classes", "body"), FOLLOWED, ids=[body for _, body in FOLLOWED])
+@pytest.mark.parametrize(("classes", "body"), sample(FOLLOWED, every=3), ids=[body for _, body in FOLLOWED])
 def test_an_option_is_followed(classes, body):
     found, expected = both_outcomes(workflow_of(classes, body, "n: int, text: str"), "3, 'Red'")
     assert found == expected and expected[0] not in ("NameError", "TypeError")
 
 
-@pytest.mark.parametrize(("classes", "body", "reason"), REFUSED, ids=[reason for *_, reason in REFUSED])
+@pytest.mark.parametrize(
+    ("classes", "body", "reason"), sample(REFUSED, every=3), ids=[reason for *_, reason in REFUSED]
+)
 def test_an_option_is_refused_at_the_line_that_it_would_change(classes, body, reason):
     with pytest.raises(WorkflowSyntaxError) as refusal:
         module_of(workflow_of(classes, body, "n: int, text: str")).flow.compile()

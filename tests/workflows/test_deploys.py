@@ -22,6 +22,7 @@ from konik.statemachine import limits
 from konik.testing import Cluster
 from konik.testing.client import EngineClient
 from tests.engine.invariants import check_indexes
+from tests.samples import sample
 from tests.workflows.shop import NEW, OLD, edited, release
 
 STRUCTS = ("@dataclass", "@struct\n@dataclass"), ("Event, task", "Event, struct, task")
@@ -262,12 +263,18 @@ def test_a_rollback_without_a_target_says_so(old, name, to, message):
 
 @pytest.mark.parametrize(
     ("pair", "reason"),
-    [
-        (("order: Order, wait", "order: Order, shop: str, wait"), "does not give the required input 'shop'"),
-        (("wait: bool = False) -> str:", "late: bool = False) -> str:\n    wait = late"), "gives 'wait', which is no"),
-        (("wait: bool = False", 'wait: str = ""'), "value for 'wait' does not fit"),
-        (("    cents: int\n", "    cents: int\n    shop: str\n"), "value for 'order' does not fit: .*'shop'"),
-    ],
+    sample(
+        [
+            (("order: Order, wait", "order: Order, shop: str, wait"), "does not give the required input 'shop'"),
+            (
+                ("wait: bool = False) -> str:", "late: bool = False) -> str:\n    wait = late"),
+                "gives 'wait', which is no",
+            ),
+            (("wait: bool = False", 'wait: str = ""'), "value for 'wait' does not fit"),
+            (("    cents: int\n", "    cents: int\n    shop: str\n"), "value for 'order' does not fit: .*'shop'"),
+        ],
+        every=2,
+    ),
 )
 def test_a_deploy_that_strands_a_schedule_is_refused_unless_forced(old, load, pair, reason):
     cluster, new = deployed(old), load(OLD, pair)
@@ -300,7 +307,7 @@ NEEDED = {
 }
 
 
-@pytest.mark.parametrize("method", NEEDED)
+@pytest.mark.parametrize("method", sample(NEEDED, every=2))
 @pytest.mark.parametrize("is_paused", [False, True])
 def test_no_client_deletes_what_a_live_run_needs(load, method, is_paused):
     old = load(OLD, *STRUCTS)

@@ -14,9 +14,14 @@ PROJECTS = {"django.md"}
 """Guides whose blocks are the files of a project. A test in tests/integrations/ builds and runs each."""
 GUIDES = sorted(page for page in (ROOT / "docs" / "guides").glob("*.md") if page.name not in PROJECTS)
 PAGES = [ROOT / "docs" / "workflows.md", ROOT / "docs" / "deploys.md", *GUIDES]
+SLOW = {"agent.md", "changing-code.md", "outbox.md"}
 
 
-@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.stem)
+@pytest.mark.parametrize(
+    "page",
+    [pytest.param(page, marks=pytest.mark.thorough if page.name in SLOW else ()) for page in PAGES],
+    ids=lambda page: page.stem,
+)
 def test_the_program_on_a_page_passes_its_tests(page: Path, tmp_path: Path) -> None:
     blocks = re.findall(r"^```python\n(.*?)^```$", page.read_text(), re.MULTILINE | re.DOTALL)
     program = tmp_path / "page.py"

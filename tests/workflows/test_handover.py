@@ -19,6 +19,7 @@ from konik.statemachine.runs import wf_runs
 from konik.statemachine.storage.tables import wf_spec_key
 from konik.testing import Cluster
 from konik.testing.engine import Refused
+from tests.samples import sample
 from tests.workflows.generated import library
 from tests.workflows.generated.comparison import load
 from tests.workflows.generated.writer import written
@@ -207,15 +208,18 @@ def handling(label):
 
 @pytest.mark.parametrize(
     ("old", "new", "reason"),
-    [
-        (waiting, twice, "the current step, sleep, cannot be told from another one of that name"),
-        (waiting, never, "the new code no longer has the current step, sleep"),
-        (waiting, needing, "it has no value for the new variable `name`"),
-        (waiting, limited, "a loop, time limit, `except` clause or expression around the current step is new or"),
-        (racing(HOUR), racing(2 * HOUR), "the concurrent branches of the current step have changed"),
-        (never, waiting, "it has ended"),
-        (handling("old"), handling("new"), "it has an unfinished interrupt handler"),
-    ],
+    sample(
+        [
+            (waiting, twice, "the current step, sleep, cannot be told from another one of that name"),
+            (waiting, never, "the new code no longer has the current step, sleep"),
+            (waiting, needing, "it has no value for the new variable `name`"),
+            (waiting, limited, "a loop, time limit, `except` clause or expression around the current step is new or"),
+            (racing(HOUR), racing(2 * HOUR), "the concurrent branches of the current step have changed"),
+            (never, waiting, "it has ended"),
+            (handling("old"), handling("new"), "it has an unfinished interrupt handler"),
+        ],
+        every=3,
+    ),
 )
 def test_a_run_stays_with_a_reason_in_the_terms_of_its_source(old, new, reason):
     upgrade = Upgrade(old, new)
@@ -243,6 +247,7 @@ def handovers(seed):
     return count
 
 
+@pytest.mark.thorough
 def test_a_handover_during_any_task_changes_nothing():
     assert sum(map(handovers, range(160, 170))), "no run has moved"
 

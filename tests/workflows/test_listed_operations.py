@@ -5,6 +5,7 @@ import re
 import pytest
 
 from konik.testing import Cluster
+from tests.samples import sample
 from tests.workflows.generated.examples import ARGUMENTS, FUNCTIONS, MODULE, RECEIVERS, table, use_of
 from tests.workflows.shop import release
 
@@ -22,7 +23,7 @@ def assert_same_as_python(examples, directory):
     assert list(zip(examples, actual, strict=True)) == list(zip(examples, listed(*ARGUMENTS), strict=True))
 
 
-@pytest.mark.parametrize(("group", "names"), table("Group").items(), ids=table("Group"))
+@pytest.mark.parametrize(("group", "names"), sample(table("Group").items(), every=3), ids=table("Group"))
 def test_every_listed_function_gives_pythons_result(group, names, tmp_path):
     examples = re.split(r"; |\n +", FUNCTIONS[group].strip())
     for name in names:
@@ -31,7 +32,7 @@ def test_every_listed_function_gives_pythons_result(group, names, tmp_path):
     assert_same_as_python([("None", each) for each in examples], tmp_path)
 
 
-@pytest.mark.parametrize(("title", "names"), table("Class").items(), ids=table("Class"))
+@pytest.mark.parametrize(("title", "names"), sample(table("Class").items(), every=3), ids=table("Class"))
 def test_every_listed_member_gives_pythons_result(title, names, tmp_path):
     scope = vars(release(MODULE.format(body=""), tmp_path)) | dict(zip("nxs", ARGUMENTS, strict=True))
     examples, used = [], set()

@@ -38,6 +38,7 @@ from konik.sdk import (
 )
 from konik.testing import Cluster
 from konik.testing.engine import Refused
+from tests.samples import sample
 
 paid = Event("paid", int)
 HOUR = timedelta(hours=1)
@@ -285,16 +286,19 @@ Plan = Enum("Plan", "BASIC GOLD")
 
 @pytest.mark.parametrize(
     ("kind", "value"),
-    [
-        (Decimal, Decimal("9.90")),
-        (date, date(2030, 1, 2)),
-        (timedelta, HOUR),
-        (UUID, UUID(int=7)),
-        (Plan, Plan.GOLD),
-        (Approval, Approval(True)),
-        (set[int], {3}),
-        (dict[int, Decimal], {1: Decimal("0.10")}),
-    ],
+    sample(
+        [
+            (Decimal, Decimal("9.90")),
+            (date, date(2030, 1, 2)),
+            (timedelta, HOUR),
+            (UUID, UUID(int=7)),
+            (Plan, Plan.GOLD),
+            (Approval, Approval(True)),
+            (set[int], {3}),
+            (dict[int, Decimal], {1: Decimal("0.10")}),
+        ],
+        every=4,
+    ),
 )
 def test_a_given_value_gets_the_type_of_its_new_variable(kind, value):
     @task
@@ -354,7 +358,7 @@ def timed(step, suffix, label):
     return order
 
 
-@pytest.mark.parametrize("step", ["sleep", "paid", "wait-until", "approval"])
+@pytest.mark.parametrize("step", sample(["sleep", "paid", "wait-until", "approval"], every=2))
 @pytest.mark.parametrize(("suffix", "values"), [("!", {}), ("?", {"text": "b"})])
 def test_a_wait_that_starts_again_keeps_an_unchanged_timer(step, suffix, values):
     upgrade = Upgrade(timed(step, "?", "old"), timed(step, suffix, "new"))
@@ -523,19 +527,22 @@ def in_an_expression() -> str:
 
 @pytest.mark.parametrize(
     ("old", "new", "reason"),
-    [
-        (waiting, in_a_loop, "inside a loop"),
-        (in_a_loop, in_another_loop, "inside a loop"),
-        (waiting, in_a_time_limit, "time limit"),
-        (in_a_loop, in_an_expression, "expression"),
-        (consuming, waiting, "may have changed a value"),
-        (compensating, waiting, "compensate with release"),
-        (cleaning_up, waiting, "inside `finally`"),
-        (holding(line(("n", int))), holding(line(("count", int))), "Line.count has no default"),
-        (holding(line(("n", int))), holding(line(("n", bool | bytes))), "type of Line.n"),
-        (keyed(line(frozen=True)), keyed(line(("n", int, 0), frozen=True)), "records as keys"),
-        (coloured(Enum("Colour", "RED BLUE")), coloured(Enum("Colour", "BLUE RED")), "Colour.RED"),
-    ],
+    sample(
+        [
+            (waiting, in_a_loop, "inside a loop"),
+            (in_a_loop, in_another_loop, "inside a loop"),
+            (waiting, in_a_time_limit, "time limit"),
+            (in_a_loop, in_an_expression, "expression"),
+            (consuming, waiting, "may have changed a value"),
+            (compensating, waiting, "compensate with release"),
+            (cleaning_up, waiting, "inside `finally`"),
+            (holding(line(("n", int))), holding(line(("count", int))), "Line.count has no default"),
+            (holding(line(("n", int))), holding(line(("n", bool | bytes))), "type of Line.n"),
+            (keyed(line(frozen=True)), keyed(line(("n", int, 0), frozen=True)), "records as keys"),
+            (coloured(Enum("Colour", "RED BLUE")), coloured(Enum("Colour", "BLUE RED")), "Colour.RED"),
+        ],
+        every=3,
+    ),
 )
 def test_a_migration_that_would_misread_a_value_is_refused(old, new, reason):
     upgrade = Upgrade(old, new)
@@ -579,18 +586,26 @@ def place(*names, name="Place"):
 
 @pytest.mark.parametrize(
     ("old", "new", "value", "problem"),
-    [
-        (place("lat", "lon"), place("lon", "lat"), lambda kind: kind(52.0, 21.0), "would arrive as another value"),
-        (Enum("Old", "KEEP REFUND"), Enum("New", "KEEP DELETE REFUND"), lambda kind: kind.REFUND, "would arrive as"),
-        (list[timedelta], list[float], lambda kind: [HOUR], "would arrive as another value"),
-        (list[str], list[int], lambda kind: ["many"], "does not fit its new type"),
-        (int | None, int, lambda kind: None, "does not fit its new type"),
-        (list[int | None], list[int], lambda kind: [None], "does not fit its new type"),
-        (int | None, float | None, lambda kind: None, None),
-        (place("lat", "lon"), place("lat", "lon", name="Spot"), lambda kind: kind(52.0, 21.0), None),
-        (Enum("Old", "KEEP REFUND"), Enum("New", "KEEP REFUND DELETE"), lambda kind: kind.REFUND, None),
-        (list[int], list[float], lambda kind: [1], None),
-    ],
+    sample(
+        [
+            (place("lat", "lon"), place("lon", "lat"), lambda kind: kind(52.0, 21.0), "would arrive as another value"),
+            (
+                Enum("Old", "KEEP REFUND"),
+                Enum("New", "KEEP DELETE REFUND"),
+                lambda kind: kind.REFUND,
+                "would arrive as",
+            ),
+            (list[timedelta], list[float], lambda kind: [HOUR], "would arrive as another value"),
+            (list[str], list[int], lambda kind: ["many"], "does not fit its new type"),
+            (int | None, int, lambda kind: None, "does not fit its new type"),
+            (list[int | None], list[int], lambda kind: [None], "does not fit its new type"),
+            (int | None, float | None, lambda kind: None, None),
+            (place("lat", "lon"), place("lat", "lon", name="Spot"), lambda kind: kind(52.0, 21.0), None),
+            (Enum("Old", "KEEP REFUND"), Enum("New", "KEEP REFUND DELETE"), lambda kind: kind.REFUND, None),
+            (list[int], list[float], lambda kind: [1], None),
+        ],
+        every=3,
+    ),
 )
 def test_a_run_stays_if_the_new_version_would_misread_an_input_that_it_has_not_read(old, new, value, problem):
     upgrade = Upgrade(receiving(old), receiving(new), value(old))

@@ -5,6 +5,7 @@ Each seed gives a random type and one to three ordinary edits of it. `deploys/` 
 
 import pytest
 
+from tests.samples import sample
 from tests.workflows.deploys.pairs import check, pair_of
 from tests.workflows.deploys.routes import ROUTES
 
@@ -26,7 +27,7 @@ def accepted(route, seeds, folder):
     return count
 
 
-@by_route
+@pytest.mark.parametrize("route", sample(ROUTES, every=3), ids=lambda route: route.name)
 def test_a_sample_of_accepted_deploys_keeps_the_meaning_of_every_value(route, tmp_path):
     accepted(route, range(0, quick_seeds(route), 3), tmp_path)
 

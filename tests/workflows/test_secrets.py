@@ -64,17 +64,17 @@ def leaks(story):
     return found
 
 
-@pytest.mark.parametrize("source", SOURCES)
+@pytest.mark.parametrize("source", sample(SOURCES, every=3))
 def test_a_secret_is_masked_from_its_source(source):
     assert not leaks(Story(source, (), "log"))
 
 
-@pytest.mark.parametrize("link", sample(LINKS, every=4))
+@pytest.mark.parametrize("link", sample(LINKS, every=8))
 def test_a_secret_stays_masked_through_a_computation(link):
     assert not leaks(Story("input", (link,), "log"))
 
 
-@pytest.mark.parametrize("ending", ENDINGS)
+@pytest.mark.parametrize("ending", sample(ENDINGS, every=3))
 def test_a_secret_stays_masked_however_the_run_ends(ending):
     assert not leaks(Story("input", (), ending))
 

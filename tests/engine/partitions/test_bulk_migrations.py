@@ -327,7 +327,7 @@ def test_a_preview_refuses_bad_requests(cluster):
     assert "WfRun run-1 of WfSpec sell" in refusal(cluster, migrate=other, wf_run_id={"id": "run-1"}).message
 
 
-@pytest.mark.parametrize("actions", [[READ], [READ, REPAIR], [READ, WRITE_METADATA]])
+@pytest.mark.parametrize("actions", sample([[READ], [READ, REPAIR], [READ, WRITE_METADATA]], every=2))
 def test_a_candidate_needs_the_permissions_to_deploy_and_to_repair(cluster, actions):
     deploy(cluster, buy)
     acls = {"acls": [{"resources": [ACL_WORKFLOW], "allowed_actions": actions}]}

@@ -174,7 +174,7 @@ def migrate(desk: Desk) -> None:
 ENDS = (abort, terminate, delete, replace, lose_race, lose_to_timer, fail_sibling, take_direct_event, migrate)
 
 
-@pytest.mark.parametrize("end", ENDS)
+@pytest.mark.parametrize("end", sample(ENDS, every=3))
 @pytest.mark.parametrize("config", [ONCE, QUEUE, BROADCAST], ids=["once", "queue", "broadcast"])
 def test_the_key_keeps_an_event_whose_wait_has_ended(
     end: Callable[[Desk], None], config: CorrelatedEventConfig

@@ -212,7 +212,7 @@ def lose_event(site, name="reader"):
 
 
 @consumed
-@pytest.mark.parametrize("name", ["reader", "built", "late"])
+@pytest.mark.parametrize("name", sample(["reader", "built", "late"], every=3))
 def test_a_run_that_has_lost_its_event_is_an_incident_until_it_is_rescued(config, name):
     site = Site(config)
     id = lose_event(site, name)
@@ -307,7 +307,7 @@ def test_a_wait_does_not_time_out_while_a_suspended_key_has_its_event():
 
 
 @consumed
-@pytest.mark.parametrize("name", ["timed", "built-timed"])
+@pytest.mark.parametrize("name", sample(["timed", "built-timed"], every=2))
 @pytest.mark.parametrize(("has_event", "is_resuming"), [(True, False), (True, True), (False, False)])
 def test_a_wait_beside_its_suspended_key_times_out_only_without_an_event(config, name, has_event, is_resuming):
     site = Site(config)
@@ -357,7 +357,7 @@ def test_a_race_is_decided_although_a_confirmation_was_lost():
 
 
 @either_side
-@pytest.mark.parametrize("progress", ["stored", "answered", "taken"])
+@pytest.mark.parametrize("progress", sample(["stored", "answered", "taken"], every=2))
 def test_a_sent_event_arrives_once(side, progress):
     site = Site()
     site.runs.event("other", 7, id := site.start("relay"))

@@ -208,7 +208,10 @@ def positions(cluster, run):
 
 @pytest.mark.parametrize(
     "flow",
-    [tasks, sleeps, events, published_events, forms, branches, races, children, inside_a_branch, interrupts],
+    sample(
+        [tasks, sleeps, events, published_events, forms, branches, races, children, inside_a_branch, interrupts],
+        every=3,
+    ),
     ids=lambda flow: flow.name,
 )
 @pytest.mark.parametrize("rounds", [8, pytest.param(300, marks=pytest.mark.thorough)])

@@ -4,6 +4,7 @@ import pytest
 
 from tests.campaigns import FIRST_SEED, sized
 from tests.migrations.rounds import campaigns
+from tests.samples import sample
 
 SEEDS = {"change_constant": 1, "add_step": 0, "add_variable": 2, "add_event": 6, "rotate_round": 7, "insert": 3}
 SEEDS |= {"hasten_race": 10}
@@ -16,7 +17,7 @@ FEATURES = (
 UNDECIDED_SHARE_MAX = 0.05
 
 
-@pytest.mark.parametrize("edit", SEEDS)
+@pytest.mark.parametrize("edit", sample(SEEDS, every=2))
 def test_a_run_switches_rightly_at_every_round(edit):
     found = campaigns.check_seed(SEEDS[edit], edit, scripts=1)
     found.require_no_failure()

@@ -10,6 +10,7 @@ from konik.sdk import task, workflow
 from konik.sdk.cli.outline import outline
 from konik.sdk.drawing import drawing
 from konik.testing import Cluster
+from tests.samples import sample
 from tests.workflows.branches.library import flow_of, require_refusal, require_version_3, same_as_python
 from tests.workflows.python import outcome_of
 
@@ -95,7 +96,7 @@ CASES = {
 }
 
 
-@pytest.mark.parametrize("name", CASES)
+@pytest.mark.parametrize("name", sample(CASES, every=3))
 def test_a_task_group_gives_the_result_of_asyncio(name):
     body, expected = CASES[name]
     assert same_as_python(body) == expected

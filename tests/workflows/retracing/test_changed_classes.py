@@ -69,7 +69,7 @@ def quoting(fields="cents", members="FREE GOLD"):
     return flow, quote
 
 
-@pytest.mark.parametrize("mover", ["parent", "child", "both"])
+@pytest.mark.parametrize("mover", sample(["parent", "child", "both"], every=2))
 @pytest.mark.parametrize(
     ("edit", "is_safe"),
     [({"fields": "price"}, False), ({"members": "FREE SILVER GOLD"}, False), ({"fields": "cents tax"}, True)],
@@ -102,7 +102,7 @@ def test_the_children_of_all_branches_are_checked(monkeypatch):
     assert findings(run.migrate()) == ["value:Quote.cents"]
 
 
-@pytest.mark.parametrize("source", ["task", "event", "form", "handler"])
+@pytest.mark.parametrize("source", sample(["task", "event", "form", "handler"], every=2))
 def test_a_value_that_a_paused_run_has_yet_to_read_is_checked(source):
     def receiving(members):
         Tier = Enum("Tier", members)

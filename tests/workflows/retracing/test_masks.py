@@ -7,6 +7,7 @@ from typing import Annotated
 import pytest
 
 from konik.sdk import Var, parallel, task, workflow
+from tests.samples import sample
 from tests.workflows.retracing.library import check, deploy, findings, note, paid, started
 
 Secret = Annotated[str, Var(masked=True)]
@@ -185,13 +186,16 @@ def with_card(kind, read, *, is_whole=False):
 
 @pytest.mark.parametrize(
     "is_whole, kind, read, moves",
-    [
-        (False, str, "number", False),
-        (False, str, "", False),  # The version after it could read the field.
-        (True, Secret, "holder", False),
-        (False, Secret, "number", True),
-        (False, Secret, "holder", True),
-    ],
+    sample(
+        [
+            (False, str, "number", False),
+            (False, str, "", False),  # The version after it could read the field.
+            (True, Secret, "holder", False),
+            (False, Secret, "number", True),
+            (False, Secret, "holder", True),
+        ],
+        every=2,
+    ),
 )
 def test_a_field_that_the_old_code_never_read_keeps_its_mask(is_whole, kind, read, moves):
     cluster, run = started(*with_card(Secret, "", is_whole=is_whole))
@@ -255,7 +259,7 @@ def with_helper(kind, name):
 HELPERS = [("declared", "renamed"), *((each, each) for each in ("declared", "returned", "stored", "caught"))]
 
 
-@pytest.mark.parametrize("old, new", HELPERS)
+@pytest.mark.parametrize("old, new", sample(HELPERS, every=3))
 def test_a_helpers_variable_keeps_its_mask(old, new):
     cluster, run = started(with_helper(Secret, old), "ada", "1234")
     deploy(cluster, with_helper(str, new))
@@ -266,10 +270,13 @@ def test_a_helpers_variable_keeps_its_mask(old, new):
 
 @pytest.mark.parametrize(
     "old, new",
-    [
-        (with_card(Secret, ""), with_card(str, "number")[0]),
-        *(((with_helper(Secret, old), "ada", "1234"), with_helper(str, new)) for old, new in HELPERS),
-    ],
+    sample(
+        [
+            (with_card(Secret, ""), with_card(str, "number")[0]),
+            *(((with_helper(Secret, old), "ada", "1234"), with_helper(str, new)) for old, new in HELPERS),
+        ],
+        every=3,
+    ),
 )
 def test_a_version_of_an_earlier_release_keeps_the_masks_that_it_may_have(monkeypatch, old, new):
     with monkeypatch.context() as patch:

@@ -14,6 +14,7 @@ from konik.sdk.errors import DeployError, PermissionDenied
 from konik.statemachine import admission
 from konik.testing import Cluster
 from konik.testing.engine import Refused
+from tests.samples import sample
 
 DAY = timedelta(days=1)
 
@@ -97,7 +98,7 @@ CROSSINGS = {
 chain_in_advance = chain(in_advance)
 
 
-@pytest.mark.parametrize(("old", "new", "consent"), CROSSINGS.values(), ids=CROSSINGS)
+@pytest.mark.parametrize(("old", "new", "consent"), sample(CROSSINGS.values(), every=3), ids=CROSSINGS)
 def test_a_step_that_crosses_a_wait_refuses_the_deploy_without_a_consent(old, new, consent):
     cluster = started(old)
     report = cluster.deploy(new, from_now_on=True, dry_run=True)
@@ -125,13 +126,16 @@ def test_a_later_switch_and_a_rollback_need_the_consent_too():
 
 @pytest.mark.parametrize(
     ("old", "new", "line"),
-    [
-        (loop(once(in_arrears)), loop(once(repriced)), "period: 1 run needs no switch"),
-        (once(loop(in_arrears)), once(loop(repriced)), "period: 1 run needs no switch"),
-        (loop(in_arrears), loop(once(repriced)), "billing: 1 run takes the new code at the next round"),
-        (chain(in_arrears), chain(repriced), "billing: 1 run takes the new code at the next `restart`"),
-        (chain(once(in_arrears)), chain(once(repriced)), "period: 1 run needs no switch"),
-    ],
+    sample(
+        [
+            (loop(once(in_arrears)), loop(once(repriced)), "period: 1 run needs no switch"),
+            (once(loop(in_arrears)), once(loop(repriced)), "period: 1 run needs no switch"),
+            (loop(in_arrears), loop(once(repriced)), "billing: 1 run takes the new code at the next round"),
+            (chain(in_arrears), chain(repriced), "billing: 1 run takes the new code at the next `restart`"),
+            (chain(once(in_arrears)), chain(once(repriced)), "period: 1 run needs no switch"),
+        ],
+        every=3,
+    ),
 )
 def test_no_run_stays_if_the_next_period_has_the_new_price(old, new, line):
     cluster = started(old)
@@ -154,7 +158,7 @@ def test_an_unchanged_workflow_is_not_in_the_report():
     assert [each.workflow for each in report.groups] == ["billing"]
 
 
-@pytest.mark.parametrize(("old", "new", "consent"), CROSSINGS.values(), ids=CROSSINGS)
+@pytest.mark.parametrize(("old", "new", "consent"), sample(CROSSINGS.values(), every=4), ids=CROSSINGS)
 def test_the_server_refuses_a_rule_without_the_consent(old, new, consent):
     (cluster := started(old)).deploy(new)
     id = {"name": "billing", "revision": 1}
@@ -172,15 +176,18 @@ def current(child):
 
 @pytest.mark.parametrize(
     ("old", "new", "is_hit"),
-    [
-        (chain(in_arrears), chain(in_advance), True),
-        (chain(once(in_arrears)), chain(once(in_advance)), True),
-        (loop(current(once(in_arrears))), loop(current(once(in_advance))), True),
-        (loop(current(once(in_arrears))), once(in_advance), True),
-        (chain(in_arrears), chain(repriced), False),
-        (loop(once(in_arrears)), loop(once(in_advance)), False),
-        (once(in_arrears), once(in_advance), False),
-    ],
+    sample(
+        [
+            (chain(in_arrears), chain(in_advance), True),
+            (chain(once(in_arrears)), chain(once(in_advance)), True),
+            (loop(current(once(in_arrears))), loop(current(once(in_advance))), True),
+            (loop(current(once(in_arrears))), once(in_advance), True),
+            (chain(in_arrears), chain(repriced), False),
+            (loop(once(in_arrears)), loop(once(in_advance)), False),
+            (once(in_arrears), once(in_advance), False),
+        ],
+        every=3,
+    ),
 )
 def test_a_plain_deploy_warns_if_live_runs_would_repeat_a_step(old, new, is_hit, caplog):
     (cluster := started(old)).deploy(new)

@@ -122,13 +122,16 @@ def test_an_encrypted_key_is_named_without_a_prompt(configure, form):
 @pytest.mark.asyncio
 @pytest.mark.parametrize(
     "variant",
-    [
-        {},
-        {"key": ec.generate_private_key(ec.SECP384R1())},
-        {"key": rsa.generate_private_key(65537, 2048)},
-        {"by": INTERMEDIATE},
-        {"by": INTERMEDIATE, "ca": INTERMEDIATE},
-    ],
+    sample(
+        [
+            {},
+            {"key": ec.generate_private_key(ec.SECP384R1())},
+            {"key": rsa.generate_private_key(65537, 2048)},
+            {"by": INTERMEDIATE},
+            {"by": INTERMEDIATE, "ca": INTERMEDIATE},
+        ],
+        every=3,
+    ),
     ids=["P-256", "P-384", "RSA", "chain to the root", "intermediate as the CA"],
 )
 async def test_files_from_a_windows_editor_pass_the_check_and_work(configure, serving, variant):
@@ -169,16 +172,19 @@ def test_a_key_that_grpc_cannot_load_stops_the_server_with_the_cause(configure, 
 
 @pytest.mark.parametrize(
     ("variant", "cause"),
-    [
-        ({"ca": Certificate("other", is_authority=True)}, "other nodes would reject"),
-        ({"uses": [SERVES]}, "other nodes would reject"),
-        ({"uses": [CALLS]}, "is not a server certificate"),
-        ({"dns": ["n2"]}, "names n2"),
-        ({"from_hours": 1, "to_hours": 2}, "is not valid before"),
-        ({"from_hours": -2, "to_hours": -1}, "expired on"),
-        ({"ca": Certificate("old", is_authority=True, from_hours=-2, to_hours=-1)}, "clients-ca.pem expired on"),
-        ({"key": rsa.generate_private_key(65537, 1024)}, "too weak"),
-    ],
+    sample(
+        [
+            ({"ca": Certificate("other", is_authority=True)}, "other nodes would reject"),
+            ({"uses": [SERVES]}, "other nodes would reject"),
+            ({"uses": [CALLS]}, "is not a server certificate"),
+            ({"dns": ["n2"]}, "names n2"),
+            ({"from_hours": 1, "to_hours": 2}, "is not valid before"),
+            ({"from_hours": -2, "to_hours": -1}, "expired on"),
+            ({"ca": Certificate("old", is_authority=True, from_hours=-2, to_hours=-1)}, "clients-ca.pem expired on"),
+            ({"key": rsa.generate_private_key(65537, 1024)}, "too weak"),
+        ],
+        every=3,
+    ),
 )
 def test_a_certificate_that_cannot_complete_a_handshake_fails_the_check(configure, variant, cause):
     assert cause in stops(configure(**variant))

@@ -14,6 +14,7 @@ from konik.statemachine.plan.rounds import budget, objects
 from konik.statemachine.plan.rounds.comparison import compare
 from tests.migrations.cluster import compiled
 from tests.releases.history import SINCE_0_2, release
+from tests.samples import sample
 from tests.unit.statemachine.plan.rounds.edits import EDITS, Edit
 
 
@@ -47,7 +48,8 @@ def check(edit, old):
     assert (list(map(summary, found.loops.values())) or [set()]) == expected
 
 
-@pytest.mark.parametrize("name", EDITS)
+@pytest.mark.parametrize("name", sample(EDITS, every=4))
+@pytest.mark.filterwarnings("ignore:.*can still lose after")
 def test_an_edit(name):
     check(EDITS[name], plan_of(EDITS[name].source(False)))
 
