@@ -5,7 +5,6 @@ from itertools import islice
 import pytest
 
 from tests.explorer import bounds, campaigns
-from tests.samples import sample
 
 KINDS_SHOWN_MAX = 5
 
@@ -18,7 +17,7 @@ def require_no_violation(parts, processes=1):
         pytest.fail("\n\n".join(script.described() for _, script in kinds), pytrace=False)
 
 
-@pytest.mark.parametrize("part", sample(bounds.GATE, every=2), ids=lambda part: part.name)
+@pytest.mark.parametrize("part", bounds.GATE, ids=lambda part: part.name)
 def test_the_laws_hold_in_a_sample(part):
     require_no_violation([part])
 
