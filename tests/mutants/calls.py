@@ -1,4 +1,4 @@
-"""Mutants of the laws about calls and pauses. A script of the explorer notices each."""
+"""Mutants of the laws about calls and pauses. A script of the explorer notices most of them."""
 
 from tests.mutants.mutant import Mutant
 
@@ -38,7 +38,7 @@ MUTANTS = (
         "konik.sdk.language.checkpoints",
         'found.setdefault(("position", label["position"]), saved)',
         'found.setdefault(("position", number), saved)',
-        SCRIPT + "[checkpoints]",
+        "workflows/test_concurrent_checkpoints.py::test_only_the_unfinished_one_of_two_gathered_parts_runs_again",
     ),
     Mutant(
         "a paused run starts no retry",
