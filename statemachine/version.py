@@ -305,6 +305,10 @@ UNUSED_CLOSURES: Final = Change(4)
 """A step logs a warning if its task asks to close a limit that the call does not use."""
 KEPT_LOCKS: Final = Change(4)
 """A held run keeps its locks and no other permits. A run that has lost a lock, or waits for its own, is stuck."""
+UNREAD_COMPENSATIONS: Final = Change(4)
+"""A run is stuck even if a further handler could register a compensation, because no condition can read that."""
+SETTLED_CHILDREN: Final = Change(4)
+"""A rewind owes nothing for a child workflow that has failed, even if its parent has not raised that yet."""
 
 
 class UnknownVersion(Exception):

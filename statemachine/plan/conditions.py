@@ -36,16 +36,23 @@ class Conditions:
         self._spec, self._shared = spec, shared
         self._effects: dict[Place, _Effects] = {}
 
-    def can_be_met(self, blocked: Collection[Place]) -> bool:
+    def can_be_met(self, blocked: Collection[Place], *, ignores_undo: bool) -> bool:
         """Returns whether a new handler can change what the conditions among these steps read, before any of them."""
         conditions = (place for place in blocked if self._node(place).HasField("wait_for_condition"))
         read = set[str]().union(*(self._of(place).read for place in conditions))
         for effects in map(self._of, self._reachable(blocked)):
             if not read.isdisjoint(effects.assigned & self._shared) or not read.isdisjoint(effects.mutated):
                 return True
-            if effects.mutated and not (effects.mutated <= self._shared and read <= self._shared):
+            mutated = effects.mutated - self._stacks if ignores_undo else effects.mutated
+            if mutated and not (mutated <= self._shared and read <= self._shared):
                 return True
         return False
+
+    @cached_property
+    def _stacks(self) -> set[str]:
+        """The names of the lists of compensations. No variable can be the same object as one of them."""
+        nodes = (node for thread in self._spec.thread_specs.values() for node in thread.nodes.values())
+        return {edge.only_if for node in nodes for edge in node.failure_edges if edge.only_if}
 
     @cached_property
     def assigned(self) -> frozenset[str]:

@@ -26,6 +26,7 @@ SCRIPTS = [
         for body in ("Locked([Wait()])", "Undo(), Locked([Wait()])", "LockedRoom([Wait()])")
     ),
     "[Beside('calls'), Pooled([Locked([Undo(), Task()])])], [Start(), Interrupt('calls'), Fail(1)]",
+    "[LockedHandler('blocks'), OnInterrupt('compensates'), Task()], [Interrupt('blocks'), Start()]",
 ]
 
 

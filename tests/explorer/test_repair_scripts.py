@@ -81,6 +81,13 @@ SCRIPTS = {
         "[Beside('waits_and_raises'), Repairable(), Task(), Undo()],"
         " [Start(), Interrupt('waits_and_raises'), Succeed(0), Send('reply'), Migrate()]"
     ),
+    "paused-rewind-of-a-failed-child": (
+        "[Repairable(), Child([Deadline([Wait('own')])])], [Start(), Pause(), Time(), Rewind(0, False), Resume()]"
+    ),
+    "paused-rewind-of-a-failed-child-in-a-race": (
+        "[Repairable(), First([Child([Deadline([Wait('own')])])], [Wait()])],"
+        " [Start(), Pause(), Time(), Rewind(0, False), Resume()], Holding"
+    ),
 }
 
 

@@ -153,7 +153,8 @@ def _impassable(run: Run, waiting: list[At], taken: set[str]) -> set[Place]:
 
 def _reason(run: Run, waiting: list[At], taken: set[str]) -> str:
     """Says why no interrupt can help, or returns nothing."""
-    can_be_met = run.plan.programs.conditions.can_be_met(_impassable(run, waiting, taken))
+    ignores_undo = version.UNREAD_COMPENSATIONS.is_active(run.context.txn)
+    can_be_met = run.plan.programs.conditions.can_be_met(_impassable(run, waiting, taken), ignores_undo=ignores_undo)
     if taken and not (can_be_met and interrupts.has_capacity(run)):
         return f"the run holds {min(taken)} while it waits for a condition, and its other code waits for that limit"
     if not interrupts.has_capacity(run):

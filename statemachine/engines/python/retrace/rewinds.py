@@ -32,7 +32,7 @@ from konik.statemachine.engines.python.live.control import (
 from konik.statemachine.engines.python.live.evaluation import evaluator
 from konik.statemachine.engines.python.live.host import RunHost
 from konik.statemachine.engines.python.live.recomputation import Recomputation
-from konik.statemachine.engines.python.live.steps import task
+from konik.statemachine.engines.python.live.steps import child_wf, task
 from konik.statemachine.engines.python.retrace import (
     alignment,
     findings,
@@ -58,7 +58,7 @@ from konik.statemachine.runs import failures, repairs, switch_rules, wf_runs
 from konik.statemachine.runs.incidents import membership, steps
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.tasks.task_runs import OPEN
-from konik.statemachine.runs.wf_runs import TERMINAL, Run
+from konik.statemachine.runs.wf_runs import FAILED, TERMINAL, Run
 from konik.statemachine.values.errors import shortened
 
 T = TypeVar("T")
@@ -319,9 +319,19 @@ def _compensations(rewinding: _Rewinding) -> tuple[int, str]:
     run.context.fuel += reader.meter.used + earlier_reader.meter.used
     described = [f"the compensation {name}" for name in dict.fromkeys(each[0].str for each in owed if each and each[0])]
     lasts = (history.last_record(run, thread) for thread in rewinding.present())
-    if any(each.plan.kind == "wait_for_child_wf" and each.node_run.status not in TERMINAL for each in lasts):
+    if any(map(_owes_child, lasts)):
         described.append("the work of a running child workflow")
     return len(then), " and ".join(described[: limits.FINDINGS_MAX])
+
+
+def _owes_child(last: PastStep) -> bool:
+    """The step of a paused parent stays open after its child has failed, but that child has nothing left to undo."""
+    if last.plan.kind != "wait_for_child_wf" or last.node_run.status in TERMINAL:
+        return False
+    if not version.SETTLED_CHILDREN.is_active(last.run.context.txn):
+        return True
+    child = child_wf.child_of(last)
+    return child is None or child.wf_run.status not in FAILED
 
 
 def _begin(rewinding: _Rewinding, kept_count: int, *, has_owed: bool) -> None:
