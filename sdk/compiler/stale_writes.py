@@ -217,6 +217,9 @@ class Flow:
                 return self._read(self._located(owner), "item", key)
             case ["attribute", owner, str(name)]:
                 return self._member(owner, "properties", name, [], {})
+            case ["method", Variable(thread=Thread() as thread) as stack, _, given, _] if stack is thread.undo_stack:
+                # No code of the user reads it, and a guard would hide these statements from the engine.
+                return self._computed(given)
             case ["method", owner, str(name), list(), dict()]:
                 return self._member(owner, "methods", name, code[3], code[4])
             case ["inplace", str(symbol), owner, given] if effects.mutations_of(code):

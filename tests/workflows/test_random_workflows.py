@@ -41,3 +41,7 @@ def test_the_arguments_of_coroutines_are_evaluated_in_pythons_order(seeds):
 @pytest.mark.parametrize("seeds", batches(0, 100), ids=str)
 def test_no_update_through_an_alias_is_lost_silently(seeds):
     assert [found for seed in seeds if (found := branches.alias_difference(seed))] == []
+
+
+def test_an_aborted_branch_compensates_at_once_in_a_workflow_with_guarded_writes():
+    assert difference(1330, everywhere=True) is None
