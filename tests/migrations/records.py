@@ -9,7 +9,9 @@ from itertools import pairwise, zip_longest
 from google.protobuf.message import Message
 
 from konik.api.pb.enums_pb2 import TASK_RUNNING
+from konik.api.pb.permits_pb2 import Permit
 from konik.api.pb.retracing_pb2 import KeptRepair
+from konik.statemachine.runs.permits import waiters
 from konik.statemachine.runs.tasks.task_runs import ROUTE, copy_fields
 from konik.statemachine.runs.user_tasks import OPEN
 from konik.statemachine.storage import keys, tables
@@ -427,6 +429,9 @@ def differences(run, twin, before):
         yield "Timer.wf_run_deadline", f"the run lacks {missing}"
     for table in sorted((run.rows.keys() | twin.rows.keys()) - IGNORED - _unnoticed_stall(run, twin)):
         ours, theirs = run.ordered(table), twin.ordered(table)
+        if table == "PERMIT":
+            unstarted = _unstarted_clocks(run, before)
+            theirs = [(key, each) for key, each in theirs if key not in unstarted]
         if len(ours) != len(theirs) or (table not in _TYPES and table not in COUNTED and ours != theirs):
             ours, theirs = [each for _, each in ours], [each for _, each in theirs]
             only = [[each for each in one if each not in other] for one, other in ((ours, theirs), (theirs, ours))]
@@ -458,6 +463,25 @@ def differences(run, twin, before):
                     if name in _RECEIPTS and found in _late_receipts(run, before):
                         continue
                     yield name, f"it is {_brief(found)}, and the twin has {_brief(expected)}, in {key}"
+
+
+def _unstarted_clocks(run, before):
+    """Returns the keys of the fair-queueing clocks that the run lacks because its waiters have queued again.
+
+    A clock is the tag of the last grant with one priority, and tags count from it. The twin may have one from a grant
+    before the move, while the run's new requests count from zero. Waiters that keep their places need their clock.
+    """
+    found, needed = set(), set()
+    for state_key in run.rows["LIMIT_KEY"]:
+        line = keys.PERMIT + state_key.removeprefix(keys.LIMIT_KEY)
+        for key, raw in run["PERMIT"]:
+            if key.startswith(line + waiters.QUEUE):
+                clock = line + waiters._CLOCKS + waiters._priority(Permit.FromString(raw).priority)
+                if key not in before.rows["PERMIT"]:
+                    found.add(clock)
+                elif clock in before.rows["PERMIT"]:
+                    needed.add(clock)
+    return found - needed - run.rows["PERMIT"].keys()
 
 
 def _refused_kinds(before, step, twin):

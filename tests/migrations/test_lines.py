@@ -104,3 +104,13 @@ def test_a_strict_rate_keeps_the_cost_with_which_a_call_has_started(queue, is_un
 def test_a_move_to_a_cost_above_a_strict_rate_is_refused_with_the_reason(step):
     ((_, refusal),) = compared(*(("pass", step.format(f"exact(cost={each}), gate()")) for each in (1, 9))).failures
     assert refusal.rule == "Refused" and "no cost exceeds a strict rate" in refusal.detail
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("step", SEVERAL)
+@pytest.mark.parametrize("terms", ["priority=2", "share=key"])
+def test_a_step_queues_again_after_those_ahead_of_it_have_got_their_permits(step, terms):
+    """The gate admits two of three waiters. The twin's queue has the tag of that grant, and the run's starts anew."""
+    early = "with parallel(): " + "; ".join(CALL.format("{0}, queue='gpu'", number) for number in (2, 3))
+    bodies = ((SLEEP + step.format(each), early.format(each)) for each in ("gate()", f"gate({terms})"))
+    assert has_twin(*bodies, (180, "open", "gate"))
