@@ -143,7 +143,7 @@ def _is_plain_read(code: Code) -> bool:
 
 
 def _quietly(*statements: object) -> ir.Try:
-    """A guard evaluates paths that the workflow itself may never reach."""
+    """A guard evaluates paths that the workflow itself may never reach, and a switch drops its variables."""
     return ir.Try(list(statements), [ir.Handler(["Exception"], None, [])])
 
 
@@ -214,7 +214,7 @@ class _Watch:
         return [] if self.source.is_any_key else [_quietly(changed)]
 
     def refresh(self) -> Block:
-        return [ir.If(self._is_active, [_quietly(self._note())])]
+        return [_quietly(ir.If(self._is_active, [self._note()]))]
 
     def is_at(self, path: Path) -> Code:
         is_owner = ["and", self._is_active, ["compare", "is", self.owner, _owner(path)]]

@@ -353,6 +353,9 @@ class Variables:
 
 
 def _operands(loop: Loop) -> list[str]:
-    """Returns the live temporaries that are neither a deadline nor the iterator of a `for` statement."""
+    """Returns the live temporaries that are neither a deadline nor the iterator of a `for` statement.
+
+    Those of the compiler's write guards are left out too. A guard works without them until it next notes a read.
+    """
     known = {*loop.deadlines, *(each.iterator for each in (loop, *loop.enclosing) if each.is_users and each.iterator)}
-    return sorted(name for name in loop.live - known if not plain_name(name))
+    return sorted(name for name in loop.live - known if not plain_name(name) and not name.startswith("%read-"))

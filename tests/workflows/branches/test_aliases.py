@@ -1,5 +1,7 @@
 """Branches and handlers update one object under several names."""
 
+from datetime import timedelta
+
 import pytest
 
 from konik.testing import Cluster
@@ -78,3 +80,18 @@ def test_a_handler_assigns_a_variable_during_a_step(pauses, update, total, warni
         cluster.interrupt(run, names["queued"], "10")
         cluster.send(names["paid"], key, "1")
     assert (run.result, str(run.logs).count("has changed 'total'")) == (total, warnings)
+
+
+@pytest.mark.parametrize(
+    ("old", "total"), [("= int(paid.wait(key))", 13), ("+= int(paid.wait(key))", 23)], ids=["new guard", "old guard"]
+)
+def test_a_run_switches_to_code_with_a_guarded_write(old, total):
+    cluster = Cluster(flow := flow_of(VARIABLE.format(True, old + "\n    sleep(timedelta(hours=1))")))
+    run, names = cluster.start(flow), flow.function.__globals__
+    new = "+= 0\n    total += 2 * int(paid.wait(key))\n    sleep(timedelta(hours=1))"
+    for key in "ab":
+        cluster.interrupt(run, names["queued"], "10")
+        cluster.send(names["paid"], key, "1")
+        cluster.deploy(flow_of(VARIABLE.format(True, new)), from_now_on=True)
+        cluster.skip(timedelta(hours=1))
+    assert run.result == total
