@@ -228,12 +228,14 @@ def _guard(site: Site, path: Path, watch: _Watch, edits: "_Edits", to: Translato
     name = f"%write-{next(to.numbers)}"
     is_lost, present = (to.bind(Variable(f"{name}-{each}", site.thread), watch.seen) for each in ("lost", "present"))
     found: Block = [["assign", present, watch.value()], ["assign", is_lost, True]]
+    before = [["assign", is_lost, False], _quietly(ir.If(["and", watch.is_at(path), watch.has_changed()], found))]
     if (augend := _augend(site, watch.source)) is not None:
         is_as_read = ["or", ["compare", "is", watch.seen, None], ["compare", "==", augend, watch.seen]]
         is_untouched = ["and", ["unary", "not", watch.is_changed], is_as_read]
         is_number = ["isinstance", present, _NUMBERS]
-        found.append(ir.If(["and", is_number, is_untouched], [["assign", augend, present], ["assign", is_lost, False]]))
-    before = [["assign", is_lost, False], _quietly(ir.If(["and", watch.is_at(path), watch.has_changed()], found))]
+        # Inside the `try`, the engine would take this for the augend's first assignment, and a move would drop it.
+        rebased: Block = [["assign", augend, present], ["assign", is_lost, False]]
+        before.append(ir.If(["and", is_lost, is_number, is_untouched], rebased))
     # Two branches that write the same text or flag lose nothing. Two equal sums or lists do.
     accumulates = ["and", ["isinstance", present, [*_NUMBERS, *_COLLECTIONS]], ["unary", "not", _is_flag(present)]]
     matters = ["or", accumulates, _differs(present, watch.value())] if watch.source.is_indirect else True
