@@ -67,6 +67,7 @@ layers: setup ## import-linter: the order of packages
 ENGINE := tests/engine tests/limits tests/unit/statemachine tests/scenarios tests/hazards tests/linearisability \
 	tests/explorer tests/migrations
 WORKFLOWS := tests/workflows
+BESIDE_ENGINE := tests/workflows/branches tests/workflows/envelopes tests/workflows/switches
 SOURCE := tests/house tests/contract tests/mutants
 COMPUTING := $(ENGINE) $(WORKFLOWS) $(SOURCE) tests/sim
 OPERATIONS := tests/releases tests/operations tests/kubernetes tests/chaos tests/platforms \
@@ -91,10 +92,10 @@ test-rest: setup ## A lane of `test`: the tests that no other lane has
 	KONIK_TEST_WORKER=2 $(LANE) tests $(addprefix --ignore=,$(COMPUTING) $(OPERATIONS) tests/processes tests/console)
 
 test-engine: setup ## A lane of `test`: the state machine, Raft, the explorer and migrations
-	$(NICE) $(LANE) $(ENGINE)
+	$(NICE) $(LANE) $(ENGINE) $(BESIDE_ENGINE)
 
 test-workflows: setup ## A lane of `test`: the compiler and the runs of its workflows
-	$(NICE) $(LANE) $(WORKFLOWS)
+	$(NICE) $(LANE) $(WORKFLOWS) $(addprefix --ignore=,$(BESIDE_ENGINE))
 
 test-source: setup ## A lane of `test`: mypy, the rules for the source, and the simulations
 	$(NICE) $(V)/mypy
