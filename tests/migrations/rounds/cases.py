@@ -284,7 +284,10 @@ def _consents_of_single_runs(carries):
 def _promise(loop, accepts):
     consents = frozenset(each.consent for each in loop.carry.consents) if loop.carry else frozenset()
     switches = loop.carry is not None and (accepts or not consents)
-    return Promise(switches, switches and bool(loop.carry.waits), consents)
+    asked = loop.carry.consents if loop.carry and not switches else ()
+    is_about_values = all("finishes the old" in each.text and each.consent.startswith("reset:") for each in asked)
+    unless_set = frozenset(each.consent.removeprefix("reset:") for each in asked if is_about_values)
+    return Promise(switches, bool((switches or unless_set) and loop.carry.waits), consents, unless_set)
 
 
 def _numbers(id):

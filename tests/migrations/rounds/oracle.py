@@ -44,6 +44,8 @@ class Promise(NamedTuple):
     switches: bool
     at_wait: bool
     consents: frozenset[str]
+    unless_set: frozenset[str]
+    """The variables whose new values are the only obstacle. A run in which they were all set switches anyway."""
 
 
 class Rule(NamedTuple):
@@ -491,6 +493,8 @@ class Run:
             return None
         promise = promises[self._paths(self.version, path[-1]).index(path) if len(set(promises)) > 1 else 0]
         self._has_tried = True
+        if promise.unless_set and promise.unless_set <= {each.rpartition(".")[2] for each in self.pinned}:
+            promise = promise._replace(switches=True, consents=frozenset())
         if promise.switches and self.number == 0 and self.world.sleeping_handlers:
             self.world.features.add("a running handler delays the switch")
             return None

@@ -71,3 +71,13 @@ def test_a_child_cannot_catch_the_exception_of_a_handler_of_its_parent():
 @pytest.mark.thorough
 def test_a_variable_that_a_helper_assigns_only_on_its_way_out_of_the_loop_is_recomputed():
     campaigns.check_seed(560191).require_no_failure()
+
+
+@pytest.mark.thorough
+def test_a_variable_that_a_try_without_steps_assigns_in_the_loop_is_kept():
+    campaigns.check_seed(374166).require_no_failure()
+
+
+@pytest.mark.thorough
+def test_a_value_that_was_set_needs_no_consent_to_change_with_the_sequence():
+    campaigns.check_seed(686743).require_no_failure()

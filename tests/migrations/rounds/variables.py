@@ -34,6 +34,10 @@ def _has_step(statement):
     return not {each.id if isinstance(each, ast.Name) else each.attr for each in called} <= _WITHOUT_STEP
 
 
+def _has_jump(statement):
+    return any(isinstance(each, ast.Return | ast.Break | ast.Continue) for each in ast.walk(statement))
+
+
 def _is_undo(node):
     return isinstance(node, ast.Call) and getattr(node.func, "id", "") == "undo"
 
@@ -60,7 +64,8 @@ def _recurring(block, exits=(ast.Raise, ast.Return, ast.Break)):
             case ast.For() | ast.While():
                 yield each.target if isinstance(each, ast.For) else each.test
                 yield from (it for inner in blocks(each) for it in _recurring(inner, (ast.Raise, ast.Return)))
-            case ast.Try(body, handlers, [], []):
+            # A `try` without steps or jumps is one statement for a switch, so all its assignments count.
+            case ast.Try(body, handlers, [], []) if _has_step(each) or _has_jump(each):
                 yield from (*body, *(it for handler in handlers for it in _recurring(handler.body, exits)))
             case _:
                 yield each
