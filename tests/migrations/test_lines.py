@@ -101,9 +101,12 @@ def test_a_strict_rate_keeps_the_cost_with_which_a_call_has_started(queue, is_un
 
 @pytest.mark.thorough
 @pytest.mark.parametrize("step", SEVERAL)
-def test_a_move_to_a_cost_above_a_strict_rate_is_refused_with_the_reason(step):
-    ((_, refusal),) = compared(*(("pass", step.format(f"exact(cost={each}), gate()")) for each in (1, 9))).failures
-    assert refusal.rule == "Refused" and "no cost exceeds a strict rate" in refusal.detail
+@pytest.mark.parametrize("other", ["gate()", "wide()"], ids=["waiting", "started"])
+@pytest.mark.parametrize("costs", ["exact(cost=9)", "exact(cost=2), exact(cost=2)"])
+def test_a_run_stays_if_its_open_step_would_cost_more_than_a_strict_rate(step, other, costs):
+    """The comparison also checks that the dry run says so."""
+    comparison = compared(*(("pass", step.format(f"{each}, {other}")) for each in ("exact(cost=1)", costs)))
+    assert (comparison.failures, comparison.counts["STAYS"]) == ([], 1)
 
 
 @pytest.mark.thorough

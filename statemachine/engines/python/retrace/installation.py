@@ -166,8 +166,8 @@ def change_step(last: PastStep, request: NodePlan) -> None:
     except failures.NODE_ERRORS as error:
         name, cause = label(request.node).name, findings.error_class(failures.of(error, last.run.plan))
         has_limits = request.node.task.permits or request.node.acquire.permits
-        if has_limits and isinstance(error, failures.NodeFailure):  # Its message could show a masked cost.
-            cause += "; check that its limits exist, and that no cost exceeds a strict rate"
+        if has_limits and isinstance(error, failures.NodeFailure):  # Its message could show a masked value.
+            cause += "; check that its limits exist"
         raise failed_precondition(f"the new code's options or arguments for {name} fail with {cause}") from None
 
 

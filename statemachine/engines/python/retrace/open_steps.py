@@ -28,12 +28,14 @@ from konik.statemachine.plan import reachability
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.plan.labels import label
 from konik.statemachine.runs.failures import NodeFailed
+from konik.statemachine.runs.permits import requests as permit_requests
 from konik.statemachine.runs.tasks import changes
 from konik.statemachine.runs.tasks.task_runs import OPEN
+from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
-from konik.statemachine.storage.tables import EXTERNAL_EVENTS
+from konik.statemachine.storage.tables import EXTERNAL_EVENTS, LIMIT_DEFS, limit_def_key
 
 _COMPARED: Final = (
     "task_def_id variables external_event_def_id correlation_key wf_run_id content event_def_id notes inputs child_id "
@@ -105,6 +107,7 @@ def compare(record: PastStep, own: Tracer, new: Tracer, earlier: Sequence[Findin
         raise Untraceable(f"it has {findings.done(step)} with another `{unknown[0]}`; try again after that step", place)
     _require_blocks(old, request, earlier if step.kind in alignment.WAITS else (), place)
     _require_kept_locks(record, old, request, place)
+    _require_grantable(record, old, request, place)
     if cursor.replaces:
         yield findings.replaced(record.plan, step)
     elif not set(changed).isdisjoint(OPTIONS):
@@ -154,6 +157,22 @@ def _require_kept_locks(record: PastStep, old: Node, new: Node, place: str) -> N
         if is_held_lock and (added := set(after[:index]) - set(before[: before.index(kept)])):
             text = f"it would have to give up the lock {kept[0]} to wait for {min(added)[0]}"
             raise Untraceable(f"{text}; try again after that block", place)
+
+
+def _require_grantable(record: PastStep, old: Node, new: Node, place: str) -> None:
+    """A run of the new code would have failed at a cost that no window of a strict rate can hold."""
+    run, scope = record.run, Scope(record.run, record.thread)
+    before, after = ([it.task.permits, it.acquire.permits, *(each.permits for each in it.blocks)] for it in (old, new))
+    try:
+        wanted = [it for each in after if each not in before for it in permit_requests.permits(run, each, scope)]
+    except NodeFailed as error:
+        raise findings.would_fail(error.failure) from None
+    for permit in wanted:
+        # In a dry run, a new limit is not declared yet.
+        limit = run.context.definition(LIMIT_DEFS, limit_def_key(run.context.tenant, permit.limit.name))
+        if limit is not None and permit_requests.excess(limit, permit.cost):  # Its text could show a masked cost.
+            text = f"its open step would cost more than the strict rate of {limit.name} allows"
+            raise Untraceable(f"{text}; lower the cost, or raise the rate", place)
 
 
 def awaits_permits(last: PastStep) -> bool:
