@@ -36,6 +36,7 @@ SOURCES = {
     "initdb": Source("postgresql", "postgresql", ("/usr/lib/postgresql/*/bin/initdb",)),
     "ip": Source("iproute2"),
     "java": Source("default-jdk-headless", "openjdk"),
+    "mariadbd": Source("mariadb-server-core", elsewhere=("/usr/sbin/mariadbd",)),
     "mvn": Source("maven", "maven"),
     "node": Source("nodejs", "nodejs"),
     "npm": Source("npm", "nodejs"),

@@ -106,7 +106,7 @@ THOROUGH = (
     ),
     Part(
         "integrations",
-        "frameworks, PostgreSQL, Kafka and S3",
+        "frameworks, PostgreSQL, MariaDB, Kafka and S3",
         Lane.WAITING,
         _thorough(*BY_FILE),
         ("tests/integrations",),
