@@ -21,6 +21,7 @@ import structlog
 from jwt import PyJWK, PyJWTError
 
 from konik.api.inputs.documents import read_text
+from konik.api.inputs.urls import as_written
 from konik.cluster.config import OAuth
 from konik.cluster.config.address import Address
 from konik.cluster.peers.pem import require_peer_certificate
@@ -217,7 +218,7 @@ class Provider:
         try:
             async with self._request_slot(), asyncio.timeout(ANSWER_SECONDS_MAX), aiohttp.ClientSession() as session:
                 async with session.request(
-                    method, url, headers=headers, data=data, proxy=_proxy_for(url), ssl=self._tls()
+                    method, as_written(url), headers=headers, data=data, proxy=_proxy_for(url), ssl=self._tls()
                 ) as response:
                     body = await response.read()
         except TimeoutError:

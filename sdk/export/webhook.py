@@ -15,9 +15,11 @@ from urllib.parse import urlsplit
 import aiohttp
 from standardwebhooks.webhooks import Webhook as Signer
 
+from konik.api.inputs.urls import as_written
 from konik.sdk.client.changes import Change
 from konik.sdk.clock import Clock, SystemClock
 from konik.sdk.errors import SettingError
+from konik.sdk.export.proxies import proxy_for
 from konik.sdk.export.relay import ExportError, key_of
 from konik.sdk.export.webhook_messages import body_of, type_of
 from konik.sdk.logs import logger
@@ -68,7 +70,7 @@ def origin_of(url: str) -> str:
     """Returns the URL without the parts that may hold credentials. Raises SettingError."""
     with suppress(ValueError):
         parts = urlsplit(url)
-        if parts.scheme in ("http", "https") and parts.hostname and parts.port != 0:
+        if parts.scheme in ("http", "https") and parts.hostname and parts.port != 0 and as_written(url).host:
             return f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}"
     raise SettingError("the webhook's URL is not of the form https://HOST[:PORT]/PATH")
 
@@ -100,7 +102,8 @@ class Webhook:
 
     def __init__(self, session: aiohttp.ClientSession, endpoint: Endpoint, tenant: str, clock: Clock) -> None:
         self._session, self._endpoint, self._tenant, self._clock = session, endpoint, tenant, clock
-        self._origin = origin_of(endpoint.url)
+        self._origin, self._url = origin_of(endpoint.url), as_written(endpoint.url)
+        self._proxy = proxy_for(self._url)
         self._slots = asyncio.Semaphore(endpoint.concurrency)
         self._latest: dict[str, asyncio.Task[None]] = {}
         """The last unfinished delivery of each key."""
@@ -150,9 +153,10 @@ class Webhook:
             "webhook-timestamp": str(int(now.timestamp())),
             "webhook-signature": " ".join(signer.sign(id, now, body) for signer in self._endpoint.signers),
         }
-        url = self._endpoint.url
         try:
-            async with self._session.post(url, data=body.encode(), headers=headers, allow_redirects=False) as response:
+            async with self._session.post(
+                self._url, data=body.encode(), headers=headers, proxy=self._proxy, allow_redirects=False
+            ) as response:
                 with suppress(aiohttp.ClientError, TimeoutError):  # The status decides. Reading keeps the connection.
                     await response.content.read(RESPONSE_BYTES_MAX)
         except TimeoutError:
@@ -161,6 +165,8 @@ class Webhook:
             raise ExportError(f"the URL at {self} is invalid; check its host name") from None
         except aiohttp.ClientConnectorError as error:
             return _Failure(f"cannot be reached ({error})")
+        except aiohttp.ClientHttpProxyError as error:  # Its text has the proxy's password.
+            return _Failure(f"cannot be reached (the proxy has answered {error.status})")
         except aiohttp.ClientError as error:  # Its text may have the whole URL.
             return _Failure(f"has sent no valid response ({type(error).__name__})")
         if 200 <= response.status < 300:
@@ -186,6 +192,5 @@ async def connect(endpoint: Endpoint, tenant: str, clock: Clock | None = None) -
         headers={"user-agent": "konik-export"},
         cookie_jar=aiohttp.DummyCookieJar(),
         auto_decompress=False,
-        trust_env=True,
     ) as session:
         yield Webhook(session, endpoint, tenant, clock or SystemClock())

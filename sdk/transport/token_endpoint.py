@@ -59,7 +59,7 @@ class TokenEndpoint:
         raise TokenError(str(refusals[0]), grpc.StatusCode.UNAUTHENTICATED)
 
     def _request(self, credentials: tuple[bytes, bytes]) -> tuple[str, float]:
-        session = cast(Any, OAuth2Session(default_timeout=TIMEOUT_S))  # Authlib's stubs omit the requests.Session base
+        session = cast(Any, _Session(default_timeout=TIMEOUT_S))  # Authlib's stubs omit the requests.Session base
         with session:
             session.mount("https://", _SystemTrust())
             session.hooks["response"].append(self._on_response)
@@ -98,6 +98,13 @@ class TokenEndpoint:
 
 class _ClientRejected(Exception):
     """The provider does not accept the client id and the secret as they were sent."""
+
+
+class _Session(OAuth2Session):  # type: ignore[misc]  # Authlib has no types.
+    def rebuild_auth(self, prepared_request: Any, response: Any) -> None:
+        """Keeps the credentials from another host after a redirect. Requests would also add a login from ~/.netrc."""
+        if cast(Any, self).should_strip_auth(response.request.url, prepared_request.url):
+            prepared_request.headers.pop("Authorization", None)
 
 
 class _SystemTrust(HTTPAdapter):

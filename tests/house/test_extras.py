@@ -29,7 +29,7 @@ INTEGRATIONS = {
     "pydantic-ai": ("konik.sdk.agents.pydantic_ai", ["pydantic_ai", "pydantic", "pydantic_core"]),
     "reload": ("watchfiles", ["watchfiles"]),
     "sqlalchemy": ("konik.sdk.outbox.sqlalchemy", ["sqlalchemy"]),
-    "webhook": ("konik.sdk.export.webhook", ["aiohttp", "standardwebhooks"]),
+    "webhook": ("konik.sdk.export.webhook", ["aiohttp", "standardwebhooks", "yarl"]),
 }
 """For each extra that adds one integration: the module that it makes importable, and the packages that it brings."""
 
@@ -86,7 +86,7 @@ def greeting(name: str) -> str:
     return greet(name)
 """
 
-INTEGRATED = (*(module for module, _ in INTEGRATIONS.values()), "konik.sdk.worker.django")
+INTEGRATED = (*(module for module, _ in INTEGRATIONS.values()), "konik.sdk.worker.django", "konik.sdk.export.proxies")
 
 CLIENT = f"""{GREETING}
 import importlib, pkgutil, subprocess, sys, konik.sdk
