@@ -16,7 +16,7 @@ from typing import Any, BinaryIO, Protocol
 
 from konik.sdk.admin.backup import OnProgress, atomic_file, no_progress
 from konik.sdk.errors import KonikError, SettingError
-from konik.sdk.transport.buckets import client_options, first_line
+from konik.sdk.transport.buckets import client_options, first_line, local_path
 
 _NAME = re.compile(r"konik-\d{8}T\d{12}Z\.backup")
 CHUNK_BYTES = 64 << 10
@@ -65,8 +65,7 @@ def place(written: str) -> Place:
 
     Raises SettingError if it cannot be used.
     """
-    written = written.removeprefix("file://")
-    return Bucket(written) if "://" in written else Directory(Path(written).expanduser())
+    return Bucket(written) if (path := local_path(written)) is None else Directory(path)
 
 
 def name_at(time: datetime) -> str:

@@ -1,6 +1,8 @@
 """The settings and errors of obstore, for backups and for stored values."""
 
 import os
+import re
+from pathlib import Path
 
 from konik.sdk.errors import SettingError
 
@@ -28,6 +30,34 @@ _CLIENT_OPTIONS = (
     "randomize_addresses",
     "user_agent",
 )
+
+_SCHEMES = "s3a?|gc?s|az|azure|adl|abfss?|https?|file"
+_URL = re.compile(r"[a-z][a-z0-9+.-]*://[^/\\\s]", re.IGNORECASE)
+_LIKE_A_URL = re.compile(
+    rf"""[\s"']*(?:(?:{_SCHEMES})(?:\s*[:;]|//|\\\\)|[a-z][a-z0-9+.-]+:[/\\]|arn:)|.*://""", re.IGNORECASE | re.DOTALL
+)
+"""A scheme has at least two letters, unlike a drive of Windows."""
+
+
+def looks_like_url(text: str) -> bool:
+    return _LIKE_A_URL.match(text) is not None
+
+
+def local_path(location: str) -> Path | None:
+    """Returns the path that a location names, or None for the URL of a bucket.
+
+    Raises SettingError for a mistyped URL. As a relative path, it would put data where no other machine finds it.
+    """
+    if location.startswith(("file:///", "file://.", "file://~")):
+        return Path(location.removeprefix("file://")).expanduser()
+    if location.startswith("memory://") or (_URL.match(location) and not location.lower().startswith("file:")):
+        return None
+    if looks_like_url(location):
+        raise SettingError(
+            f"{location!r} looks like a mistyped URL. Write s3://BUCKET/PREFIX, gs://…, az://… or file:///PATH, as a "
+            "string and not as a Path. For a directory of this name, give its absolute path"
+        )
+    return Path(location).expanduser()
 
 
 def client_options(url: str, provider: str) -> dict[str, object]:

@@ -8,7 +8,8 @@ from pathlib import Path
 from typing import Any, Final, Protocol, cast
 
 from konik.sdk.errors import SettingError, ValueAccessError
-from konik.sdk.transport.buckets import client_options, first_line
+from konik.sdk.transport.buckets import client_options, first_line, local_path
+from konik.sdk.values.bucket_calls import call
 
 RETRIES_MAX: Final = 3
 REQUEST_TIMEOUT: Final = timedelta(minutes=10)
@@ -25,7 +26,9 @@ class ObjectStore(Protocol):
     def get(self, path: str) -> bytes | None:
         """Returns None if there is no such object."""
 
-    def has(self, path: str) -> bool: ...
+    def has(self, path: str) -> bool:
+        """Whether the object is known to exist."""
+        ...
 
     def paths(self, folder: str) -> Iterator[str]:
         """Yields the paths below a folder, at any depth."""
@@ -41,10 +44,10 @@ def object_store(location: Any) -> ObjectStore:
         if not type(location).__module__.startswith("obstore"):
             raise SettingError(f"objects= takes a path, a URL or a store of obstore, not {type(location).__name__}")
         return Bucket(location, type(location).__name__)
-    text = os.fsdecode(cast(os.PathLike[str], location)).removeprefix("file://")
-    if not text:
+    text = os.fsdecode(cast(os.PathLike[str], location))
+    if not text.removeprefix("file://"):
         raise SettingError("the location of stored values is empty. Give a directory or a URL")
-    return Bucket(_connect(text), text) if "://" in text else Directory(Path(text).expanduser().absolute())
+    return Bucket(_connect(text), text) if (path := local_path(text)) is None else Directory(path.absolute())
 
 
 class Directory:
@@ -148,32 +151,32 @@ class Bucket:
 
     def put(self, path: str, data: bytes) -> None:
         with self._translating_errors():
-            self._store.put(path, data)
+            call(self._store, "put", path, data)
 
     def get(self, path: str) -> bytes | None:
-        with self._translating_errors(), suppress(FileNotFoundError):
-            return bytes(self._store.get(path).bytes())
+        with self._translating_errors(", or the object is missing"), suppress(FileNotFoundError):
+            return cast(bytes, call(self._store, "get", path))
         return None
 
     def has(self, path: str) -> bool:
-        with self._translating_errors(), suppress(FileNotFoundError):
-            self._store.head(path)
+        # S3 denies a request for a missing object unless the caller may list the bucket.
+        with self._translating_errors(), suppress(FileNotFoundError, PermissionError):
+            call(self._store, "head", path)
             return True
         return False
 
     def paths(self, folder: str) -> Iterator[str]:
         with self._translating_errors():
-            yield from (each["path"] for page in self._store.list(folder) for each in page)
+            yield from call(self._store, "list", folder)
 
     def remove(self, path: str) -> None:
         with self._translating_errors(), suppress(FileNotFoundError):
-            self._store.delete(path)
+            call(self._store, "delete", path)
 
     @contextmanager
-    def _translating_errors(self) -> Generator[None]:
-        from obstore.exceptions import BaseError
-
+    def _translating_errors(self, other_cause: str = "") -> Generator[None]:
         try:
             yield
-        except (BaseError, OSError) as error:
-            raise ValueAccessError(f"the object store {self} has failed: {first_line(error)}") from error
+        except OSError as error:
+            cause = f". A permission is lacking{other_cause}" if isinstance(error, PermissionError) else ""
+            raise ValueAccessError(f"the object store {self} has failed: {first_line(error)}{cause}") from error

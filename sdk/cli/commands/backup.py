@@ -16,6 +16,7 @@ from konik.sdk.admin.backup import OnProgress, take_backup
 from konik.sdk.cli.connection import Certificates, Server, ask
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import printable
+from konik.sdk.transport.buckets import looks_like_url
 
 app = typer.Typer(
     no_args_is_help=True,
@@ -47,6 +48,8 @@ def backup(
     first server that can make a backup provides it. `konik restore` creates the nodes of a new cluster from it. The
     exit code is 1 if the backup fails.
     """
+    if looks_like_url(str(file)):
+        raise UsageError(f"{file} looks like a URL; name a file, or run `konik backups take s3://BUCKET/PREFIX`")
     if file.is_dir():
         raise UsageError(f"{file} is a directory; name a file, or run `konik backups take {file}`")
     with Transfers("a checkpoint") as transfers:

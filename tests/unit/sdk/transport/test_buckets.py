@@ -1,11 +1,15 @@
 """An object store's address that cannot work is refused with its cause, before any request."""
 
 import os
+from pathlib import Path
 
 import pytest
 
 from konik.sdk.admin.backup_locations import place
+from konik.sdk.cli.commands.backup import backup
+from konik.sdk.cli.errors import UsageError
 from konik.sdk.errors import SettingError
+from konik.sdk.transport.buckets import local_path
 from konik.sdk.values.object_stores import object_store
 
 ENDPOINT = "http://127.0.0.1:9"
@@ -43,3 +47,33 @@ def test_it_is_accepted_with_that_setting(opened, monkeypatch, allowed):
     monkeypatch.setenv("AWS_ENDPOINT_URL", ENDPOINT)
     monkeypatch.setenv("AWS_ALLOW_HTTP", allowed)
     assert type(opened("s3://b/p")).__name__ == "Bucket"
+
+
+@pytest.mark.parametrize(
+    "location",
+    [
+        *("s3:/b/p", "s3:b/p", "s3//b/p", "s3;//b/p", "s3:\\\\b\\p", "s3:///b/p", "s3://", "S3:/b", "s3 ://b"),
+        *(" s3://b/p", '"s3://b/p"', "://b/p", "s4://b", "gs:/b", "gcs:b", "az:/c", "abfss:/c@a", "r2:/b"),
+        *("https:/host/b", "https//host/b", "file:/data", "file://data/objects", "arn:aws:s3:::b", "./s3://b"),
+    ],
+)
+def test_a_mistyped_url_is_not_taken_as_a_directory(opened, location):
+    with pytest.raises(SettingError, match="mistyped URL|not a valid"):
+        opened(location)
+
+
+def test_a_url_that_a_path_has_collapsed_is_refused():
+    with pytest.raises(SettingError, match="not as a Path"):
+        object_store(Path("s3://bucket/prefix"))
+
+
+@pytest.mark.parametrize("location", ["s3", "s3/b", "/mnt/s3:/b", "./s3:b", "at-12:30/b", "C:\\b", "C:/b", "~/b"])
+def test_a_path_that_only_resembles_a_url_is_a_directory(location):
+    assert local_path(location) == Path(location).expanduser()
+    assert local_path(f"file:///{location}") == Path(f"/{location}")
+
+
+@pytest.mark.parametrize("target", ["s3://b/konik.backup", "s3:konik.backup"])
+def test_a_single_backup_is_not_written_to_a_file_with_the_name_of_a_url(target):
+    with pytest.raises(UsageError, match="konik backups take"):
+        backup(Path(target), server="127.0.0.1:9")

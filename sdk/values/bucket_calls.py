@@ -1,0 +1,97 @@
+"""The requests to a store of obstore, also from a forked process.
+
+obstore has one set of threads for each process, which a fork does not copy, and a request without them waits for ever.
+A child whose parent had those threads therefore makes each request in a new process. That process runs this file,
+which imports nothing from Konik so that it starts quickly.
+"""
+
+import os
+import pickle
+import sys
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Literal
+
+Method = Literal["put", "get", "head", "list", "delete"]
+
+_has_threads = _has_lost_threads = False
+
+
+def call(store: Any, method: Method, path: str, *data: bytes) -> Any:
+    """Raises OSError: FileNotFoundError for a missing object, and PermissionError for a denied request."""
+    global _has_threads
+    if _has_lost_threads and type(store).__name__ != "MemoryStore":
+        return _call_in_new_process(store, method, path, *data)
+    _has_threads = True
+    try:
+        answer = getattr(store, method)(path, *data)
+        return bytes(answer.bytes()) if method == "get" else _paths(answer) if method == "list" else None
+    except Exception as error:
+        raise _as_os_error(error) from None
+
+
+def _paths(pages: Any) -> Iterator[str]:
+    try:
+        yield from (each["path"] for page in pages for each in page)
+    except Exception as error:
+        raise _as_os_error(error) from None
+
+
+def _as_os_error(error: Exception) -> Exception:
+    from obstore.exceptions import BaseError, PermissionDeniedError
+
+    if isinstance(error, BaseError):
+        return (PermissionError if isinstance(error, PermissionDeniedError) else OSError)(str(error))
+    return error
+
+
+def _call_in_new_process(store: Any, *arguments: object) -> Any:
+    import subprocess
+
+    try:
+        done = subprocess.run(
+            [sys.executable, "-P", __file__],
+            input=pickle.dumps((store, *arguments)),
+            env=os.environ | {"PYTHONPATH": os.pathsep.join(sys.path)},
+            capture_output=True,
+            check=True,
+        )
+        answer = pickle.loads(done.stdout)
+    except Exception as error:  # For example, the store's credential provider cannot be pickled.
+        raise OSError(
+            f"obstore does not work after a fork, and a new process could not make the request ({error}). "
+            "Fork before the first use of obstore, or start processes with 'spawn'"
+        ) from error
+    if isinstance(answer, OSError):
+        raise answer
+    return answer
+
+
+def _before_fork() -> None:
+    """The application may have used obstore by itself. Linux shows that by the names of the threads."""
+    global _has_threads
+    for name in Path("/proc/self/task").glob("*/comm") if "obstore" in sys.modules and not _has_threads else ():
+        with suppress(OSError):
+            _has_threads |= name.read_bytes().startswith(b"tokio-")
+
+
+def _in_child() -> None:
+    global _has_lost_threads
+    _has_lost_threads = _has_threads
+
+
+def _answer_parent() -> None:
+    store, method, *arguments = pickle.load(sys.stdin.buffer)
+    try:
+        answer = call(store, method, *arguments)
+        answer = list(answer) if method == "list" else answer
+    except OSError as error:
+        answer = error
+    pickle.dump(answer, sys.stdout.buffer)
+
+
+if __name__ == "__main__":
+    _answer_parent()
+elif hasattr(os, "register_at_fork"):
+    os.register_at_fork(before=_before_fork, after_in_child=_in_child)
