@@ -6,6 +6,7 @@ import inspect
 from collections.abc import Collection, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from types import NoneType
 from typing import Any
 
 import grpc
@@ -14,6 +15,7 @@ from konik.api.pb.enums_pb2 import DOUBLE, INT
 from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
 from konik.api.pb.task_def_pb2 import TaskDef, TaskDefRevision
+from konik.api.pb.values_pb2 import TypeDefinition
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client.definitions import task_def_differences
 from konik.sdk.client.deployment import compatibility
@@ -52,6 +54,8 @@ class TaskChange:
     """Whether a value would arrive as another one without an error."""
     is_registered: bool = False
     """Whether the cluster has the signature already, as after the start of a new worker."""
+    is_stub: bool = False
+    """Whether it only declares a task that another program has registered with other types."""
 
     @property
     def is_refused(self) -> bool:
@@ -60,6 +64,11 @@ class TaskChange:
     @property
     def refusal(self) -> str:
         reasons = "; ".join(self.problems)
+        if self.is_stub:
+            return (
+                f"the declaration of the task {self.name} differs from the registered task, so no worker would serve "
+                f"its calls: {reasons}. Correct the declaration, or first start a worker that has this signature"
+            )
         return f"the task {self.name} has changed incompatibly: {reasons}. {WAY_OUT.format(name=self.name)}"
 
 
@@ -102,17 +111,21 @@ async def _has_callers(client: ApiClient, name: str, replaced: Collection[str]) 
 async def register_call(client: MetadataClient, task: Task[Any], *, force: bool, replaced: Collection[str]) -> int:
     """Registers a task that a workflow calls. Returns the revision to call, or 0 for the first that fits.
 
-    A stub declares a task that another program serves, perhaps with other classes or in another language. It adds no
-    revision as long as its VariableTypes fit, because no worker would ever have that revision.
+    A stub declares a task that another program serves, perhaps with other classes or in another language. It calls a
+    revision that fits, and otherwise raises AlreadyExists, because no worker would have a revision of its own. `force`
+    adds one all the same if Python code has registered the task, so that a worker can follow.
     """
-    if is_stub(task):
-        stored = await _stored(client, task)
-        if stored is None or not stored.revisions and _fits(task, stored):
-            await client.put_task_def(task.definition())
-            return 0
-        if _fits(task, stored) and not _revision_of(stored, Signature.of(task)):
-            return 0
-    return await register_task(client, task, force=force, replaced=replaced)
+    if not is_stub(task):
+        return await register_task(client, task, force=force, replaced=replaced)
+    stored = await _stored(client, task)
+    if stored is None or not stored.revisions and not task_def_differences(task.definition(), stored):
+        await client.put_task_def(task.definition())  # It also adds masks.
+        return 0
+    if (revision := _served_revision(task, stored)) is not None:
+        return revision
+    if force and any(each.fingerprint for each in stored.revisions):
+        return await register_task(client, task, force=True)
+    raise AlreadyExists("PutTaskDef", grpc.StatusCode.ALREADY_EXISTS, _unserved(task, stored).refusal)
 
 
 async def task_change(client: ApiClient, task: Task[Any], replaced: Iterable[WfSpec] = ()) -> TaskChange | None:
@@ -120,10 +133,12 @@ async def task_change(client: ApiClient, task: Task[Any], replaced: Iterable[WfS
     stored, signature = await _stored(client, task), Signature.of(task)
     calls = (call for spec in replaced for node in nodes_of(spec) for call in task_calls(node))
     called = min((call.task_def_revision for call in calls if call.task_def_id.name == task.name), default=0)
+    if stored is not None and is_stub(task) and not _revision_of(stored, signature):
+        return _unserved(task, stored) if _served_revision(task, stored) is None else None
     if stored is not None and 0 < called < _revision_of(stored, signature):
         earlier = TaskDef(revisions=stored.revisions[:called])
         return replace(await _change(client, task, signature, earlier), is_registered=True)
-    if stored is None or _revision_of(stored, signature) or (is_stub(task) and _fits(task, stored)):
+    if stored is None or _revision_of(stored, signature):
         return None
     first = _revisions(stored)[0]
     if not first.fingerprint and not _type_differences(task.definition(), first):
@@ -210,8 +225,42 @@ def _type_differences(local: PutTaskDefRequest, revision: TaskDefRevision) -> li
     )
 
 
-def _fits(task: Task[Any], stored: TaskDef) -> bool:
-    return any(not _type_differences(task.definition(), each) for each in _revisions(stored))
+def _served_revision(task: Task[Any], stored: TaskDef) -> int | None:
+    """Returns the revision for a stub's calls, as `register_call` does, or None if none fits."""
+    fitting = [number for number, each in enumerate(_revisions(stored), start=1) if not _misfits(task, each)]
+    exact = _revision_of(stored, Signature.of(task))
+    # Release 0.3.0 gave a stub a revision beside that of a worker in another language, which serves only the first.
+    if exact > 1 and 1 in fitting and not stored.revisions[0].fingerprint:
+        return exact if Signature.parse(stored.revisions[exact - 1].signature).is_forced else 1
+    return exact or next((0 if number == 1 else number for number in fitting), None)
+
+
+def _misfits(task: Task[Any], revision: TaskDefRevision) -> list[str]:
+    """Returns the differences with which a stub's arguments or its result would not arrive as they are declared."""
+    local, served = task.definition(), revision.return_type.return_type
+    for mine, theirs in zip(local.input_vars, revision.input_vars, strict=False):
+        if _takes(theirs.type_def, mine.type_def):
+            mine.type_def.CopyFrom(theirs.type_def)
+    result, is_ignored = local.return_type.return_type, not local.return_type.HasField("return_type")
+    # The run masks its own arguments. A result is masked by the TaskDef in the task, and by the stub in the run.
+    is_mergeable = revision.fingerprint or (local.merge_masks and not _type_differences(task.definition(), revision))
+    if result.masked != served.masked and not is_mergeable and task.returns not in (None, NoneType):
+        return [f"the result is masked only {'here' if result.masked else 'in the cluster'}"]
+    # A run checks the type of each result, so the TaskDef need not have one.
+    if is_ignored or _takes(result, served) or served.WhichOneof("defined_type") is None:
+        local.return_type.CopyFrom(revision.return_type)
+    return _type_differences(local, revision)
+
+
+def _takes(receiver: TypeDefinition, sender: TypeDefinition) -> bool:
+    """Whether the receiver gets every value of the sender's type, although the types differ."""
+    is_widened = (receiver.primitive_type, sender.primitive_type) == (DOUBLE, INT)
+    return is_widened or receiver.WhichOneof("defined_type") is None
+
+
+def _unserved(task: Task[Any], stored: TaskDef) -> TaskChange:
+    problems, new = _misfits(task, _revisions(stored)[-1]), Signature.of(task).source(task.name)
+    return TaskChange(task.name, [], new, problems, fits=False, is_silent=False, is_stub=True)
 
 
 def is_stub(task: Task[Any]) -> bool:

@@ -1,0 +1,140 @@
+"""A task that is only declared calls the revision that another program serves, or its deploy is refused."""
+
+from typing import Annotated, Any
+
+import pytest
+
+from konik.api.pb.ids_pb2 import TaskDefId
+from konik.api.pb.task_def_pb2 import TaskDef
+from konik.sdk import AlreadyExists, DeployError, Var, from_value, task, to_value, workflow
+from konik.sdk.client.deployment.tasks import register_task
+from konik.testing import Cluster
+from konik.testing.client import finish
+
+Masked = Annotated[str, Var(masked=True)]
+
+
+def declared(parameter, result):
+    @task
+    def salute(name: parameter) -> result: ...
+
+    @workflow
+    def greet(name: parameter) -> result:
+        return salute(name)
+
+    return greet
+
+
+def implemented(parameter, result):
+    @task
+    def salute(whom: parameter) -> result:
+        """Says hello."""
+        return whom
+
+    return salute
+
+
+def with_foreign_task(served):
+    """LittleHorse's SDKs register a task without a fingerprint."""
+    cluster = Cluster()
+    finish(cluster.client().put_task_def(served.definition()))
+    return cluster
+
+
+def with_python_task(served):
+    cluster = Cluster()
+    finish(register_task(cluster.client(), served))
+    return cluster
+
+
+def revisions(cluster):
+    return max(1, len(cluster.engine.get("GetTaskDef", TaskDefId(name="salute"), TaskDef).revisions))
+
+
+def served_by_first_revision(cluster, workflow, argument, answer):
+    """Returns the argument that a worker of the first revision gets, and the run."""
+    client = cluster.sync_client()
+    client.deploy(workflow)
+    id = client.start(workflow, argument).id
+    call = cluster.engine.poll("salute")
+    cluster.engine.report(call, output=to_value(answer))
+    return from_value(call.variables[0].value), cluster.run(workflow, id)
+
+
+@pytest.mark.parametrize("registered", [with_foreign_task, with_python_task])
+@pytest.mark.parametrize(
+    ("theirs", "mine", "value", "result"),
+    [
+        ((str, Any), (str, str), "Ada", "Ada"),
+        ((dict, Any), (dict[str, int], dict[str, int]), {"a": 1}, {"a": 1}),
+        ((str, str), (str, None), "Ada", None),
+        ((str, str), (str, Any), "Ada", "Ada"),
+        ((float, float), (int, float), 2, 2.0),
+        ((int, int), (int, float), 2, 2.0),
+        ((Masked, Any), (str, str), "Ada", "Ada"),
+        ((str, str), (Masked, str), "Ada", "Ada"),
+    ],
+)
+def test_a_harmless_difference_adds_no_revision(registered, theirs, mine, value, result):
+    cluster = registered(implemented(*theirs))
+
+    given, run = served_by_first_revision(cluster, declared(*mine), value, value)
+
+    assert (given, run.result, revisions(cluster)) == (value, result, 1)
+
+
+def test_a_result_of_another_type_fails_the_run_if_the_task_has_no_result_type():
+    _, run = served_by_first_revision(with_foreign_task(implemented(str, Any)), declared(str, int), "Ada", "Ada")
+
+    assert run.status == "ERROR"
+
+
+@pytest.mark.parametrize(
+    ("theirs", "mine", "reason"),
+    [
+        ((str, str), (int, str), "is INT here, STR in the cluster"),
+        ((int, str), (float, str), "is DOUBLE here, INT in the cluster"),
+        ((str, float), (str, int), "the result is INT here, DOUBLE in the cluster"),
+        ((list, str), (dict, str), "is JSON_OBJ here, JSON_ARR in the cluster"),
+        ((str, Masked), (str, str), "masked only in the cluster"),
+        ((str, Any), (str, Masked), "masked only here"),
+    ],
+)
+def test_any_other_difference_from_a_foreign_task_is_refused_even_by_force(theirs, mine, reason):
+    cluster = with_foreign_task(implemented(*theirs))
+    client, greet = cluster.sync_client(), declared(*mine)
+
+    with pytest.raises(DeployError, match=f"no worker would serve its calls: .*{reason}"):
+        client.deploy(greet)
+    for register in (client.register, lambda each: client.deploy(each, force=True)):
+        with pytest.raises(AlreadyExists, match=reason):
+            register(greet)
+    assert revisions(cluster) == 1
+
+
+def test_a_declaration_with_a_further_parameter_waits_for_a_worker_that_has_it():
+    @task
+    def salute(name: str, title: str = "") -> str: ...
+
+    @task(name="salute")
+    def newer(whom: str, title: str = "") -> str:
+        return title + whom
+
+    @workflow
+    def greet() -> str:
+        return salute("Ada")
+
+    cluster = with_python_task(implemented(str, str))
+    with pytest.raises(DeployError, match="'title' is missing in the cluster"):
+        cluster.sync_client().deploy(greet)
+
+    finish(register_task(cluster.client(), newer))
+    cluster.sync_client().deploy(greet)
+    assert revisions(cluster) == 2
+
+
+def test_a_revision_that_an_earlier_release_gave_a_declaration_is_not_called():
+    cluster, greet = with_foreign_task(implemented(str, Any)), declared(str, str)
+    assert finish(register_task(cluster.client(), *greet.tasks)) == 2
+
+    assert served_by_first_revision(cluster, greet, "Ada", "Hello")[1].result == "Hello"
