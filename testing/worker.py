@@ -28,6 +28,7 @@ from konik.sdk.worker.executors import run_blocking
 from konik.statemachine.limits import TASK_DEF_REVISIONS_MAX
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import TASK_QUEUE, TASK_RUNS, task_run_key
+from konik.testing import django_connections
 from konik.testing.attempts import Attempt, in_thread
 from konik.testing.engine import Endless, Engine, Refused
 from konik.testing.releases import Releases
@@ -97,7 +98,8 @@ class InProcessWorker:
         with self._engine.lock:
             self._working += 1
         try:
-            return self._work()
+            with django_connections.closing():
+                return self._work()
         finally:
             with self._engine.lock:
                 self._working -= 1
