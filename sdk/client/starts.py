@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from contextlib import ExitStack
 from functools import partial
-from typing import TYPE_CHECKING, Final, Generic, Literal, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Generic, Literal, ParamSpec, TypeVar
 from uuid import UUID, uuid4
 
 from konik.api.pb.ids_pb2 import ExternalEventDefId
@@ -118,6 +118,8 @@ class WithOptions(Generic[P, R]):
         self.workflow, self._request, self._options = workflow, request, options
         self._stored_content: Callable[[], VariableValue] | None = None
         """Converts an event's content that has a `Stored` part, whose name depends on the run's id."""
+        self._event: tuple[Event[Any], object] | None = None
+        """The event and its content, which the outbox checks."""
 
     def with_event(self, event: "Event[T]", content: T, *, id: str | UUID | None = None) -> "WithOptions[P, R]":
         """Adds an event that is sent to the run atomically with its start, or to the existing run that is used.
@@ -134,6 +136,7 @@ class WithOptions(Generic[P, R]):
         )
         options.MergeFrom(self._options)
         extended = WithOptions[P, R](self.workflow, self._request, options)
+        extended._event = event, content
         convert = partial(losses.sent, content, event.content, f"the event {event.name}")
         try:
             options.event_content.CopyFrom(without_transfers(convert))

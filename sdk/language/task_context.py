@@ -1,6 +1,8 @@
 """The context of a task attempt: its names, ids, checkpoints, heartbeats and log."""
 
 import inspect
+import os
+import threading
 from collections.abc import Callable, Coroutine, Generator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -8,6 +10,7 @@ from datetime import UTC, datetime
 from functools import partial
 from types import MappingProxyType
 from typing import Any, ParamSpec, Protocol, TypeVar, overload
+from weakref import WeakSet
 
 from konik.api.pb.enums_pb2 import TaskStatus
 from konik.api.pb.ids_pb2 import NodeRunId, TaskRunId
@@ -230,17 +233,39 @@ async def stored_keys(context: TaskContext) -> list[str]:
 
 
 _current: ContextVar[TaskContext | None] = ContextVar("task_context", default=None)
+_processes: dict[object, int] = {}
+"""The process of each attempt that is running."""
+_attempt: ContextVar[object] = ContextVar("attempt", default=None)
+"""The current attempt's key in `_processes`."""
+_survivors = WeakSet[threading.Thread]()
+"""The threads that were alive when an attempt failed. It may have given up waiting for one of them."""
 
 
 @contextmanager
 def activate(context: TaskContext) -> Generator[None]:
     """Makes `task_context()` return this context inside the block."""
-    token = _current.set(context)
+    token, key_token = _current.set(context), _attempt.set(key := object())
+    _processes[key] = os.getpid()
     try:
         with of_attempt(context._sink):  # pyright: ignore[reportPrivateUsage]
             yield
+    except BaseException:
+        _survivors.update(threading.enumerate())
+        raise
     finally:
+        del _processes[key]
+        _attempt.reset(key_token)
         _current.reset(token)
+
+
+def is_detached() -> bool:
+    """Whether the caller may work for another attempt than `task_context()` says.
+
+    A context that has outlived its attempt, or was inherited through a fork, may be that of a pool's first user.
+    """
+    if (key := _attempt.get()) is not None:
+        return _processes.get(key) != os.getpid()
+    return (thread := threading.current_thread()) in _survivors and thread is not threading.main_thread()
 
 
 def has_masked_input() -> bool:

@@ -4,10 +4,11 @@ The relay cannot report a mistake to that caller, so everything that can be chec
 """
 
 import inspect
+import json
 import re
 import typing
 from abc import ABC, abstractmethod
-from collections.abc import Generator, Iterable, Mapping
+from collections.abc import Generator, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from datetime import date
 from decimal import Decimal
@@ -20,16 +21,18 @@ from google.protobuf.message import Message
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
 from konik.api.pb.ids_pb2 import ExternalEventDefId
 from konik.api.pb.run_requests_pb2 import IF_EXISTS_USE, RunWfRequest
+from konik.api.pb.values_pb2 import Header, VariableValue
 from konik.sdk import tracing
 from konik.sdk.arguments import require_event, require_workflow
 from konik.sdk.client.schedules import Repeated
 from konik.sdk.client.starts import WithOptions
-from konik.sdk.errors import ValueConversionError, WorkflowError, abridged
+from konik.sdk.errors import SettingError, ValueConversionError, WorkflowError, abridged
 from konik.sdk.ids import id_text
 from konik.sdk.language.interceptors import Interceptor, enter_start
 from konik.sdk.language.primitives import Event
 from konik.sdk.language.workflows import WorkflowFunction
 from konik.sdk.outbox.rows import NAME_CHARACTERS_MAX, Kind
+from konik.sdk.transport.sizes import RECEIVED_BYTES_MAX, too_large
 from konik.sdk.values import losses, transfers
 from konik.sdk.values.codec.shape import IS_PROBING
 from konik.sdk.values.conversion import from_value, to_value
@@ -38,7 +41,12 @@ from konik.sdk.values.object_names import Owner
 VALUE_BYTES_MAX: Final = 1_040_000
 RUN_ID_CHARACTERS_MAX: Final = 200
 KEY_BYTES_MAX: Final = 4_096
-"""These three are the cluster's limits. A test compares them."""
+HEADERS_MAX: Final = 32
+HEADERS_BYTES_MAX: Final = 8_192
+HEADER_NAME_BYTES_MAX: Final = 1_024
+JSON_DEPTH_MAX: Final = 100
+JSON_ELEMENTS_MAX: Final = 600_000
+"""These are the cluster's limits. A test compares them."""
 
 _RUN_ID: Final = re.compile(r"[-_/.:@+=]*[A-Za-z0-9][-_/.:@+=A-Za-z0-9]*")
 
@@ -89,6 +97,8 @@ class Start(Command[RunWfRequest]):
             raise WorkflowError("the outbox starts runs, not schedules; pass the schedule to client.start")
         if isinstance(workflow, WithOptions):
             function, options = workflow.workflow.function, workflow._options  # pyright: ignore[reportPrivateUsage]
+            if (with_event := workflow._event) is not None:  # pyright: ignore[reportPrivateUsage]
+                _check_event(*with_event, {"id": options.event_guid})
         else:
             function, options = workflow.function, RunWfRequest()
         hints = typing.get_type_hints(function, include_extras=True)
@@ -109,8 +119,8 @@ class Start(Command[RunWfRequest]):
             request.id, request.if_exists = self.id, IF_EXISTS_USE
         if request.HasField("event_def_id") and not request.event_guid:
             request.event_guid = uuid4().hex
-        _check_sizes({f"the argument {name}": value for name, value in request.variables.items()})
-        _check_sizes({"the event's content": request.event_content})
+        arguments = {f"the argument {name}": value for name, value in request.variables.items()}
+        _check_limits(arguments | {"the event's content": request.event_content})
         return request
 
     @contextmanager
@@ -118,8 +128,11 @@ class Start(Command[RunWfRequest]):
         """Headers and the trace are the application's, at the time of its call."""
         with ExitStack() as stack:
             request.headers.extend(enter_start(stack, self._interceptors, request.wf_spec_name))
+            _check_headers(request.wf_spec_name, request.headers)
             if (context := stack.enter_context(tracing.start_span(request.wf_spec_name))) is not None:
                 request.trace_parent = f"{tracing.VERSION}{context}"
+            if (size := request.ByteSize()) > RECEIVED_BYTES_MAX:
+                raise ValueConversionError(too_large(request.DESCRIPTOR.name, size))
             yield _columns("start", request.wf_spec_name, request.id, request)
 
 
@@ -139,17 +152,14 @@ class Send(Command[PutCorrelatedEventRequest]):
         self._id = uuid4().hex if id is None else id_text(id)
         if not self._id:
             raise WorkflowError(f"the id of the event {event.name} is empty. Pass None to send it without one")
-        for what, text in (("key", self._key), ("id", self._id)):
-            if len(to_value(text).str.encode()) > KEY_BYTES_MAX:
-                raise WorkflowError(f"the {what} of the event {event.name} has more than {KEY_BYTES_MAX:,} bytes")
-        _check(f"the content of the event {event.name}", content, event.content)
+        _check_event(event, content, {"key": self._key, "id": self._id})
         super().__init__(Owner(tenant, "events", (event.name, self._key)))
 
     def _request(self) -> PutCorrelatedEventRequest:
         name = ExternalEventDefId(name=self._event.name)
         content = losses.sent(self._content, self._event.content, f"the event {self._event.name}")
         request = PutCorrelatedEventRequest(key=self._key, external_event_def_id=name, content=content, guid=self._id)
-        _check_sizes({"the event's content": request})
+        _check_limits({"the event's content": content}, request.ByteSize() - content.ByteSize())
         return request
 
     @contextmanager
@@ -168,12 +178,49 @@ def _check(what: str, value: object, declared: Any) -> None:
         IS_PROBING.reset(probing)
 
 
-def _check_sizes(values: Mapping[str, Message]) -> None:
+def _check_event(event: Event[Any], content: object, texts: Mapping[str, str]) -> None:
+    for what, text in texts.items():
+        if len(to_value(text).str.encode()) > KEY_BYTES_MAX:
+            raise WorkflowError(f"the {what} of the event {event.name} has more than {KEY_BYTES_MAX:,} bytes")
+    _check(f"the content of the event {event.name}", content, event.content)
+
+
+def _check_limits(values: Mapping[str, VariableValue], overhead: int = 0) -> None:
+    """`overhead` is the number of bytes that are stored with a value."""
+    elements, advice = 0, "Declare it as Annotated[…, Stored()]"
     for what, value in values.items():
-        if (size := value.ByteSize()) > VALUE_BYTES_MAX:
-            raise ValueConversionError(
-                f"{what} has {size:,} bytes, and the limit is {VALUE_BYTES_MAX:,}. Declare it as Annotated[…, Stored()]"
-            )
+        if (size := value.ByteSize() + overhead) > VALUE_BYTES_MAX:
+            raise ValueConversionError(f"{what} has {size:,} bytes, and the limit is {VALUE_BYTES_MAX:,}. {advice}")
+        if text := value.json_obj or value.json_arr:
+            if (elements := elements + sum(map(text.count, ",[{"))) > JSON_ELEMENTS_MAX:
+                raise ValueConversionError(f"{what} exceeds a call's {JSON_ELEMENTS_MAX:,} JSON elements. {advice}")
+            _check_json(what, text)
+
+
+def _check_json(what: str, text: str) -> None:
+    level: list[Any] = [json.loads(text)]
+    try:
+        json.dumps(level, ensure_ascii=False).encode()
+    except UnicodeEncodeError:
+        raise ValueConversionError(f"{what} has half of a surrogate pair, which UTF-8 cannot hold") from None
+    for _ in range(JSON_DEPTH_MAX):
+        level = [part for each in level for part in _parts(each) if isinstance(part, list | dict)]
+    if level:
+        raise ValueConversionError(f"{what} is nested more than {JSON_DEPTH_MAX} deep. Flatten it")
+
+
+def _parts(document: list[Any] | dict[str, Any]) -> Iterable[Any]:
+    return document.values() if isinstance(document, dict) else document
+
+
+def _check_headers(workflow: str, headers: Sequence[Header]) -> None:
+    names = [len(each.name.encode()) for each in headers]
+    size = sum(names) + sum(len(each.value.encode()) for each in headers)
+    if len(headers) > HEADERS_MAX or size > HEADERS_BYTES_MAX or max(names, default=0) > HEADER_NAME_BYTES_MAX:
+        raise SettingError(
+            f"the interceptors give the start of {workflow} {len(headers)} headers of {size:,} bytes. Keep them within "
+            f"{HEADERS_MAX} headers, {HEADERS_BYTES_MAX:,} bytes in all, and {HEADER_NAME_BYTES_MAX:,} for a name"
+        )
 
 
 def _columns(kind: Kind, name: str, key: str, request: Message) -> Columns:

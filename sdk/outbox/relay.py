@@ -8,10 +8,14 @@ relays may run, so a command can be sent twice. Two things make that harmless:
 * After that, the run's id or the event's id shows whether the command has taken effect. A start whose run is missing
   is set aside, because that run may have been deleted.
 
+So that an outage does not let request ids expire unused, a start gets one only while its partition answers, and loses
+it if a node says that it could not pass the command on.
+
 Only the first row of an ordering key is ever due, so nothing overtakes it. The claim's expiry merely saves work.
 """
 
 import asyncio
+import re
 import time
 from dataclasses import replace
 from typing import Any, Final
@@ -20,13 +24,16 @@ from google.protobuf.message import DecodeError
 
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
 from konik.api.pb.external_event_pb2 import CorrelatedEvent
+from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import IF_EXISTS_FAIL, IF_EXISTS_USE, RunWfRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.machine_version import HEADERS, require_version
+from konik.sdk.client.starts import serving_id
 from konik.sdk.errors import (
     AlreadyExists,
+    DeadlineExceeded,
     FailedPrecondition,
     InternalError,
     InvalidArgument,
@@ -38,6 +45,7 @@ from konik.sdk.errors import (
     SettingError,
     Throttled,
     Unauthenticated,
+    Unavailable,
     abridged,
 )
 from konik.sdk.logs import logger
@@ -47,18 +55,27 @@ from konik.sdk.values.envelopes import objects_in
 log = logger("konik.sdk.outbox")
 
 PAGE_ROWS: Final = 100
-CLAIM_S = 15.0
-"""How long other relays leave a claimed row alone, and so how long the death of a relay delays it."""
+CLAIM_S = 25.0
+"""How long other relays leave a claimed row alone, and so how long the death of a relay delays it.
+
+It outlasts one try. A relay that took over earlier could not learn that this try has had no effect.
+"""
+PROBE_S: Final = 1.0
+"""How long a partition may take to answer, while some partition is known to be down."""
 BACKOFF_S_MAX: Final = 60
 ATTEMPTS_MAX: Final = 20
-"""A refusal that a deploy or a waiting run may still cure is retried this often, for about a quarter of an hour."""
+"""A refusal that a deploy or a waiting run may still cure is retried this often in a row: about 15 minutes."""
 OUTAGE_PAUSE_S: Final = 1.0
 STOP_S: Final = 3.0
 """How long a relay that is being stopped may take to finish its batch."""
 
-_REFUSALS: Final = (AlreadyExists, FailedPrecondition, InternalError, InvalidArgument, NotFound, ResourceExhausted)
+_REFUSALS: Final = (AlreadyExists, FailedPrecondition, InternalError, InvalidArgument, NotFound)
 _NOT_ADMITTED: Final = (PermissionDenied, Throttled, Unauthenticated)
 """These say nothing about the row, or about what an earlier attempt has done."""
+_NOT_PASSED_ON: Final = re.compile("no (leader|replica of partition).* be reached|the leader cannot write its log")
+"""The same holds for these answers of a node. UNAVAILABLE alone may also be gRPC's status for a lost answer."""
+_SINCE: Final = re.compile(r" \[since attempt (\d+)]$")
+"""Ends the error of a row that is being refused. The table has no column for it, and an upgrade must add none."""
 
 UNKNOWN_START: Final = (
     "the run may already have started, but the cluster no longer remembers the request, and the run may have been "
@@ -114,13 +131,31 @@ class Relay:
         # Both calls fail during an outage, so that no row gets a request id which would expire unused.
         await require_version(self._client, "the outbox", needed=HEADERS)
         request_id = await self._client._new_request_id()  # pyright: ignore[reportPrivateUsage]
-        claims = [Change(row, _claim(row, request_id)) for row in rows]
+        outages = await self._outages(rows)
+        claims = [Change(row, _claim(row, request_id)) for row in rows if row.id not in outages]
+        if postponed := [Change(row, _postponed(row, outages[row.id])) for row in rows if row.id in outages]:
+            await self._store.write(postponed)
         won = await self._store.write(claims)
         attempts = (self._attempt(*claim) for claim, is_won in zip(claims, won, strict=True) if is_won)
         if outcomes := await asyncio.gather(*attempts):
             await self._store.write(outcomes)
             self.delivered += sum(outcome.values is None for outcome in outcomes)
         return True
+
+    async def _outages(self, rows: list[Row]) -> dict[int, RequestError]:
+        """Returns the error of each start whose partition does not answer, by the row's id."""
+        outages = dict[int, RequestError]()
+
+        async def probe(row: Row) -> None:
+            try:
+                await self._client.call("GetWfRun", WfRunId(id=row.ordering_key), WfRun, timeout_s=PROBE_S)
+            except RequestError as error:
+                if isinstance(error, Unavailable | DeadlineExceeded):
+                    outages[row.id] = error
+
+        if await serving_id(self._client) is not None:
+            await asyncio.gather(*(probe(row) for row in rows if row.kind == "start"))
+        return outages
 
     async def due(self) -> list[Row]:
         """Returns due rows that are the first of their ordering keys. It looks past the backlogs of long keys."""
@@ -190,18 +225,28 @@ def _claim(row: Row, request_id: str) -> dict[str, Any]:
     }
 
 
+def _postponed(row: Row, outage: RequestError) -> dict[str, Any]:
+    tried = replace(row, attempts=row.attempts + 1)
+    return {"attempts": tried.attempts} | _after_error(tried, outage, may_have_run=True)
+
+
 def _after_error(row: Row, error: Exception, *, may_have_run: bool) -> dict[str, Any]:
     """Returns the new values of a row whose command has failed. `may_have_run` is about earlier attempts."""
-    if isinstance(error, _NOT_ADMITTED):
-        keeps_id, is_final = may_have_run, False
+    text, is_final = _text(error), False
+    if isinstance(error, _NOT_ADMITTED) or (isinstance(error, Unavailable) and _NOT_PASSED_ON.search(error.message)):
+        keeps_id = may_have_run
+    elif isinstance(error, ResourceExhausted):
+        # Sizes were checked at the application's call. So an event's queue is full, which the cluster would repeat to
+        # the id, or a node lacks space, and has refused the start without looking for an earlier answer.
+        keeps_id = may_have_run and row.kind == "start"
     elif isinstance(error, _REFUSALS):
         keeps_id = False  # The cluster would repeat this refusal to the id.
+        since = int(found[1]) if (found := _SINCE.search(row.error)) else row.attempts
         is_conflict = row.kind == "start" and isinstance(error, AlreadyExists | FailedPrecondition)
-        is_queue_full = isinstance(error, ResourceExhausted)  # Sizes were checked at the application's call.
-        is_final = is_conflict or (row.attempts >= ATTEMPTS_MAX and not is_queue_full)
+        if not (is_final := is_conflict or row.attempts - since + 1 >= ATTEMPTS_MAX):
+            text += f" [since attempt {since}]"
     else:
-        keeps_id, is_final = True, False
-    text = _text(error)
+        keeps_id = True
     if is_final:
         return _set_aside(row, text)
     if text != row.error:
@@ -216,6 +261,6 @@ def _set_aside(row: Row, reason: str) -> dict[str, Any]:
 
 
 def _text(error: Exception) -> str:
-    """The first line, because a database error continues with its statement."""
+    """The first line, because a database error continues with its statement. Any character set can store it."""
     text = str(error) if isinstance(error, RequestError) else f"{type(error).__name__}: {error}"
-    return abridged(text.partition("\n")[0].replace("\0", " "))
+    return abridged(text.partition("\n")[0].replace("\0", " ")).encode("ascii", "backslashreplace").decode()

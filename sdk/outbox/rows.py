@@ -1,13 +1,8 @@
 """The outbox's tables as the relay sees them, whichever library reaches the database."""
 
-import hashlib
 from collections.abc import Sequence
 from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
 from typing import Any, Final, Literal, NamedTuple, Protocol
-
-from konik.sdk.errors import SettingError
-from konik.sdk.language.task_context import task_context
 
 OUTBOX_TABLE: Final = "konik_outbox"
 ONCE_TABLE: Final = "konik_once"
@@ -24,6 +19,8 @@ class Row:
     id: int
     kind: Kind
     name: str
+    ordering_key: str
+    """The id of the run, or the key of the event."""
     request: bytes
     """A serialised RunWfRequest or PutCorrelatedEventRequest."""
     attempts: int
@@ -61,20 +58,3 @@ class Store(Protocol):
     async def write(self, changes: Sequence[Change]) -> list[bool]:
         """Applies the changes, and returns for each whether it has matched its row."""
         ...
-
-
-def once_key(part: str) -> str | None:
-    """Returns the key of a part of the current task call, or None outside a worker, where nothing is repeated."""
-    if not isinstance(part, str):  # pyright: ignore[reportUnnecessaryIsInstance]
-        raise TypeError(f"the part of once() is a string, not {type(part).__name__}; write str(…)")
-    context = task_context()
-    if not context.task_run_id.task_guid:
-        return None
-    return hashlib.sha256(f"{context.idempotency_key}\0{part}".encode(errors="surrogatepass")).hexdigest()
-
-
-def prune_before(older_than: timedelta) -> datetime:
-    """Returns the time before which `prune` deletes keys. Raises SettingError."""
-    if not isinstance(older_than, timedelta) or older_than < timedelta():  # pyright: ignore[reportUnnecessaryIsInstance]
-        raise SettingError(f"older_than is an age, such as timedelta(days=30), not {older_than!r}")
-    return datetime.now(UTC) - older_than

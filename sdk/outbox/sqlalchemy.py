@@ -1,11 +1,11 @@
 """The transactional outbox for SQLAlchemy. It needs the `sqlalchemy` extra."""
 
 import asyncio
-from collections.abc import Callable, Coroutine, Iterable, Sequence
+from collections.abc import Callable, Coroutine, Generator, Iterable, Sequence
 from dataclasses import fields
 from datetime import UTC, datetime, timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any, ParamSpec, TypeAlias, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Final, ParamSpec, TypeAlias, TypeVar, overload
 from uuid import UUID
 
 import sqlalchemy as sa
@@ -19,7 +19,9 @@ from konik.sdk.language.primitives import Event
 from konik.sdk.language.workflows import WorkflowFunction
 from konik.sdk.outbox.base import BaseOutbox
 from konik.sdk.outbox.commands import Command, Send, Start
-from konik.sdk.outbox.rows import NAME_CHARACTERS_MAX, ONCE_TABLE, OUTBOX_TABLE, Change, Row, once_key, prune_before
+from konik.sdk.outbox.once import IGNORING, once_key, prune_before
+from konik.sdk.outbox.rows import NAME_CHARACTERS_MAX, ONCE_TABLE, OUTBOX_TABLE, Change, Row
+from konik.sdk.outbox.sqlalchemy_transactions import Database, require_transaction
 
 if TYPE_CHECKING:  # The module needs greenlet, which a blocking application may lack.
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine, AsyncSession, async_scoped_session
@@ -33,13 +35,20 @@ Blocking: TypeAlias = "Session | scoped_session[Any] | sa.Connection"
 Async: TypeAlias = "AsyncSession | async_scoped_session[Any] | AsyncConnection"
 Startable: TypeAlias = WorkflowFunction[P, Any] | WithOptions[P, Any]
 
+_MYSQL_OPTIONS: Final[dict[str, Any]] = {
+    f"{dialect}_{name}": value
+    for dialect in ("mysql", "mariadb")
+    for name, value in (("engine", "InnoDB"), ("charset", "utf8mb4"))
+}
+"""A server's default engine may lack transactions, and its default character set most characters."""
+
 
 class Outbox(BaseOutbox):
     """Starts runs and sends events if and only if a transaction commits: `outbox = Outbox(engine, Base.metadata)`.
 
-    It adds the tables `konik_outbox` and `konik_once` to `metadata`, so that `create_all` and Alembic create them. Only
-    the relay uses `engine`. `interceptors` surround each `start`, and their headers reach the run. `Stored` values are
-    written for `tenant`, by default that of LHC_TENANT_ID.
+    It adds the tables `konik_outbox` and `konik_once` to `metadata`, so that `create_all` and Alembic create them. The
+    relay uses `engine`, and rows are written to its database. `interceptors` surround each `start`, and their headers
+    reach the run. `Stored` values are written for `tenant`, by default that of LHC_TENANT_ID.
 
     The methods take a `Session` or a `Connection`, and never commit. With an async one, await them.
     """
@@ -52,9 +61,14 @@ class Outbox(BaseOutbox):
         interceptors: Iterable[Interceptor] = (),
         tenant: str | None = None,
     ) -> None:
-        if not isinstance(getattr(engine, "sync_engine", engine), sa.Engine) or not _is_metadata(metadata):
+        if not isinstance(blocking := getattr(engine, "sync_engine", engine), sa.Engine) or not _is_metadata(metadata):
             raise SettingError("an Outbox takes an engine and a MetaData: Outbox(engine, Base.metadata)")
-        self._rows, self._once = _tables(metadata)
+        # Statements use tables of their own, because reflected ones lack the columns' defaults.
+        self._rows, self._once = _tables(sa.MetaData(schema=metadata.schema))
+        for table in (self._rows, self._once):
+            if table.key not in metadata.tables:
+                table.to_metadata(metadata)
+        self._metadata, self._database = metadata, Database(blocking, metadata.tables[self._rows.key])
         super().__init__(_Store(engine, self._rows), interceptors, tenant)
 
     @overload
@@ -92,8 +106,11 @@ class Outbox(BaseOutbox):
 
         It records the task's idempotency key in the transaction, and waits for a concurrent attempt that has done so.
         A task with several transactions names each with a `part`. Outside a worker, it returns True.
+
+        Raises SettingError in AUTOCOMMIT mode, and WorkerError in a thread that lacks the task's context.
         """
-        return _in_transaction(session, self._once, partial(self._record, once_key(part)))
+        answer = self._in_transaction(session, self._once, partial(self._record, once_key(part)))
+        return answer if isinstance(answer, bool) else _Unawaited(answer)
 
     @overload
     def prune(self, session: Blocking, older_than: timedelta) -> int: ...
@@ -102,34 +119,67 @@ class Outbox(BaseOutbox):
     def prune(self, session: Any, older_than: timedelta) -> Any:
         """Deletes the keys that `once` recorded longer ago than this, and returns their number."""
         old = self._once.delete().where(self._once.c.created_at < prune_before(older_than))
-        return _in_transaction(session, self._once, lambda connection: connection.execute(old).rowcount)
+        return self._in_transaction(session, self._once, lambda connection: connection.execute(old).rowcount)
 
     def _add(self, session: Any, command: Command[Any], result: str | None) -> Any:
         def insert(request: Any, connection: sa.Connection) -> str | None:
+            self._database.require_relayed(connection)
             with command.writing(request) as columns:
                 connection.execute(self._rows.insert(), columns)
             return result
 
         async def add() -> Any:
-            return await _in_transaction(session, self._rows, partial(insert, await command.request_async()))
+            return await self._in_transaction(session, self._rows, partial(insert, await command.request_async()))
 
         if isinstance(session := _unscoped(session), Session | sa.Connection):
-            return _in_transaction(session, self._rows, partial(insert, command.request()))
+            return self._in_transaction(session, self._rows, partial(insert, command.request()))
         return add()
 
     def _record(self, key: str | None, connection: sa.Connection) -> bool:
         if key is None:
             return True
+        require_transaction(connection)
         insert = self._once.insert().values(digest=key, created_at=datetime.now(UTC))
-        if connection.dialect.name == "sqlite":
-            # Its driver begins no transaction before a savepoint, so releasing that would commit the key by itself.
-            return connection.execute(insert.prefix_with("OR IGNORE")).rowcount == 1
+        if (ignoring := IGNORING.get(connection.dialect.name)) is not None:
+            return connection.execute(insert.prefix_with(ignoring)).rowcount == 1
         try:
             with connection.begin_nested():
                 connection.execute(insert)
         except IntegrityError:
             return False
         return True
+
+    def _in_transaction(self, session: Any, table: sa.Table, work: Callable[[sa.Connection], object]) -> Any:
+        """Calls `work` with the session's connection. For an async session, it returns a coroutine that does so."""
+
+        def blocking(session: Session | sa.Connection) -> object:
+            return work(self._database.connection_of(session, self._metadata.tables.get(table.key, table)))
+
+        session = _unscoped(session)
+        return blocking(session) if isinstance(session, Session | sa.Connection) else session.run_sync(blocking)
+
+
+class _Unawaited(Coroutine[Any, Any, bool]):
+    """The answer of `once` for an async session. A plain coroutine would be true in an `if` that lacks its `await`."""
+
+    def __init__(self, answer: Coroutine[Any, Any, bool]) -> None:
+        self._answer = answer
+
+    def __bool__(self) -> bool:
+        self.close()
+        raise TypeError("outbox.once() got an async session, so write `if await outbox.once(session):`")
+
+    def __await__(self) -> Generator[Any, None, bool]:
+        return self._answer.__await__()
+
+    def send(self, value: Any) -> Any:
+        return self._answer.send(value)
+
+    def throw(self, *error: Any) -> Any:
+        return self._answer.throw(*error)
+
+    def close(self) -> None:
+        self._answer.close()
 
 
 def _is_metadata(given: object) -> bool:
@@ -144,20 +194,7 @@ def _unscoped(session: Any) -> Any:
     return session
 
 
-def _in_transaction(session: Any, table: sa.Table, work: Callable[[sa.Connection], object]) -> Any:
-    """Calls `work` with the session's connection. For an async session, it returns a coroutine that does so."""
-
-    def blocking(session: Session | sa.Connection) -> object:
-        return work(session if isinstance(session, sa.Connection) else session.connection({"clause": table.insert()}))
-
-    session = _unscoped(session)
-    return blocking(session) if isinstance(session, Session | sa.Connection) else session.run_sync(blocking)
-
-
 def _tables(metadata: sa.MetaData) -> tuple[sa.Table, sa.Table]:
-    prefix = f"{metadata.schema}." if metadata.schema else ""
-    if prefix + OUTBOX_TABLE in metadata.tables:
-        return metadata.tables[prefix + OUTBOX_TABLE], metadata.tables[prefix + ONCE_TABLE]
     rows = sa.Table(
         OUTBOX_TABLE,
         metadata,
@@ -174,6 +211,7 @@ def _tables(metadata: sa.MetaData) -> tuple[sa.Table, sa.Table]:
         sa.Column("refused", sa.Boolean, nullable=False, default=False),
         sa.Index("konik_outbox_order", "ordering_key", "id"),
         sqlite_autoincrement=True,  # A slow relay would mistake a new row with a reused id for its own.
+        **_MYSQL_OPTIONS,
     )
     once = sa.Table(
         ONCE_TABLE,
@@ -181,6 +219,7 @@ def _tables(metadata: sa.MetaData) -> tuple[sa.Table, sa.Table]:
         sa.Column("digest", sa.String(64), primary_key=True),
         sa.Column("created_at", sa.DateTime(timezone=True), nullable=False),
         sa.Index("konik_once_age", "created_at"),
+        **_MYSQL_OPTIONS,
     )
     return rows, once
 

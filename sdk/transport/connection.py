@@ -182,9 +182,12 @@ class Connection:
         return " ".join(value for _, value in await self._new_identity(self._timeout_s))
 
     async def _call_once(self, name: str, request: Message, answer: type[Answer], request_id: str) -> Answer:
-        """Sends a command, or gets the first answer to it again. Raises OutcomeUnknown once the id has expired."""
+        """Sends a command, or gets the first answer to it again. Raises OutcomeUnknown once the id has expired.
+
+        It does not try again after an outage, so that its error never hides an earlier try that may have taken effect.
+        """
         identity = tuple(zip((REQUEST_ID, REQUEST_TIME), request_id.split(), strict=True))
-        return await self._send(name, request, answer, identity, self._timeout_s)
+        return await self._send(name, request, answer, identity, self._timeout_s, repeatable=False)
 
     async def _send(
         self,

@@ -29,7 +29,8 @@ class Postgres:
             self._run("createdb", "--host=127.0.0.1", f"--port={self.port}", "--username=test", database)
 
     def start(self) -> None:
-        self._run("pg_ctl", "start", "--log=log", f"--options=-p {self.port} -h 127.0.0.1 -k '' -F")
+        options = f"-p {self.port} -h 127.0.0.1 -k '' -F -c max_prepared_transactions=4"
+        self._run("pg_ctl", "start", "--log=log", f"--options={options}")
 
     def stop(self) -> None:
         self._run("pg_ctl", "stop", "--mode=fast")

@@ -1,6 +1,7 @@
 """The transactional outbox for Django. Add `"konik.sdk.outbox.django"` to INSTALLED_APPS, and run `migrate`."""
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Generator, Iterable, Sequence
+from contextlib import ExitStack, contextmanager
 from dataclasses import fields
 from datetime import timedelta
 from typing import Any, ParamSpec, TypeVar
@@ -9,8 +10,9 @@ from uuid import UUID
 from asgiref.sync import ThreadSensitiveContext, sync_to_async
 from django.apps import apps as registry  # The submodule `apps` would replace the plain name.
 from django.conf import settings
-from django.db import DEFAULT_DB_ALIAS, Error, connections, transaction
+from django.db import DEFAULT_DB_ALIAS, Error, IntegrityError, connections, transaction
 from django.db.models import Min
+from django.utils import timezone
 
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.starts import WithOptions
@@ -20,7 +22,8 @@ from konik.sdk.language.primitives import Event
 from konik.sdk.language.workflows import WorkflowFunction
 from konik.sdk.outbox.base import POLL_S, BaseOutbox
 from konik.sdk.outbox.commands import Command, Send, Start
-from konik.sdk.outbox.rows import Change, Row, once_key, prune_before
+from konik.sdk.outbox.once import IGNORING, once_key, prune_before
+from konik.sdk.outbox.rows import ONCE_TABLE, Change, Row
 
 __all__ = ["Outbox"]
 
@@ -63,14 +66,31 @@ class Outbox(BaseOutbox):
         It records the task's idempotency key in the transaction, and waits for a concurrent attempt that has done so.
         A task with several transactions names each with a `part`. Outside a worker, it returns True.
 
-        Raises TransactionManagementError outside `transaction.atomic()`.
+        Raises TransactionManagementError outside `transaction.atomic()`, and WorkerError in a thread that lacks the
+        task's context.
         """
         if transaction.get_autocommit(self._using):
+            block = "atomic()" if self._using == DEFAULT_DB_ALIAS else f"atomic({self._using!r})"
             raise transaction.TransactionManagementError(
-                "outbox.once() would commit before the task's work; put both inside `with transaction.atomic():`"
+                f"outbox.once() would commit before the task's work; put both inside `with transaction.{block}:`"
             )
-        key = once_key(part)
-        return key is None or bool(_objects("OnceKey", self._using).get_or_create(digest=key)[1])
+        _require_shared_fate(self._using)
+        return (key := once_key(part)) is None or self._record(key)
+
+    def _record(self, key: str) -> bool:
+        """It must not read first. SQLite would then refuse to wait for a writer, and a snapshot could lack the key."""
+        keys, connection = _objects("OnceKey", self._using), connections[self._using]
+        if (ignoring := IGNORING.get(connection.vendor)) is not None:  # `bulk_create` does not tell what it ignores.
+            insert = f"INSERT {ignoring} INTO {ONCE_TABLE} (digest, created_at) VALUES (%s, %s)"
+            with transaction.mark_for_rollback_on_error(self._using), connection.cursor() as cursor:
+                cursor.execute(insert, [key, connection.ops.adapt_datetimefield_value(timezone.now())])
+                return bool(cursor.rowcount == 1)
+        try:
+            with transaction.atomic(self._using):
+                keys.create(digest=key)
+        except IntegrityError:
+            return False
+        return True
 
     def prune(self, older_than: timedelta) -> int:
         """Deletes the keys that `once` recorded longer ago than this, and returns their number."""
@@ -82,15 +102,67 @@ class Outbox(BaseOutbox):
         """Delivers committed rows until it is cancelled, with a thread and a database connection of its own."""
         _objects("OutboxRow", self._using)  # A missing app is no outage.
         async with ThreadSensitiveContext():
+            stack = ExitStack()
             try:
+                await sync_to_async(lambda: stack.enter_context(_committed_only(self._using)))()
                 await super().relay(client, poll_s=poll_s)
             finally:
+                await sync_to_async(stack.close)()
                 await sync_to_async(connections.close_all)()
+
+    async def flush(self, client: Client) -> int:
+        """Delivers the rows that are due now, and returns their number. It suits tests. Raises at an outage."""
+        was_closed = await sync_to_async(lambda: connections[self._using].connection is None)()
+        try:
+            return await super().flush(client)
+        finally:
+            if was_closed:  # A test runner cannot drop its database while another thread is connected.
+                await sync_to_async(lambda: connections[self._using].close())()
 
     def _add(self, command: Command[Any]) -> None:
         rows = _objects("OutboxRow", self._using)
+        _require_shared_fate(self._using)
         with command.writing(command.request()) as columns:
             rows.create(**columns)
+
+
+def _require_shared_fate(using: str) -> None:
+    """Raises TransactionManagementError if a row would outlive the rollback of the caller's transaction."""
+    own: Any = connections[using]
+    if own.vendor == "sqlite" and own.in_atomic_block and not own.commit_on_exit:
+        raise transaction.TransactionManagementError(
+            "SQLite would commit this atomic block at its end, because autocommit is off and Django has sent no BEGIN. "
+            "Use either atomic() or commit(), not both"
+        )
+    for other in connections.all(initialized_only=True):
+        if other.in_atomic_block and not _is_in_test_case(other) and own.get_autocommit():
+            raise transaction.TransactionManagementError(
+                f"the transaction is on the database {other.alias!r}, and the outbox would commit at once on "
+                f"{using!r}. Write Outbox(using={other.alias!r}), or call it inside transaction.atomic({using!r})"
+            )
+
+
+def _is_in_test_case(connection: Any) -> bool:
+    return any(getattr(block, "_from_testcase", False) for block in connection.atomic_blocks)
+
+
+@contextmanager
+def _committed_only(using: str) -> Generator[None]:
+    """Gives this thread another connection if its own is in a transaction, or always is through AUTOCOMMIT=False.
+
+    A `TestCase` never commits, so its rows count as committed.
+    """
+    shared: Any = connections[using]
+    autocommits = shared.settings_dict["AUTOCOMMIT"] if shared.connection is None else shared.autocommit
+    if autocommits or _is_in_test_case(shared):
+        yield
+        return
+    connections[using] = own = type(shared)(shared.settings_dict | {"AUTOCOMMIT": True}, using)
+    try:
+        yield
+    finally:
+        connections[using] = shared
+        own.close()
 
 
 def _objects(model: str, using: str) -> Any:
@@ -131,11 +203,12 @@ class _Store:
         return await sync_to_async(self._reconnecting)(write_all)
 
     def _reconnecting(self, work: Callable[[Any], T]) -> T:
-        try:
-            return work(_objects("OutboxRow", self._using))
-        except Error:
-            connections[self._using].close()  # Django replaces a broken connection only between HTTP requests.
-            raise
+        with _committed_only(self._using):
+            try:
+                return work(_objects("OutboxRow", self._using))
+            except Error:
+                connections[self._using].close()  # Django replaces a broken connection only between HTTP requests.
+                raise
 
 
 def _write(row: Any, change: Change) -> bool:

@@ -6,7 +6,53 @@ from functools import partial
 from types import SimpleNamespace
 from typing import Any
 
+from konik.api.pb.task_requests_pb2 import ScheduledTask
+from konik.sdk.language.task_context import TaskContext, activate
+
 LIBRARIES = ["sqlalchemy", "django"]
+SERVERS = ("postgres", "mariadb")
+ASYNC_DRIVERS = {
+    "sqlite": ["sqlite+aiosqlite"],
+    "postgres": ["postgresql+psycopg", "postgresql+asyncpg"],
+    "mariadb": ["mariadb+asyncmy"],
+}
+
+
+def attempt() -> AbstractContextManager[None]:
+    """Makes its block an attempt of one and the same task call."""
+    return activate(TaskContext(ScheduledTask(task_run_id={"task_guid": "1"})))
+
+
+def kind_of(database: str) -> str:
+    """`database` is the path of a SQLite file, `postgres:PORT` or `mariadb:PORT`."""
+    return "sqlite" if database.startswith("/") else database.partition(":")[0]
+
+
+def url_of(database: str, driver: str = "") -> str:
+    kind, port = kind_of(database), database.partition(":")[2]
+    scheme = driver or {"sqlite": "sqlite", "postgres": "postgresql+psycopg", "mariadb": "mysql+pymysql"}[kind]
+    return f"{scheme}:///{database}" if kind == "sqlite" else f"{scheme}://test@127.0.0.1:{port}/sqlalchemy"
+
+
+def add_to_django(alias: str, database: str, **settings_of_database: Any) -> None:
+    """Django has one set of settings for each process, so each database is added to them under its own alias."""
+    import django
+    from django.conf import settings
+    from django.db import connections
+
+    if not settings.configured:
+        settings.configure(INSTALLED_APPS=["konik.sdk.outbox.django"], LOGGING_CONFIG=None, TIME_ZONE=None)
+        django.setup()
+    kind = kind_of(database)
+    backend = {"sqlite": "sqlite3", "postgres": "postgresql", "mariadb": "mysql"}[kind]
+    config = {"ENGINE": f"django.db.backends.{backend}", "NAME": database} | settings_of_database
+    if kind != "sqlite":
+        config |= {"HOST": "127.0.0.1", "PORT": database.partition(":")[2], "NAME": "django", "USER": "test"}
+    if kind == "mariadb":
+        import pymysql
+
+        pymysql.install_as_MySQLdb()
+    connections.settings[alias] = connections.configure_settings({"default": config})["default"]
 
 
 class Application:
@@ -63,12 +109,7 @@ class WithSqlalchemy(Application):
 
         from konik.sdk.outbox.sqlalchemy import Outbox
 
-        url = (
-            f"postgresql+psycopg://test@127.0.0.1:{database}/sqlalchemy"
-            if database.isdigit()
-            else f"sqlite:///{database}"
-        )
-        self.engine, self.metadata = sa.create_engine(url), sa.MetaData()
+        self.engine, self.metadata = sa.create_engine(url_of(database)), sa.MetaData()
         self.outbox = Outbox(self.engine, self.metadata, **options)
 
     def create_tables(self) -> None:
@@ -94,23 +135,10 @@ class WithSqlalchemy(Application):
 
 
 class WithDjango(Application):
-    """Django has one set of settings for each process, so each database is added to them under its own alias."""
-
     def __init__(self, database: str, **options: Any) -> None:
-        import django
-        from django.conf import settings
-        from django.db import connections
-
         from konik.sdk.outbox.django import Outbox
 
-        if not settings.configured:
-            settings.configure(INSTALLED_APPS=["konik.sdk.outbox.django"], LOGGING_CONFIG=None, TIME_ZONE=None)
-            django.setup()
-        config = {"ENGINE": "django.db.backends.sqlite3", "NAME": database}
-        if database.isdigit():
-            config = {"ENGINE": "django.db.backends.postgresql", "HOST": "127.0.0.1", "PORT": database}
-            config |= {"NAME": "django", "USER": "test"}
-        connections.settings[database] = connections.configure_settings({"default": config})["default"]
+        add_to_django(database, database)
         self.alias, self.outbox = database, Outbox(using=database, **options)
 
     def create_tables(self) -> None:
@@ -138,5 +166,4 @@ class WithDjango(Application):
 
 
 def application(library: str, database: str, **options: Any) -> Application:
-    """`database` is the path of a SQLite file, or the port of PostgreSQL."""
     return (WithSqlalchemy if library == "sqlalchemy" else WithDjango)(database, **options)

@@ -1,4 +1,4 @@
-"""Each library's application on SQLite, and in the thorough tests on PostgreSQL too."""
+"""Each library's application on SQLite, and in the thorough tests on PostgreSQL and MariaDB too."""
 
 import asyncio
 from collections.abc import Callable, Iterator
@@ -7,7 +7,7 @@ import pytest
 
 from konik.testing import Cluster
 from tests.integrations.outbox import flows
-from tests.integrations.outbox.applications import LIBRARIES, Application, application
+from tests.integrations.outbox.applications import LIBRARIES, SERVERS, Application, application
 from tests.integrations.postgres import Postgres, running_postgres
 
 
@@ -17,16 +17,25 @@ def postgres() -> Iterator[Postgres]:
         yield server
 
 
+@pytest.fixture(scope="module")
+def mariadb() -> Iterator[str]:
+    from tests.integrations.mariadb import running_mariadb
+
+    with running_mariadb(*LIBRARIES) as port:
+        yield port
+
+
 @pytest.fixture(params=LIBRARIES)
 def library(request: pytest.FixtureRequest) -> str:
     return request.param
 
 
-@pytest.fixture(params=["sqlite", pytest.param("postgres", marks=pytest.mark.thorough)])
+@pytest.fixture(params=["sqlite", *(pytest.param(each, marks=pytest.mark.thorough) for each in SERVERS)])
 def database(request: pytest.FixtureRequest, library: str, tmp_path_factory: pytest.TempPathFactory) -> str:
     if request.param == "sqlite":
         return str(tmp_path_factory.getbasetemp() / f"{library}.db")
-    return request.getfixturevalue("postgres").port
+    server = request.getfixturevalue(request.param)
+    return f"{request.param}:{getattr(server, 'port', server)}"
 
 
 @pytest.fixture

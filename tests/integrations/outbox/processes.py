@@ -1,4 +1,4 @@
-"""An application and a relay that kill themselves at a given point: `python -m … LIBRARY PORT ROLE ARGUMENT…`."""
+"""An application and a relay that kill themselves at a given point: `python -m … LIBRARY DATABASE ROLE ARGUMENT…`."""
 
 import asyncio
 import os

@@ -6,23 +6,22 @@ from datetime import timedelta
 
 import pytest
 
-from konik.api.pb.task_requests_pb2 import ScheduledTask
-from konik.sdk import SettingError, TaskContext
-from konik.sdk.language.task_context import activate
+from konik.sdk import SettingError
+from tests.integrations.outbox.applications import ASYNC_DRIVERS, add_to_django, application, attempt, kind_of, url_of
 from tests.integrations.outbox.flows import ORDER, added, bill, cart
+from tests.processes.server_processes import eventually
 
 only_sqlalchemy = pytest.mark.parametrize("library", ["sqlalchemy"])
 only_django = pytest.mark.parametrize("library", ["django"])
 
 
 @only_sqlalchemy
-def test_an_async_session_and_an_async_engine(app, cluster):
+def test_an_async_session_and_an_async_engine(app, database, cluster):
     from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 
     from konik.sdk.outbox.sqlalchemy import Outbox
 
-    url = app.engine.url
-    engine = create_async_engine(url.set(drivername="sqlite+aiosqlite") if url.drivername == "sqlite" else url)
+    engine = create_async_engine(url_of(database, ASYNC_DRIVERS[kind_of(database)][0]))
     outbox = Outbox(engine, app.metadata)
 
     async def main():
@@ -38,7 +37,7 @@ def test_an_async_session_and_an_async_engine(app, cluster):
             await session.commit()
         async with engine.begin() as connection:
             await outbox.send(connection, added, "ada", 3)
-            with activate(TaskContext(ScheduledTask(task_run_id={"task_guid": "1"}))):
+            with attempt():
                 assert [await outbox.once(connection), await outbox.once(connection)] == [True, False]
             assert await outbox.prune(connection, timedelta()) == 1
         assert await outbox.flush(cluster.client()) == 3
@@ -64,6 +63,79 @@ def test_a_connection_a_scoped_session_and_a_session_with_several_databases(app,
         app.outbox.start(app.engine, bill, ORDER)
     with pytest.raises(SettingError, match="an engine and a MetaData"):
         type(app.outbox)(app.metadata, app.engine)
+
+
+@only_sqlalchemy
+def test_a_transaction_whose_rows_no_relay_would_read_is_refused(app, database, tmp_path):
+    from sqlalchemy import create_engine
+    from sqlalchemy.orm import Session
+
+    other = create_engine(f"sqlite:///{tmp_path}/other.db")
+    engines = [other, app.engine.execution_options(schema_translate_map={None: "tenant"})]
+    if kind_of(database) != "sqlite":
+        engines.append(create_engine(app.engine.url.set(database="django")))
+    for engine in engines:
+        with Session(engine) as session, pytest.raises(SettingError, match="but the outbox is relayed from"):
+            app.outbox.start(session, bill, ORDER)
+        engine.dispose()
+    app.metadata.create_all(other)
+    with attempt(), other.begin() as connection:
+        assert [app.outbox.once(connection), app.outbox.once(connection)] == [True, False], "a key needs no relay"
+
+
+@only_sqlalchemy
+def test_once_with_an_async_session_cannot_be_tested_without_await(app):
+    from sqlalchemy.ext.asyncio import AsyncSession
+
+    with pytest.raises(TypeError, match="if await outbox.once"):
+        bool(app.outbox.once(AsyncSession()))
+
+
+@only_sqlalchemy
+def test_a_key_may_have_any_character(app, cluster, flush):
+    app.send(added, "\u0436\U0001f600", 1)
+    assert flush() == 1 and cluster.start(cart, "\u0436\U0001f600", 1).result == [1]
+
+
+@only_django
+def test_a_transaction_on_another_database_is_refused(app, tmp_path):
+    from django.db import transaction
+
+    other = application("django", str(tmp_path / "other.db"))
+    with other.transaction():
+        with pytest.raises(transaction.TransactionManagementError, match="would commit at once"):
+            app.outbox.start(bill, ORDER)
+        app.start(bill, ORDER)
+    assert app.rows() == [("bill", False)]
+
+
+@only_django
+def test_flush_delivers_no_row_of_the_callers_open_transaction(app, cluster):
+    from asgiref.sync import async_to_sync
+
+    with app.transaction() as transaction:
+        transaction.start(bill, ORDER)
+        assert async_to_sync(app.outbox.flush)(cluster.client()) == 0
+        transaction.start(bill, ORDER)
+    assert async_to_sync(app.outbox.flush)(cluster.client()) == 2
+
+
+@only_django
+def test_a_relay_commits_although_autocommit_is_off(app, database, cluster):
+    add_to_django("manual", database, AUTOCOMMIT=False)
+
+    async def main():
+        relaying = asyncio.create_task(type(app.outbox)(using="manual").relay(cluster.client(), poll_s=0.01))
+        for _ in range(2):
+            await asyncio.to_thread(lambda: (app.start(bill, ORDER), eventually(is_empty, "it is sent"), app.close()))
+        relaying.cancel()
+        await asyncio.wait([relaying])
+
+    def is_empty():
+        return not app.rows()
+
+    asyncio.run(main())
+    assert len(cluster.runs(bill)) == 2
 
 
 @only_django

@@ -3,9 +3,8 @@
 import signal
 import subprocess
 import sys
-import threading
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from uuid import uuid4
 
@@ -13,9 +12,7 @@ import pytest
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
-from konik.api.pb.task_requests_pb2 import ScheduledTask
-from konik.sdk import NotFound, SyncClient, TaskContext
-from konik.sdk.language.task_context import activate
+from konik.sdk import NotFound, SyncClient
 from konik.sdk.outbox.relay import PAGE_ROWS, Relay
 from tests.integrations.outbox.flows import ALL, ORDER, added, bill, cart
 from tests.processes.server_processes import eventually
@@ -140,27 +137,8 @@ def test_a_relay_outlasts_a_restart_of_the_database(app, client, process, konik_
             postgres.start()
 
 
-@pytest.mark.parametrize("commits", [True, False])
-def test_an_attempt_waits_for_the_open_transaction_of_an_earlier_one(app, commits):
-    is_open, may_end = threading.Event(), threading.Event()
-
-    def attempt(is_earlier):
-        context = TaskContext(ScheduledTask(task_run_id={"task_guid": "1"}))
-        with activate(context), suppress(ConnectionError), app.transaction() as transaction:
-            if transaction.once():
-                transaction.sql(f"INSERT INTO ledger VALUES ('{'earlier' if is_earlier else 'later'}')")
-            transaction.sql("SELECT 1")
-            if is_earlier:
-                is_open.set()
-                may_end.wait(60)
-                if not commits:
-                    raise ConnectionError
-
-    with ThreadPoolExecutor(2) as threads:
-        threads.submit(attempt, True)
-        assert is_open.wait(60)
-        later = threads.submit(attempt, False)
-        eventually(lambda: app.sql("SELECT 1 FROM pg_locks WHERE NOT granted"), "the later attempt waits")
-        may_end.set()
-        later.result()
-    assert app.ledger() == ["earlier" if commits else "later"]
+@pytest.mark.parametrize("library", ["django"])
+def test_djangos_test_runner_can_drop_its_database_after_tests_with_the_kit(database):
+    command = [sys.executable, "-m", "tests.integrations.outbox.django_tests", database]
+    ran = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=120)
+    assert ran.returncode == 0 and "Ran 7 tests" in ran.stderr, ran.stderr

@@ -8,7 +8,9 @@ import grpc
 import pytest
 
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
-from konik.sdk import PermissionDenied, SettingError, Unavailable
+from konik.cluster.callers.proposer import NO_LEADER
+from konik.cluster.links.failover import Failover
+from konik.sdk import DeadlineExceeded, PermissionDenied, ResourceExhausted, SettingError, Unavailable
 from konik.sdk.outbox import relay
 from konik.testing import Cluster
 from tests.integrations.outbox.flows import (
@@ -108,9 +110,71 @@ def test_a_row_that_keeps_failing_is_refused_in_the_end(app, cluster, flush):
         assert app.rows() == expected
 
 
+def test_an_outage_uses_up_none_of_the_tries_for_a_workflow_that_is_not_deployed(app):
+    cluster, _ = Cluster(), app.start(bill, ORDER)
+    app.sql(f"UPDATE konik_outbox SET attempts = {relay.ATTEMPTS_MAX}")
+    interrupt(app, cluster, PermissionDenied("RunWf", grpc.StatusCode.PERMISSION_DENIED, "\u0436"), is_sent=False)
+    for _ in range(relay.ATTEMPTS_MAX):
+        assert app.rows() == [("bill", False)]
+        app.end_waits()
+        asyncio.run(app.outbox.flush(cluster.client()))
+    assert app.rows() == [("bill", True)]
+
+
+NO_REPLICA = Failover(1, lambda: None, list)._unreachable
+
+
+def unavailable(refusal):
+    return Unavailable("RunWf", grpc.StatusCode.UNAVAILABLE, refusal.message)
+
+
+@pytest.mark.parametrize("refusal", [NO_REPLICA, NO_LEADER], ids=["no-replica", "no-leader"])
+def test_a_start_that_no_node_could_pass_on_outlasts_a_long_outage(app, cluster, flush, refusal):
+    app.start(bill.options(id="ada", if_exists="replace"), ORDER)
+    interrupt(app, cluster, unavailable(refusal), is_sent=False)
+    cluster.skip(LATE)
+    app.end_waits()
+    assert flush() == 1 and cluster.run(bill, "ada").result == 500
+
+
+@pytest.mark.parametrize(
+    "error",
+    [unavailable(NO_REPLICA), ResourceExhausted("RunWf", grpc.StatusCode.RESOURCE_EXHAUSTED, "the disk is full")],
+    ids=["down", "full"],
+)
+def test_a_later_refusal_does_not_hide_a_start_whose_answer_was_lost(app, cluster, flush, error):
+    app.start(bill.options(id="ada", if_exists="replace"), ORDER)
+    interrupt(app, cluster, Killed())
+    app.end_waits()
+    interrupt(app, cluster, error, is_sent=False)
+    app.end_waits()
+    assert flush() == 1 and cluster.run(bill, "ada").read().generation == 0
+
+
+def test_a_start_is_not_sent_to_a_partition_that_does_not_answer(app, cluster, flush):
+    client = cluster.client()
+    call = client.call
+
+    async def degraded():
+        return "id-in-another-partition"
+
+    async def probed(name, request, *arguments, **options):
+        if name == "GetWfRun" and request.id == "down":
+            raise DeadlineExceeded(name, grpc.StatusCode.DEADLINE_EXCEEDED, "")
+        return await call(name, request, *arguments, **options)
+
+    client._serving_run_id, client.call = degraded, probed
+    for id in ("down", "up"):
+        app.start(bill.options(id=id), ORDER)
+    assert asyncio.run(app.outbox.flush(client)) == 1 and [run.id.id for run in cluster.runs(bill)] == ["up"]
+    cluster.skip(LATE)
+    app.end_waits()
+    assert flush() == 1
+
+
 def test_a_damaged_row_is_refused(app, flush):
     app.start(bill, ORDER)
-    app.sql("UPDATE konik_outbox SET request = (SELECT substr(request, 1, 3))")
+    app.sql("UPDATE konik_outbox SET request = substr(request, 1, 3)")
     app.start(bill, ORDER)
     assert flush() == 1 and app.rows() == [("bill", True)]
 

@@ -89,6 +89,10 @@ def test_the_limits_at_the_call_are_the_clusters():
     assert commands.VALUE_BYTES_MAX == limits.VALUE_BYTES_MAX
     assert commands.RUN_ID_CHARACTERS_MAX == limits.WF_RUN_ID_CHARACTERS_MAX
     assert commands.KEY_BYTES_MAX == admission.ID_BYTES_MAX[0]
+    assert (commands.HEADERS_MAX, commands.HEADERS_BYTES_MAX) == (limits.HEADERS_MAX, limits.HEADERS_BYTES_MAX)
+    assert commands.HEADER_NAME_BYTES_MAX == admission.FIELDS["Header.name"].most
+    assert commands.JSON_DEPTH_MAX == limits.JSON_DEPTH_MAX
+    assert commands.JSON_ELEMENTS_MAX == admission.TOTALS["RunWfRequest"].json_elements_max
     assert commands._RUN_ID.pattern == ids._CHOSEN.pattern
 
 

@@ -1,0 +1,49 @@
+"""The keys that `once` records."""
+
+import hashlib
+import multiprocessing
+from datetime import UTC, datetime, timedelta
+from typing import Final
+
+from konik.sdk.errors import SettingError, WorkerError
+from konik.sdk.language.rehearsal import is_in_thread_of_task
+from konik.sdk.language.task_context import is_detached, task_context
+
+IGNORING: Final = {"sqlite": "OR IGNORE", "mysql": "IGNORE", "mariadb": "IGNORE"}
+"""The word after INSERT that skips a duplicate key, for the databases on which a savepoint would do harm.
+
+Releasing one may commit on SQLite. On MySQL a deadlock discards it, and the failed rollback would hide that cause.
+"""
+
+
+def once_key(part: str) -> str | None:
+    """Returns the key of a part of the current task call, or None outside a worker, where nothing is repeated.
+
+    Raises WorkerError if the caller may work for a task that it cannot name.
+    """
+    if not isinstance(part, str):  # pyright: ignore[reportUnnecessaryIsInstance]
+        raise TypeError(f"the part of once() is a string, not {type(part).__name__}; write str(…)")
+    context = task_context()
+    has_task = bool(context.task_run_id.task_guid)
+    if is_detached() or (not has_task and (is_in_thread_of_task() or _is_in_process_pool())):
+        raise WorkerError(
+            "outbox.once() cannot tell which running task it belongs to. Call it in the task's process, before the "
+            "task ends. Start a thread with asyncio.to_thread, or pass the task's context: "
+            "pool.submit(contextvars.copy_context().run, function)"
+        )
+    if not has_task:
+        return None
+    return hashlib.sha256(f"{context.idempotency_key}\0{part}".encode(errors="surrogatepass")).hexdigest()
+
+
+def _is_in_process_pool() -> bool:
+    """A spawned process knows nothing of its parent's tasks. Web servers and test runners use other kinds of pool."""
+    target = getattr(multiprocessing.current_process(), "_target", None)
+    return getattr(target, "__module__", "") == "concurrent.futures.process"
+
+
+def prune_before(older_than: timedelta) -> datetime:
+    """Returns the time before which `prune` deletes keys. Raises SettingError."""
+    if not isinstance(older_than, timedelta) or older_than < timedelta():  # pyright: ignore[reportUnnecessaryIsInstance]
+        raise SettingError(f"older_than is an age, such as timedelta(days=30), not {older_than!r}")
+    return datetime.now(UTC) - older_than

@@ -1,0 +1,140 @@
+"""Finds the connection of a SQLAlchemy transaction, and checks that a row in it shares the transaction's fate."""
+
+import os
+import sqlite3
+from contextlib import suppress
+from functools import cache
+from typing import Any, Final, NamedTuple
+
+import sqlalchemy as sa
+from sqlalchemy.exc import DBAPIError
+from sqlalchemy.orm import Session
+
+from konik.sdk.errors import SettingError
+
+Bind = sa.Engine | sa.Connection
+
+_PROBE: Final = "konik_once"
+_FILES: Final = set[str]()
+"""The SQLite databases that have an outbox."""
+
+
+class _Address(NamedTuple):
+    backend: str
+    server: tuple[object, ...]
+    database: str | None
+
+
+def _address(bind: Bind) -> _Address:
+    url = bind.engine.url
+    backend = url.get_backend_name().replace("mariadb", "mysql")
+    if backend != "sqlite":
+        server = url.host, url.port, *(url.query.get(name) for name in ("host", "port", "unix_socket"))
+        return _Address(backend, server, url.database)
+    return _Address(backend, (), _file(url.database or ":memory:"))
+
+
+@cache  # An engine stays with its file when the working directory changes.
+def _file(database: str) -> str:
+    return path if (path := database.removeprefix("file:")) == ":memory:" else os.path.realpath(path)
+
+
+class Database:
+    """The database that the relay reads. `table` is the outbox's table in the application's metadata."""
+
+    def __init__(self, engine: sa.Engine, table: sa.Table) -> None:
+        self._engine, self._table, self._address = engine, table, _address(engine)
+        if self._address.backend == "sqlite":
+            if not _FILES:  # On the class, because the application may have another engine for the same file.
+                sa.event.listen(sa.Engine, "savepoint", _on_savepoint)
+            _FILES.add(str(self._address.database))
+
+    def connection_of(self, session: Session | sa.Connection, table: sa.Table) -> sa.Connection:
+        """Returns the session's connection to this database, or else the one that it has for the table."""
+        if isinstance(session, sa.Connection):
+            return session
+        binds = self._binds_of(session, table)
+        same = [each for each in binds if _address(each) == self._address]
+        possible = [each for each in binds if not self._is_other(each)]
+        # A session that chooses among engines by its own rules does not list them.
+        routed = [self._engine] if type(session).get_bind is not Session.get_bind else []
+        return session.connection({"bind": next(iter([*same, *possible, *routed, *binds]), None)})
+
+    def _binds_of(self, session: Session, table: sa.Table) -> list[Bind]:
+        """Returns the session's binds, first those for the table and for the models of its metadata."""
+        binds: dict[Any, Bind] = getattr(session, "binds", None) or getattr(session, "_Session__binds", {})  # 2.1, 2.0
+        found = [binds.get(table)]
+        found += [bind for key, bind in binds.items() if getattr(key, "metadata", None) is table.metadata]
+        with suppress(Exception):  # Another `get_bind` may fail in any way without a mapped class.
+            found.append(session.get_bind(clause=table.insert()))
+        return [each for each in (*found, *binds.values()) if each is not None]
+
+    def _is_other(self, bind: Bind) -> bool:
+        """Whether it is surely another database. Another server may be a proxy, with its own names for databases."""
+        own, other = self._address, _address(bind)
+        if own.backend != other.backend:
+            return True
+        return own.server == other.server and bool(own.database and other.database) and own.database != other.database
+
+    def require_relayed(self, connection: sa.Connection) -> None:
+        """Raises SettingError if the relay would never see the connection's rows."""
+        own, other = (self._schema(each, connection.dialect) for each in (self._engine, connection))
+        if self._is_other(connection) or own != other:
+            raise SettingError(
+                f"this transaction writes to {_named(connection, other)}, but the outbox is relayed from "
+                f"{_named(self._engine, own)}. Make an Outbox with this transaction's engine"
+            )
+
+    def _schema(self, bind: Bind, dialect: sa.Dialect) -> str | None:
+        translations: dict[str | None, str | None] = bind.get_execution_options().get("schema_translate_map") or {}
+        schema = translations.get(self._table.schema, self._table.schema)
+        return None if schema == dialect.default_schema_name else schema
+
+
+def _named(bind: Bind, schema: str | None) -> str:
+    url = bind.engine.url.set(query={}).render_as_string(hide_password=True)
+    return f"the schema {schema} of {url}" if schema else url
+
+
+def require_transaction(connection: sa.Connection) -> None:
+    """Raises SettingError if each statement commits by itself.
+
+    It asks the database, because the engine, the connection or the driver can turn that on, and a BEGIN turns it off.
+    """
+    problem = "outbox.once() would commit before the task's work, because the connection is in AUTOCOMMIT mode"
+    error = SettingError(f"{problem}. Give this transaction another isolation_level")
+    if connection.dialect.name == "sqlite":
+        driver = _sqlite_connection(connection)
+        if not (driver.in_transaction or _begins_at_first_write(driver)):
+            raise error
+        return
+    try:
+        connection.dialect.do_savepoint(connection, _PROBE)
+        connection.dialect.do_release_savepoint(connection, _PROBE)
+    except DBAPIError as refusal:
+        if refusal.connection_invalidated or "aborted" in str(refusal.orig):  # PostgreSQL's, after an earlier error.
+            raise
+        raise error from refusal
+
+
+def _sqlite_connection(connection: sa.Connection) -> Any:
+    if not connection.in_transaction():
+        connection.begin()  # As the first statement would. A listener may then send BEGIN.
+    driver: Any = connection.connection.driver_connection
+    return getattr(driver, "_conn", driver)  # aiosqlite does not pass on `autocommit`.
+
+
+def _begins_at_first_write(driver: Any) -> bool:
+    """Whether sqlite3 is in its default mode, which its docs call legacy transaction control."""
+    with suppress(sqlite3.ProgrammingError):  # aiosqlite's connection to a database in memory refuses this thread.
+        if getattr(driver, "autocommit", None) is True:
+            return False
+    return driver.isolation_level is not None
+
+
+def _on_savepoint(connection: sa.Connection, name: str | None) -> None:
+    """sqlite3 sends no BEGIN before a savepoint. Releasing that would commit, whatever became of the transaction."""
+    if connection.dialect.name == "sqlite" and _address(connection).database in _FILES:
+        driver = _sqlite_connection(connection)
+        if not driver.in_transaction and _begins_at_first_write(driver):
+            connection.exec_driver_sql(f"BEGIN {driver.isolation_level}")
