@@ -5,22 +5,28 @@ import os
 import threading
 from collections.abc import Callable, Coroutine
 from concurrent.futures import CancelledError, Future
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 from weakref import WeakSet
 
 import grpc
 
-from konik.sdk.errors import ClientClosed
+from konik.sdk.errors import ClientClosed, KonikError
+from konik.sdk.transport import native_threads
 from konik.sdk.transport.statuses import client_closed
 
 T = TypeVar("T")
+
+
+class _Running(NamedTuple):
+    loop: asyncio.AbstractEventLoop
+    thread: native_threads.Thread
 
 
 class LoopThread:
     """An event loop in a daemon thread. It starts with the first call, and again in a forked child."""
 
     def __init__(self) -> None:
-        self._running: tuple[asyncio.AbstractEventLoop, threading.Thread] | None = None
+        self._running: _Running | None = None
         self._calls: set[Future[Any]] = set()
         """The unfinished calls. They would never return once the loop has stopped."""
         self._is_closed = False
@@ -29,42 +35,55 @@ class LoopThread:
         _ALL.add(self)
 
     def wait_for(self, call: Coroutine[Any, Any, T]) -> T:
-        """Runs a call in the loop, and returns its result. Raises ClientClosed."""
+        """Runs a call in the loop, and returns its result. Raises ClientClosed or KonikError."""
         with self._lock:
-            if self._is_closed:
+            try:
+                self._refuse_own_thread()
+                loop = self._loop()
+            except KonikError:
                 call.close()
-                raise ClientClosed("SyncClient", grpc.StatusCode.CANCELLED, "the client is closed")
-            future = asyncio.run_coroutine_threadsafe(call, self._loop())
+                raise
+            future = asyncio.run_coroutine_threadsafe(call, loop)
             self._calls.add(future)
-        future.add_done_callback(self._calls.discard)
         try:
-            return future.result()
+            return native_threads.result_of(future)
         except CancelledError:
             if self._is_closed:
                 raise client_closed("SyncClient") from None
             raise
+        finally:
+            future.cancel()  # After Ctrl-C or gevent's Timeout, a long poll would continue for nobody.
+            self._calls.discard(future)
 
     def close(self, last_call: Callable[[], Coroutine[Any, Any, None]]) -> None:
         """Cancels the unfinished calls. If the loop has started, runs `last_call` in it and stops it."""
         with self._lock:
+            self._refuse_own_thread()
             self._is_closed = True
             running, self._running = self._running, None
             for call in self._calls.copy():
                 call.cancel()
         if running is not None:
-            loop, thread = running
-            asyncio.run_coroutine_threadsafe(last_call(), loop).result()
-            loop.call_soon_threadsafe(loop.stop)
-            thread.join()
-            loop.close()
+            try:
+                native_threads.result_of(asyncio.run_coroutine_threadsafe(last_call(), running.loop))
+            finally:
+                running.loop.call_soon_threadsafe(running.loop.stop)
+                running.thread.join()
+
+    def _refuse_own_thread(self) -> None:
+        if self._running is not None and asyncio._get_running_loop() is self._running.loop:
+            raise KonikError(
+                "a SyncClient was called from one of its own callbacks or interceptors, and would wait for itself; "
+                "use a second client there"
+            )
 
     def _loop(self) -> asyncio.AbstractEventLoop:
+        if self._is_closed:
+            raise ClientClosed("SyncClient", grpc.StatusCode.CANCELLED, "the client is closed")
         if self._running is None:
-            loop = asyncio.new_event_loop()
-            thread = threading.Thread(target=loop.run_forever, name="konik client", daemon=True)
-            thread.start()
-            self._running = loop, thread
-        return self._running[0]
+            native_threads.refuse_eventlet()
+            self._running = _Running(*native_threads.start_loop("konik client"))
+        return self._running.loop
 
     def on_forked(self) -> None:
         """Forgets the parent's thread, which the child does not have."""

@@ -23,6 +23,7 @@ import grpc
 import grpc.aio
 
 from konik.sdk.errors import KonikError
+from konik.sdk.transport import native_threads
 from konik.sdk.transport.channels import open_channel
 
 SHUTDOWN_S_MAX = 1.0
@@ -67,6 +68,7 @@ class ChannelPool:
             channels = self._channels.setdefault(loop, {})
             if address not in channels:
                 logging.getLogger("asyncio").addFilter(_is_worth_logging)
+                native_threads.prepare_grpc()
                 _PROCESS.has_used_grpc = True
                 channels[address] = open_channel(address, self._credentials)
             return channels[address]
@@ -93,9 +95,7 @@ class ChannelPool:
         """Closes the idle channels of these loops, or of all, without their help. A dropped channel would stay open."""
         if channels := self.take(loops):
             # This thread may be running an event loop already.
-            thread = threading.Thread(target=asyncio.run, args=(_close(channels),), name="konik channels")
-            thread.start()
-            thread.join()
+            native_threads.start(lambda: asyncio.run(_close(channels)), "konik channels").join()
 
     def take(self, loops: Iterable[asyncio.AbstractEventLoop] | None = None) -> list[grpc.aio.Channel]:
         """Removes the channels of these loops, or of all, from the pool, and returns them."""
@@ -136,6 +136,7 @@ class _Process:
     def after_fork_in_child(self) -> None:
         self.lock = threading.RLock()
         self.has_lost_poller |= self._is_polling
+        native_threads.on_forked()
         self._inherited += (channel for pool in self.pools for channel in pool.take())
 
 
@@ -166,7 +167,7 @@ def _await_shutdown() -> None:
 
 def _has_poller() -> bool:
     """Looks for the thread by its function's name, because no API tells whether gRPC has shut down."""
-    return any(thread.name.endswith("(_poll_wrapper)") for thread in threading.enumerate())
+    return any(name.endswith(f"({native_threads.POLLER})") for name in native_threads.names())
 
 
 def _has_native_threads() -> bool:
