@@ -30,6 +30,11 @@ class Signals:
         self._received: int | None = None
         self._deadline: threading.Timer | None = None
 
+    @property
+    def is_stopping(self) -> bool:
+        """Whether a signal has started the shutdown, so that a second one would kill the program."""
+        return self._deadline is not None and not self._deadline.finished.is_set()
+
     @contextmanager
     def stopping(self, stop: Callable[[], None], within_s: float) -> Generator[None]:
         """Makes a signal call `stop` during the block. The last worker to leave raises the exception that exits.
