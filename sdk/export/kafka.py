@@ -9,25 +9,26 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import Any, Final, NamedTuple, TypeVar
 
-from confluent_kafka import KafkaError, KafkaException, Message, Producer, TopicCollection
+from confluent_kafka import KafkaError, KafkaException, Producer, TopicCollection
 from confluent_kafka.admin import AdminClient
 from confluent_kafka.cimpl import NewTopic
 
 from konik.api.pb.output_topic_pb2 import MetadataOutputTopicRecord
 from konik.sdk.client.changes import Change
 from konik.sdk.errors import SettingError
+from konik.sdk.export.kafka_producer import POLL_INTERVAL_S, OrderedProducer, Record
+from konik.sdk.export.kafka_settings import RECORD_BYTES_MAX
 from konik.sdk.export.relay import ExportError, key_of
 from konik.sdk.logs import logger
 
 log = logger(__name__)
-# librdkafka warns of this setting at every start, and users cannot change it.
-log.addFilter(lambda record: "enable.gapless.guarantee is experimental" not in record.getMessage())
+_NOISE: Final = re.compile("enable.gapless.guarantee is experimental|unable to satisfy gap-less guarantee")
+"""librdkafka warns of a setting that users cannot change, and calls a refusal fatal that the exporter may cure."""
+log.addFilter(lambda record: not _NOISE.search(record.getMessage()))
 
 T = TypeVar("T")
 
 START_TIMEOUT_S: Final = 30.0
-POLL_INTERVAL_S: Final = 0.05
-"""How often the event loop collects the reports of librdkafka's threads. Sending does not wait for it."""
 
 _TOPIC_NAME: Final = re.compile(r"[A-Za-z0-9._-]{1,249}")
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
@@ -61,9 +62,8 @@ def metadata_key(record: MetadataOutputTopicRecord) -> str:
 class Kafka:
     """A `Destination` that confirms a change when all in-sync replicas have its record."""
 
-    def __init__(self, producer: Producer, topics: Topics, skips_gaps: bool) -> None:
+    def __init__(self, producer: OrderedProducer, topics: Topics, skips_gaps: bool) -> None:
         self._producer, self._topics, self._skips_gaps = producer, topics, skips_gaps
-        self._unconfirmed: set[asyncio.Future[None]] = set()
 
     def __str__(self) -> str:
         return f"the topics {self._topics.execution} and {self._topics.metadata}"
@@ -80,57 +80,27 @@ class Kafka:
             topic, key, value = self._topics.execution, key_of(change), record.SerializeToString()
         else:
             return None  # LittleHorse writes nothing for a deletion, not even a tombstone.
-        delivery = asyncio.get_running_loop().create_future()
-        about = f"the record of {key!r} ({len(value):,} bytes) in {topic}"
-        report = partial(self._on_report, delivery, about)
-        timestamp = (change.time - _EPOCH) // timedelta(milliseconds=1)
-        try:
-            self._producer.produce(topic, value, key.encode(), on_delivery=report, timestamp=timestamp)
-        except KafkaException as refusal:
-            raise ExportError(f"the producer has refused {about}: {refusal.args[0].str()}") from None
-        self._unconfirmed.add(delivery)
-        return delivery
-
-    def _on_report(
-        self, delivery: "asyncio.Future[None]", record: str, error: KafkaError | None, _: Message | None
-    ) -> None:
-        self._unconfirmed.discard(delivery)
-        if delivery.done():
-            return
-        if error is None:
-            delivery.set_result(None)
-        else:
-            delivery.set_exception(ExportError(f"Kafka has refused {record}: {error.str()}"))
-
-    async def poll(self) -> None:
-        """Completes the deliveries from the producer's reports, until it is cancelled."""
-        while True:
-            try:
-                self._producer.poll(0)
-            except KafkaException as fatal:
-                for delivery in self._unconfirmed.copy():
-                    self._on_report(delivery, "a record", fatal.args[0], None)
-            await asyncio.sleep(POLL_INTERVAL_S)
+        timestamp_ms = (change.time - _EPOCH) // timedelta(milliseconds=1)
+        self._producer.send(sent := Record(topic, key, value, timestamp_ms, lane=key_of(change)))
+        return sent.delivery
 
 
 @asynccontextmanager
 async def connect(
-    settings: Mapping[str, str], topics: Topics, partitions: int, *, skips_gaps: bool = False
+    settings: Mapping[str, str],
+    topics: Topics,
+    partitions: int,
+    *,
+    skips_gaps: bool = False,
+    skips_oversized: bool = False,
 ) -> AsyncGenerator[Kafka]:
     """Creates the topics that are missing, and opens a producer. Raises SettingError or ExportError."""
     admin = _Admin(settings)
     await admin.ensure(topics.execution, partitions, {})
     await admin.ensure(topics.metadata, 1, {"cleanup.policy": "compact"})
     del admin  # Closes its connections.
-    producer = _open(Producer, settings)
-    kafka = Kafka(producer, topics, skips_gaps)
-    polling = asyncio.create_task(kafka.poll())
-    try:
-        yield kafka
-    finally:
-        polling.cancel()
-        producer.purge(blocking=False)  # The subscription still has these changes.
-        await asyncio.wait([polling])
+    async with OrderedProducer(partial(_open, Producer), settings, skips_oversized) as producer:
+        yield Kafka(producer, topics, skips_gaps)
 
 
 def _open(kind: Callable[[dict[str, Any]], T], settings: Mapping[str, object]) -> T:
@@ -156,12 +126,18 @@ class _Admin:
             return
         if error.code() != KafkaError.UNKNOWN_TOPIC_OR_PART:
             raise ExportError(f"Kafka refuses to describe the topic {topic}: {error.str()}")
-        new = NewTopic(topic, partitions, config=config)
-        created = self._client.create_topics([new], request_timeout=START_TIMEOUT_S)
-        if (error := await self._error_of(created[topic])) is None:
+        error = await self._create(topic, partitions, config | {"max.message.bytes": str(RECORD_BYTES_MAX)})
+        if error is not None and error.code() in (KafkaError.POLICY_VIOLATION, KafkaError.INVALID_CONFIG):
+            log.warning("%s gets the broker's max.message.bytes, because Kafka refuses more: %s", topic, error.str())
+            error = await self._create(topic, partitions, config)
+        if error is None:
             log.info("created the topic %s", topic)
         elif error.code() != KafkaError.TOPIC_ALREADY_EXISTS:
             raise ExportError(f"Kafka refuses to create the topic {topic}: {error.str()}")
+
+    async def _create(self, topic: str, partitions: int, config: dict[str, str]) -> KafkaError | None:
+        new = NewTopic(topic, partitions, config=config)
+        return await self._error_of(self._client.create_topics([new], request_timeout=START_TIMEOUT_S)[topic])
 
     async def _error_of(self, answer: "Future[Any]") -> KafkaError | None:
         """Waits for an answer, and returns the broker's refusal. Raises ExportError if there is no connection."""

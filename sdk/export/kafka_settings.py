@@ -10,9 +10,12 @@ from konik.sdk.errors import SettingError
 PREFIX: Final = "KONIK_PRODUCER_"
 """Not KONIK_KAFKA_, because Kubernetes sets variables with that prefix for a service named konik-kafka."""
 
+RECORD_BYTES_MAX: Final = 8 << 20
+"""More than any change needs with its key. The defaults of librdkafka and of a broker are less."""
+
 DEFAULTS: Final = {
     "client.id": "konik-export",
-    "message.max.bytes": "8388608",  # librdkafka's default is less than the largest object. The topic's limit decides.
+    "message.max.bytes": str(RECORD_BYTES_MAX),
 }
 
 FIXED: Final = {

@@ -53,6 +53,10 @@ def kafka(
     skip_gaps: Annotated[
         bool, typer.Option("--skip-gaps", help="Log a gap in the subscription and continue, instead of exiting.")
     ] = False,
+    skip_oversized: Annotated[
+        bool,
+        typer.Option("--skip-oversized", help="Log a record that exceeds its topic's limit and continue without it."),
+    ] = False,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
@@ -65,7 +69,8 @@ def kafka(
         from konik.sdk.export.kafka import Topics, connect
 
     settings = kafka_settings.producer_settings(brokers, producer_config, os.environ)
-    opening = connect(settings, Topics.of(cluster_id, _tenant()), partitions, skips_gaps=skip_gaps)
+    topics = Topics.of(cluster_id, _tenant())
+    opening = connect(settings, topics, partitions, skips_gaps=skip_gaps, skips_oversized=skip_oversized)
     _run(server, certificates, subscription, opening)
 
 

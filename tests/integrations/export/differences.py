@@ -4,6 +4,11 @@ from tests.compat.deviations import Deviation
 from tests.integrations.export.scenario import SECRET
 
 DIFFERENCES = (
+    Deviation(
+        "The topics are created with `max.message.bytes` of 8 MiB, so that every change fits.",
+        r"^==== .*$",
+        r"\g<0>, max.message.bytes=8388608",
+    ),
     Deviation("Masked values stay masked. LittleHorse writes them in clear text.", SECRET, "*****"),
     Deviation(
         "A resumed run gets a `wf_run` record with the status RUNNING. LittleHorse writes none.",

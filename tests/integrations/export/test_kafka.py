@@ -1,16 +1,25 @@
 """`konik export kafka` against a real broker, read by a consumer group."""
 
+import asyncio
+import base64
 import difflib
+import random
+import re
 import shutil
 import signal
 from collections import defaultdict
 from collections.abc import Iterator
+from contextlib import closing
+from operator import itemgetter
 
 import pytest
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic
 from littlehorse.model import OutputTopicRecord
 
+from konik.sdk import Event, workflow
 from konik.sdk.export.kafka import Topics, connect
+from konik.sdk.export.kafka_producer import OrderedProducer, Record
 from konik.sdk.export.kafka_settings import producer_settings
 from konik.sdk.export.relay import ExportError
 from tests.compat.asking import Server
@@ -21,7 +30,7 @@ from tests.integrations.export.broker import Broker
 from tests.integrations.export.differences import DIFFERENCES
 from tests.integrations.export.exporters import Site, blocks, documented, guide_program
 from tests.integrations.export.topics import Consumed
-from tests.processes.server_processes import Cluster
+from tests.processes.server_processes import Cluster, eventually
 
 pytestmark = pytest.mark.thorough
 
@@ -97,26 +106,138 @@ def test_an_exporter_that_is_killed_loses_nothing_and_keeps_the_order(kafka, sit
     exporter = site.export("kafka", NAME, kafka.address).ready()
     site.catch_up(NAME)
     exporter.terminate()
-    witnessed = ((c.root_id, c.record.SerializeToString()) for c in site.client.changes("witness", follow=False))
-    assert by_key((record.key, record.value) for record in consumed(kafka, site, *ids)) == by_key(witnessed)
+    assert by_key((record.key, record.value) for record in consumed(kafka, site, *ids)) == by_key(witnessed(site))
 
 
-def test_a_refused_record_stops_the_export_and_stays_in_the_subscription(kafka, site):
-    admin, topic = AdminClient({"bootstrap.servers": kafka.address}), f"cluster1_{site.tenant}_execution"
-    admin.create_topics([NewTopic(topic, 1, config={"max.message.bytes": "100000"})])[topic].result()
-    site.client.subscribe(NAME)
-    site.run("large", text="x" * 1_040_000)
+def limit_topic(kafka, topic, size, partitions=1):
+    """Creates the topic with this limit, or changes its limit."""
+    admin = AdminClient({"bootstrap.servers": kafka.address})
+    if topic not in admin.list_topics(timeout=30).topics:
+        admin.create_topics([NewTopic(topic, partitions, config={"max.message.bytes": str(size)})])[topic].result()
+    entry = ConfigEntry("max.message.bytes", str(size), incremental_operation=AlterConfigOpType.SET)
+    resource = ConfigResource("topic", topic, incremental_configs=[entry])
+    admin.incremental_alter_configs([resource])[resource].result()
+    eventually(lambda: f"max.message.bytes={size}" in topics.settings_of(kafka.address, topic), "it has the limit")
+
+
+def noise(size, seed=0):
+    """Returns a string that gzip shortens only by a quarter."""
+    return base64.b64encode(random.Random(seed).randbytes(size * 3 // 4)).decode()
+
+
+def witnessed(site):
+    return [(each.root_id, each.record.SerializeToString()) for each in site.client.changes("witness", follow=False)]
+
+
+def test_batches_shrink_to_the_topics_limit_also_when_it_is_lowered(kafka, site):
+    limit_topic(kafka, topic := f"cluster1_{site.tenant}_execution", 262_144)
+    for name in (NAME, "witness"):
+        site.client.subscribe(name)
+    ids = [f"run-{number}" for number in range(240)]
+    site.run(*ids[:120], text=noise(10_000))
     exporter = site.export("kafka", NAME, kafka.address)
-    assert exporter.exit_code() == 1 and "too large" in exporter.log.splitlines()[-1], exporter.log
+    site.catch_up(NAME)
+    exporter.process.send_signal(signal.SIGSTOP)
+    limit_topic(kafka, topic, 25_000)
+    site.run(*ids[120:], text=noise(10_000))
+    exporter.process.send_signal(signal.SIGCONT)
+    site.catch_up(NAME)
+    exporter.terminate()
+    assert "a batch is too large" in exporter.log and "gzip" not in exporter.log and "FATAL" not in exporter.log
+    assert by_key((each.key, each.value) for each in consumed(kafka, site, *ids)) == by_key(witnessed(site))
+
+
+def test_the_largest_event_fits_a_topic_that_the_exporter_has_created(kafka, site):
+    big, key = Event("big", str), "k" * 4_000
+
+    @workflow
+    def takes_big(key: str) -> int:
+        return len(big.wait(key))
+
+    site.client.deploy(takes_big)
+    site.client.subscribe(NAME)
+    site.client.send(big, key, noise(1_042_000))
+    exporter = site.export("kafka", NAME, kafka.address)
+    site.catch_up(NAME)
+    assert [len(each.value) > 1_042_000 for each in consumed(kafka, site, key)] == [True]
+    assert "too large" not in exporter.log
+
+
+def test_a_record_that_fits_only_when_compressed_is_delivered(kafka, site):
+    limit_topic(kafka, f"cluster1_{site.tenant}_execution", 100_000)
+    for name in (NAME, "witness"):
+        site.client.subscribe(name)
+    site.run("large", text="x" * 1_040_000)
+    site.export("kafka", NAME, kafka.address).logs("continuing with compression.type=gzip")
+    site.catch_up(NAME)
+    assert [(each.key, each.value) for each in consumed(kafka, site, "large")] == witnessed(site)
+
+
+def test_a_record_that_cannot_fit_waits_until_the_limit_that_the_error_names(kafka, site):
+    limit_topic(kafka, topic := f"cluster1_{site.tenant}_execution", 100_000)
+    for name in (NAME, "witness"):
+        site.client.subscribe(name)
+    site.run("large", text=noise(1_040_000))
+    exporter = site.export("kafka", NAME, kafka.address)
+    assert exporter.exit_code() == 1, exporter.log
+    [needed] = re.findall(r"too large; raise the topic's max.message.bytes to (\d+)", exporter.log)
     assert topics.settings_of(kafka.address, topic) == "partitions=1, max.message.bytes=100000"
     completed_run = guide_program()["completed_run"]
     assert not any(completed_run(record.value) for record in consumed(kafka, site, "large"))
 
-    site.export("kafka", NAME, kafka.address, "--cluster-id", "other", "--partitions", "3")
+    limit_topic(kafka, topic, needed)
+    assert "gzip" not in site.export("kafka", NAME, kafka.address).ready().log
     site.catch_up(NAME)
-    assert topics.settings_of(kafka.address, f"other_{site.tenant}_execution") == "partitions=3"
-    found = topics.consume(kafka.address, f"other_{site.tenant}", lambda found: bool(found))
-    assert max(len(record.value) for record in found) > 1_040_000 and completed_run(found[-1].value) == "large"
+    assert by_key((each.key, each.value) for each in consumed(kafka, site, "large")) == by_key(witnessed(site))
+
+
+@pytest.mark.parametrize("own_limit", [{}, {"KONIK_PRODUCER_MESSAGE_MAX_BYTES": "50000"}])
+def test_oversized_records_are_skipped_on_request_and_logged(kafka, site, own_limit):
+    limit_topic(kafka, f"cluster1_{site.tenant}_execution", 100_000)
+    for name in (NAME, "witness"):
+        site.client.subscribe(name)
+    site.run("a", "b", text=noise(300_000))
+    exporter = site.export("kafka", NAME, kafka.address, "--skip-oversized", **own_limit)
+    site.catch_up(NAME)
+    assert sorted(re.findall(r"ERROR the record of '(\w)' .* is skipped", exporter.log)) == ["a", "b"]
+    fitting = [(key, value) for key, value in witnessed(site) if len(value) < 100_000]
+    assert by_key((each.key, each.value) for each in consumed(kafka, site, "a", "b")) == by_key(fitting)
+
+
+def test_the_options_name_the_topics_and_choose_their_partitions(kafka, site):
+    site.export("kafka", NAME, kafka.address, "--cluster-id", "other", "--partitions", "3").ready()
+    assert topics.settings_of(kafka.address, f"other_{site.tenant}_execution").startswith("partitions=3")
+
+
+def read_all(kafka, topic, partitions):
+    """Returns the keys and values of a topic."""
+    settings = {"bootstrap.servers": kafka.address, "group.id": topic, "enable.partition.eof": True}
+    with closing(Consumer(settings)) as consumer:
+        consumer.assign([TopicPartition(topic, number, OFFSET_BEGINNING) for number in range(partitions)])
+        found, ended = [], 0
+        while ended < partitions:
+            message = consumer.poll(topics.WAIT_SECONDS_MAX)
+            ended += message.error() is not None
+            found += [] if message.error() else [(message.key().decode(), message.value())]
+        return found
+
+
+@pytest.mark.asyncio
+@pytest.mark.parametrize("seed", range(8))
+async def test_no_record_passes_a_refused_one_and_each_that_fits_arrives_once(kafka, seed):
+    chance, topic = random.Random(seed), f"random-{seed}"
+    limit, partitions = chance.choice([2_000, 20_000, 100_000]), chance.choice([1, 3])
+    limit_topic(kafka, topic, limit, partitions)
+    sizes = [2 * limit, *chance.choices([10, limit // 10, limit - 200, 2 * limit], [40, 40, 10, 2], k=150)]
+    contents = [(chance.choice("abcde"), chance.randbytes(size)) for size in sizes]
+    contents[0] = contents[0][0], b"x" * sizes[0]  # The very first batch is refused, and later fits.
+    settings = producer_settings(kafka.address, None, {"KONIK_PRODUCER_BATCH_SIZE": chance.choice(["100", "900000"])})
+    async with OrderedProducer(lambda each: Producer({**each, "log_level": 0}), settings, True) as producer:
+        for record in (records := [Record(topic, key, value, 1, key) for key, value in contents]):
+            producer.send(record)
+        await asyncio.wait_for(asyncio.gather(*(each.delivery for each in records)), topics.WAIT_SECONDS_MAX)
+    fitting = [contents[0], *(each for each in contents if len(each[1]) < limit)]
+    assert sorted(read_all(kafka, topic, partitions), key=itemgetter(0)) == sorted(fitting, key=itemgetter(0))
 
 
 def test_a_gap_stops_the_export_until_it_is_accepted(kafka, site):

@@ -6,6 +6,7 @@ from confluent_kafka import Producer
 
 from konik.sdk import workflow
 from konik.sdk.export.kafka import Kafka, Topics
+from konik.sdk.export.kafka_producer import OrderedProducer
 from konik.testing import Cluster
 from tests.integrations.export import topics
 from tests.integrations.export.exporters import guide_program
@@ -16,10 +17,10 @@ def double(number: int) -> int:
     return 2 * number
 
 
-async def export(kafka, changes):
-    polling = asyncio.create_task(kafka.poll())
-    await asyncio.wait_for(asyncio.gather(*map(kafka.send, changes)), topics.WAIT_SECONDS_MAX)
-    polling.cancel()
+async def export(producer, names, changes):
+    async with OrderedProducer(lambda _: producer, {}, skips_oversized=False) as ordered:
+        kafka = Kafka(ordered, names, skips_gaps=False)
+        await asyncio.wait_for(asyncio.gather(*map(kafka.send, changes)), topics.WAIT_SECONDS_MAX)
 
 
 def test_the_records_of_a_run_reach_the_guides_consumer_in_order():
@@ -31,7 +32,7 @@ def test_the_records_of_a_run_reach_the_guides_consumer_in_order():
     for name in names:  # The mock creates the topics that a producer asks for.
         (broker,) = producer.list_topics(name, topics.WAIT_SECONDS_MAX).brokers.values()
 
-    asyncio.run(export(Kafka(producer, names, skips_gaps=False), changes))
+    asyncio.run(export(producer, names, changes))
 
     found = topics.consume(f"{broker.host}:{broker.port}", "cluster1_default", bool)
     expected = [(names.execution, run.id.id, each.record.SerializeToString()) for each in changes]
