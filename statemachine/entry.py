@@ -26,6 +26,8 @@ class Delivery(NamedTuple):
     secret: bytes | None = None
     """Signs the task's token."""
     signs_attempt: bool = False
+    call_permits: int = 0
+    """How many permits the call has, if the attempt can ask for them again."""
 
     @property
     def task_run_id(self) -> bytes:
@@ -52,7 +54,7 @@ class Delivery(NamedTuple):
             plain = signatures.of_task_run(self.secret, self.key, task_run)
             task.signature = signatures.with_attempt(plain, self.attempt_number) if self.signs_attempt else plain
         if task_run.permits:
-            task.is_limited = True
+            task.is_limited, task.call_permits = True, self.call_permits
         return answer.SerializeToString()
 
 

@@ -142,7 +142,7 @@ _ADDED_IN_4: Final = {
     "Node": "defaults action_defaults",
     "IncidentTotals": "last_joined_ms",
     "TaskBlockId": "task_run_id attempt_number number",
-    "AcquireTaskPermitRequest": "id limit key cost priority share weight within",
+    "AcquireTaskPermitRequest": "id limit key cost priority share weight within call_permit",
     "ReleaseTaskPermitRequest": "id closes_for_ms",
     "RepairAction.Migrate": "if_current from_now_on",
     "RepairAction.Rewind": "accept",

@@ -221,7 +221,7 @@ class TaskBlockId(_message.Message):
     def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., attempt_number: _Optional[int] = ..., number: _Optional[int] = ...) -> None: ...
 
 class AcquireTaskPermitRequest(_message.Message):
-    __slots__ = ("id", "limit", "key", "cost", "priority", "share", "weight", "within")
+    __slots__ = ("id", "limit", "key", "cost", "priority", "share", "weight", "within", "call_permit")
     ID_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
@@ -230,6 +230,7 @@ class AcquireTaskPermitRequest(_message.Message):
     SHARE_FIELD_NUMBER: _ClassVar[int]
     WEIGHT_FIELD_NUMBER: _ClassVar[int]
     WITHIN_FIELD_NUMBER: _ClassVar[int]
+    CALL_PERMIT_FIELD_NUMBER: _ClassVar[int]
     id: TaskBlockId
     limit: str
     key: str
@@ -238,7 +239,8 @@ class AcquireTaskPermitRequest(_message.Message):
     share: str
     weight: int
     within: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, id: _Optional[_Union[TaskBlockId, _Mapping]] = ..., limit: _Optional[str] = ..., key: _Optional[str] = ..., cost: _Optional[int] = ..., priority: _Optional[int] = ..., share: _Optional[str] = ..., weight: _Optional[int] = ..., within: _Optional[_Iterable[int]] = ...) -> None: ...
+    call_permit: int
+    def __init__(self, id: _Optional[_Union[TaskBlockId, _Mapping]] = ..., limit: _Optional[str] = ..., key: _Optional[str] = ..., cost: _Optional[int] = ..., priority: _Optional[int] = ..., share: _Optional[str] = ..., weight: _Optional[int] = ..., within: _Optional[_Iterable[int]] = ..., call_permit: _Optional[int] = ...) -> None: ...
 
 class AcquireTaskPermitResponse(_message.Message):
     __slots__ = ("outer_limits",)

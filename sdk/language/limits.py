@@ -146,6 +146,14 @@ class Permit(_Block):
                 raise InvalidOption(f"the {name} of {self.limit.name} must be a str of at most {TEXT_BYTES_MAX} bytes")
 
 
+@dataclass(frozen=True, eq=False)
+class CallPermit(_Block):
+    """A block that takes one of the permits of the task's own `limit=` again. Only the cluster knows its terms."""
+
+    number: int
+    """From 1 to the attempt's `call_permits`."""
+
+
 Limits = Limit | Permit | Iterable[Limit | Permit]
 
 

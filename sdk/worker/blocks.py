@@ -16,7 +16,7 @@ from weakref import WeakKeyDictionary
 from konik.api.pb.limits_pb2 import AcquireTaskPermitRequest, ReleaseTaskPermitRequest, TaskBlockId
 from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.sdk.errors import WorkerError
-from konik.sdk.language.limits import permits_of
+from konik.sdk.language.limits import CallPermit, permits_of
 from konik.sdk.language.retries import RetryAfter
 from konik.sdk.language.task_context import CANCELLED, is_sealed, task_context
 from konik.sdk.worker import block_checks
@@ -28,7 +28,7 @@ _OVER = "the attempt is over, so it gets no further permit"
 @dataclass(eq=False)
 class Block:
     manager: object
-    """The Limit or the Permit in the `with` statement."""
+    """The Limit, Permit or CallPermit in the `with` statement."""
     request: AcquireTaskPermitRequest
     granted: Future[bool] = field(default_factory=Future[bool])
     """Its result is False if the task is cancelled instead."""
@@ -108,22 +108,28 @@ class Blocks(ABC):
         """The keys and shares that the task may use, or None if it has no sealed value."""
         return block_checks.plain_texts(self.scheduled) if is_sealed(task_context()) else None
 
-    def _begin(self, manager: object) -> Block:
-        (permit,), around = permits_of(manager), [each for each in _around.get() if each in self._open]
+    def _request(self, manager: object, around: list[Block]) -> AcquireTaskPermitRequest:
+        if isinstance(manager, CallPermit):
+            return AcquireTaskPermitRequest(call_permit=manager.number)
+        (permit,) = permits_of(manager)
         if self._plain_texts is not None:
             block_checks.require_plain(permit, self._plain_texts)
-        for outer in permits_of([each.manager for each in around]):
+        for outer in permits_of([each.manager for each in around if not each.request.call_permit]):
             block_checks.warn_of_order(self.scheduled.task_def_id.name, outer, permit)
-        request = AcquireTaskPermitRequest(
-            id=TaskBlockId(task_run_id=self.scheduled.task_run_id, attempt_number=self.scheduled.attempt_number),
+        return AcquireTaskPermitRequest(
             limit=permit.limit.name,
             key=None if permit.key is None else str(permit.key),
             cost=permit.cost,
             priority=permit.priority,
             share=None if permit.share is None else str(permit.share),
             weight=permit.weight,
-            within=[each.request.id.number for each in around],
         )
+
+    def _begin(self, manager: object) -> Block:
+        around, scheduled = [each for each in _around.get() if each in self._open], self.scheduled
+        request = self._request(manager, around)
+        request.id.CopyFrom(TaskBlockId(task_run_id=scheduled.task_run_id, attempt_number=scheduled.attempt_number))
+        request.within.extend(each.request.id.number for each in around)
         with self._lock:
             if self._is_closed:
                 raise WorkerError(_OVER)

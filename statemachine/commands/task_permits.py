@@ -7,6 +7,7 @@ from google.protobuf.empty_pb2 import Empty
 from konik.api.pb.limits_pb2 import (
     AcquireTaskPermitRequest,
     AcquireTaskPermitResponse,
+    Claim,
     ReleaseTaskPermitRequest,
     TaskBlockId,
 )
@@ -17,7 +18,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
 from konik.statemachine.runs import wf_runs
-from konik.statemachine.runs.permits import requests
+from konik.statemachine.runs.permits import claims, requests
 from konik.statemachine.runs.tasks import attempts, blocks, task_runs
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.storage.tables import LIMIT_DEFS, limit_def_key
@@ -81,6 +82,8 @@ def _running(context: Context, id: TaskBlockId) -> Task | None:
 def _permit(task: Task, request: AcquireTaskPermitRequest) -> Permit:
     if not request.id.number:
         raise invalid("the blocks of an attempt are numbered from 1")
+    if request.call_permit:
+        return _call_permit(task, request.call_permit, request.id.number)
     if max(len(request.key.encode()), len(request.share.encode())) > limits.PERMIT_TEXT_BYTES_MAX:
         raise invalid(f"the key and the share of a permit have at most {limits.PERMIT_TEXT_BYTES_MAX} bytes")
     if request.cost > limits.PERMIT_COST_MAX or request.weight > limits.PERMIT_WEIGHT_MAX:
@@ -94,4 +97,23 @@ def _permit(task: Task, request: AcquireTaskPermitRequest) -> Permit:
         masked=task.task_run.masked and bool(request.key or request.share),
         task=task.task_run.id,
         block=request.id.number,
+    )
+
+
+def _call_permit(task: Task, number: int, block: int) -> Permit:
+    """A strict rate comes last, so that it counts a block when it starts. Before that, keyed limits come first."""
+    permits = task.task_run.permits
+    if number > len(permits):
+        raise invalid(f"the call has {len(permits)} permits, so it has no permit number {number}")
+    strict = [each.limit for each in (claims.find(task.context, task.task_run.id) or Claim()).permits if each.is_strict]
+    own = sorted(permits, key=lambda each: (each.limit in strict, not each.limit.key))[number - 1]
+    return Permit(
+        limit=own.limit,
+        cost=own.cost,
+        priority=own.priority,
+        share=own.share,
+        weight=own.weight,
+        masked=own.masked,
+        task=task.task_run.id,
+        block=block,
     )

@@ -279,7 +279,9 @@ def _assign(task: Task, assigned: AttemptRef, process: tuple[str, bytes], ticket
 
 def _delivery(task: Task, process: tuple[str, bytes], stream: int, number: int) -> Delivery:
     secret, signs_attempt = signatures.secret(task.context.txn), version.ATTEMPT_TOKENS.is_active(task.context.txn)
-    return Delivery(*process, stream, number, task.number, task.task_run, task.key, secret, signs_attempt)
+    if (permits := len(task.task_run.permits)) and not version.TASK_PERMITS.is_active(task.context.txn):
+        permits = 0
+    return Delivery(*process, stream, number, task.number, task.task_run, task.key, secret, signs_attempt, permits)
 
 
 def _signal_change(task: Task) -> None:
