@@ -309,6 +309,8 @@ UNREAD_COMPENSATIONS: Final = Change(4)
 """A run is stuck even if a further handler could register a compensation, because no condition can read that."""
 SETTLED_CHILDREN: Final = Change(4)
 """A rewind owes nothing for a child workflow that has failed, even if its parent has not raised that yet."""
+OWNED_OBJECTS: Final = Change(4)
+"""A caller cannot hand over a `Stored` value of another owner, and the feed gives each event its run's true root."""
 
 
 class UnknownVersion(Exception):

@@ -44,7 +44,7 @@ from konik.sdk.client.repairs import Step
 from konik.sdk.client.runs import Run
 from konik.sdk.client.schedules import Repeated, Schedule, ScheduleStatus, list_schedules, status_of
 from konik.sdk.client.searches import RunFilters, matching_ids, search_request, with_members
-from konik.sdk.client.starts import WithOptions, set_id, start_run
+from konik.sdk.client.starts import WithOptions, for_start, set_id, start_run
 from konik.sdk.clock import Clock
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import AlreadyExists, ValueConversionError, WorkflowError
@@ -317,11 +317,20 @@ class Client(Connection):
         set_id(request, _optional_id(id, "id"))
         if parent is not None:
             request.parent_wf_run_id.CopyFrom(wf_run_id(parent))
-        for name, value in (variables or {}).items():
-            try:
-                request.variables[name].CopyFrom(to_value(value))
-            except ValueConversionError as error:
-                raise ValueConversionError(f"variable {name!r}: {error}") from error
+
+        def build() -> RunWfRequest:
+            for name, value in (variables or {}).items():
+                try:
+                    request.variables[name].CopyFrom(to_value(value))
+                except ValueConversionError as error:
+                    raise ValueConversionError(f"variable {name!r}: {error}") from error
+            return request
+
+        await (
+            for_start(self, request.id or None, build)
+            if parent is None
+            else owners.for_run(self, wf_run_id(parent), build)
+        )
         return await start_run(self, request)
 
     @overload
@@ -596,7 +605,7 @@ class Client(Connection):
             wf_run_id=wf_run_id(run),
             external_event_def_id=ExternalEventDefId(name=event),
             guid=_optional_id(guid, "guid"),
-            content=to_value(content),
+            content=await owners.for_run(self, wf_run_id(run), lambda: to_value(content)),
         )
         return await self.call("PutExternalEvent", request, ExternalEvent)
 
@@ -609,8 +618,9 @@ class Client(Connection):
         InvalidArgument if it was registered without a CorrelatedEventConfig or with another content type, and
         ValueConversionError for content that cannot be sent. `guid` is the `id` of `send`.
         """
+        value = await owners.for_key(self, event, id_text(key), lambda: to_value(content))
         request = PutCorrelatedEventRequest(
-            key=id_text(key), external_event_def_id=ExternalEventDefId(name=event), content=to_value(content)
+            key=id_text(key), external_event_def_id=ExternalEventDefId(name=event), content=value
         )
         if guid is not None:
             request.guid = id_text(guid)

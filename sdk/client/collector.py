@@ -1,12 +1,11 @@
 """Removes the objects of `Stored` values after the last run that can read them.
 
-A run's objects are under its root's id, and only the root and its descendants can get them. They are removed when the
-cluster says that none of those exists. The change feed only prompts that question, and a periodic sweep asks it for
-the rest, so a gap in the feed merely delays their removal.
+A run's objects are under its root's id. They are removed when the cluster says that neither the root nor a descendant
+exists. The change feed only prompts that question, and a periodic sweep asks it for the rest.
 
-The objects of a schedule or a keyed event reach other runs. The feed shows which, and the collector notes a *hold* for
-each. Such an object is released when its owner no longer has it, and a later sweep removes it unless it is held. If the
-feed was not complete during its life, it is kept.
+Objects also reach other runs: those of a schedule or a keyed event, and any that a workflow sends in untyped content.
+The feed shows which, and the collector notes a *hold* for each. Such an object is released when its owner no longer has
+it, and a later sweep removes it unless it is held. If the feed was not complete during its life, it is kept.
 """
 
 import asyncio
@@ -17,46 +16,59 @@ from datetime import timedelta
 from functools import partial
 from itertools import islice
 from typing import Final, TypeVar
-from uuid import uuid4
 
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent
-from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId, ScheduledWfRunId, WfRunId
-from konik.api.pb.queries_pb2 import ExternalEventList, ListExternalEventsRequest, SearchWfRunRequest, WfRunIdList
+from konik.api.pb.queries_pb2 import SearchWfSpecRequest, WfSpecIdList
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.changes import Change, Kind
+from konik.sdk.client.changes import Change
 from konik.sdk.client.feed_acks import OUTAGES
-from konik.sdk.client.object_records import Note, Records, any_key
+from konik.sdk.client.object_claim import Claim
+from konik.sdk.client.object_owners import founded_s, open_events, record_of
+from konik.sdk.client.object_records import Holder, Note, Records, any_key, any_owner
 from konik.sdk.client.owners import tenant_of
 from konik.sdk.client.schedule_ids import is_hidden
-from konik.sdk.client.searches import pages
+from konik.sdk.client.searches import every_page
 from konik.sdk.errors import ClientClosed, NotFound, SettingError, ValueAccessError, ValueConversionError
-from konik.sdk.ids import PARENT_SEPARATOR
+from konik.sdk.ids import wf_run_id_text
 from konik.sdk.logs import logger
 from konik.sdk.values import object_names, settings
+from konik.sdk.values.codec.enclosure import can_nest, content_of
+from konik.sdk.values.codec.messages import message_of
 from konik.sdk.values.envelopes import envelopes_in, objects_in
 from konik.sdk.values.markers import Marking
-from konik.sdk.values.object_names import HOUR_S, ObjectName, Owner, segment
+from konik.sdk.values.object_names import (
+    CLOCK_SKEW_S_MAX,
+    HOUR_S,
+    OWNER_KINDS,
+    ObjectName,
+    Owner,
+    hour_start_s,
+    segment,
+)
 
 log = logger(__name__)
 
 T = TypeVar("T")
 
 MIN_AGE: Final = timedelta(days=7)
-CLOCK_SKEW_S_MAX: Final = 600
-"""Between the cluster, the collector and the writers. It also covers a message between two partitions."""
 UPLOADS_S_MAX: Final = 24 * HOUR_S
 """From the first to the last object of one request. An envelope's content can name objects that were written before."""
 POLL_INTERVAL_S: Final = 5
 SWEEP_INTERVAL_S: Final = 6 * HOUR_S
 BATCH_MAX: Final = 200
 
-_KINDS: Final[list[Kind]] = ["wf_run", "external_event", "deleted"]
+_SETTLED_S: Final = HOUR_S + CLOCK_SKEW_S_MAX
+"""After the start of an hour, until everything that has happened in it is over and in the feed."""
 
 _YOUNG: Final = "too young (the minimum age counts from the end of the hour in which an object was written)"
 _IN_USE: Final = "still in use"
 _UNTRACED: Final = "whose runs the change feed does not show"
-_RELEASED: Final = "released by a schedule or a key, for a later pass"
+_RELEASED: Final = "released, for a later pass"
+_FOREIGN: Final = "not known to be this cluster's"
+_HIDDEN: Final = "perhaps in a masked or sealed event that a workflow has sent without declaring all its types"
 
 
 async def collect_objects(client: Client, *, min_age: timedelta = MIN_AGE, follow: bool = True) -> int:
@@ -64,7 +76,8 @@ async def collect_objects(client: Client, *, min_age: timedelta = MIN_AGE, follo
 
     It runs until it is cancelled, also through outages. With `follow=False` it makes one pass, and returns how many
     objects it has removed. It logs how many it has kept, and why. An object stays for `min_age` after the end of the
-    hour in which it was written, because its run may be about to start.
+    hour in which it was written, because its run may be about to start. Nothing is removed until the cluster has
+    shown that it uses one of the objects.
 
     Raises SettingError if the location was collected for another cluster, and ValueAccessError if there is none.
     """
@@ -92,15 +105,23 @@ class _Collector:
         self._client, self._tenant, self._min_age_s = client, tenant_of(client), min_age_s
         self._store = settings.store()
         self._records = Records(self._store, self._tenant)
-        self._subscription: str | None = None
-        self._subscribed_s = self._read_until_s = 0.0
+        self._claim = Claim(client, self._store, self._records)
+        self._founded_s = self._subscribed_s = self._read_until_s = 0.0
+        self._sent_events: dict[str, float] = {}
+        """As `Records.sent_events`. While there is none, a run's objects cannot leave it, and need no release."""
+        self._read_specs = set[bytes]()
 
     # The feed
 
     async def read_feed(self) -> None:
         """Handles all changes up to now. A change is acknowledged only when its notes are stored."""
-        name, started_s, batch = await self._subscribed(), object_names.now(), list[Change]()
-        async with aclosing(self._client.changes(name, follow=False)) as changes:
+        subscription, started_s, batch = await self._claim.subscription(), object_names.now(), list[Change]()
+        if not self._subscribed_s:
+            await self._claim.load()
+            self._founded_s = await founded_s(self._client, self._tenant)
+            self._sent_events = await asyncio.to_thread(self._records.sent_events)
+        self._subscribed_s = subscription.created_at.timestamp()
+        async with aclosing(self._client.changes(subscription.name, follow=False)) as changes:
             async for change in changes:
                 batch.append(change)
                 if len(batch) == BATCH_MAX:
@@ -109,47 +130,64 @@ class _Collector:
             await self._on_changes(batch)
         self._read_until_s = started_s
 
-    async def _subscribed(self) -> str:
-        """Returns the location's own subscription. Another cluster would take every object for unused."""
-        name = self._subscription or await asyncio.to_thread(self._records.subscription)
-        if name is None:
-            await self._client.subscribe(name := f"objects-{uuid4().hex[:12]}", _KINDS)
-            await asyncio.to_thread(self._records.note_subscription, name)
-        found = next((each for each in await self._client.subscriptions() if each.name == name), None)
-        if found is None or not set(_KINDS) <= set(found.kinds):
-            raise SettingError(
-                f"the objects in {self._store} belong to a cluster with the subscription {name}, and this cluster "
-                "has no such subscription, or has changed its kinds. Check the address and the tenant. If they are "
-                f"right, delete {self._records.own_folder} in that location"
-            )
-        self._subscription, self._subscribed_s = name, found.created_at.timestamp()
-        return name
-
     async def _on_changes(self, changes: list[Change]) -> None:
         deleted = {each.root_id for each in changes if each.kind == "deleted" and each.root_id}
-        await _in_threads(partial(self._note, each) for each in changes if _needs_note(each))
+        noted = list(filter(_needs_note, changes))
+        if any(each.kind != "wf_run" for each in noted):
+            await self._read_new_specs()
+        await _in_threads(partial(self._note, each) for each in noted)
+        await self._claim.examine(
+            filter(None, (each.record for each in changes)), filter(None, (each.deleted for each in changes))
+        )
         listed = await _in_threads(partial(self._paths, Owner(self._tenant, "runs", (root,))) for root in deleted)
         await self._collect(path for paths in listed for path in paths)
         if changes:
             await changes[-1].ack()
 
+    async def _read_new_specs(self) -> None:
+        """Updates `_sent_events`. They are noted, because the receiver may outlive the sender's definition."""
+        for id in await every_page(self._client, "SearchWfSpec", SearchWfSpecRequest(), WfSpecIdList):
+            if id.SerializeToString() not in self._read_specs:
+                with suppress(NotFound):
+                    spec = await self._client.call("GetWfSpec", id, WfSpec)
+                    for event in open_events(spec):
+                        if (since_s := spec.created_at.seconds) < self._sent_events.get(event, float("inf")):
+                            await asyncio.to_thread(self._records.note_sent_event, event, since_s)
+                            self._sent_events[event] = since_s
+                self._read_specs.add(id.SerializeToString())
+
     def _note(self, change: Change) -> None:
-        record, root, time_s = change.record, change.root_id or "", change.time.timestamp()
+        record, run, time_s = change.record, Holder("run", change.root_id or ""), change.time.timestamp()
         if record is None:
-            log.warning("The change feed has a gap. The objects of earlier schedules and keyed events are kept.")
-            self._records.note_gap(time_s)
+            log.warning("The change feed has a gap. Earlier objects that may have reached other runs are kept.")
+            self._records.note_last("gap", time_s)
         elif record.HasField("wf_run"):
             owner = Owner(self._tenant, "schedules", (record.wf_run.scheduled_by.schedule_id.id,))
             if self._paths(owner, 1):
-                self._records.note_hold(owner, record.wf_run.start_time.seconds, root)
+                self._records.note_hold(owner, record.wf_run.start_time.seconds, run)
+        elif record.HasField("correlated_event"):
+            name, key = record.correlated_event.id.external_event_def_id.name, record.correlated_event.id.key
+            self._note_event(record.correlated_event, time_s, Holder("key", f"{name}/{key}"))
         else:
-            event = record.external_event
-            for each in objects_in(event.content):
-                if each.owner.kind == "events":
-                    self._records.note_hold(each.owner, each.hour_s, root)
-            name = event.id.external_event_def_id.name
+            event, name = record.external_event, record.external_event.id.external_event_def_id.name
+            self._note_event(event, time_s, run)
+            if not event.claimed and (id := wf_run_id_text(event.id.wf_run_id)) != run.id:
+                self._note_event(event, time_s, Holder("run", id))  # `order_17` may yet start as a root.
             if _may_hide_objects(event) and self._paths(Owner(self._tenant, "events", (name,)), 1):
-                self._records.note_hold(any_key(self._tenant, name), time_s, root)
+                self._records.note_hold(any_key(self._tenant, name), time_s, run)
+
+    def _note_event(self, event: ExternalEvent | CorrelatedEvent, time_s: float, holder: Holder) -> None:
+        names, is_complete = _objects_within(event.content)
+        for owner, hour_s in {(each.owner, each.hour_s) for each in names}:
+            if owner != self._as_owner(holder.kind, holder.id) and owner.tenant == self._tenant:
+                self._records.note_hold(owner, hour_s, holder)
+        if not is_complete and event.id.external_event_def_id.name in self._sent_events:
+            self._records.note_hold(any_owner(self._tenant), time_s, holder)
+
+    def _as_owner(self, kind: str, holder: str) -> Owner:
+        if kind == "run":
+            return Owner(self._tenant, "runs", (holder,))
+        return Owner(self._tenant, "events", tuple(holder.split("/", 1)))
 
     def _paths(self, owner: Owner, most: int | None = None) -> list[str]:
         with suppress(ValueConversionError):  # No object can have this owner.
@@ -160,14 +198,34 @@ class _Collector:
 
     async def sweep(self) -> None:
         """Drops the holds of deleted runs, and examines every object."""
-        async for holds in self._batches(self._records.all_holds()):
-            gone = {root for root in {each.root for each in holds} if root and not await self._has_runs(root)}
-            await _in_threads(partial(self._store.remove, each.path) for each in holds if each.root in gone)
+        self._read_specs.clear()  # A deleted version's number can be given again.
+        await self._read_new_specs()
+        await self._claim.load()
+        await self._claim.examine_store()
+        async for holds in self._batches(self._records.all_holds() if self._claim.is_confirmed else iter(())):
+            await self._drop_ended(holds)
         kept = Counter[str]()
-        for kind in ("runs", "schedules", "events"):
+        for kind in OWNER_KINDS:
             async for paths in self._batches(self._store.paths(f"{segment(self._tenant)}/{kind}")):
                 kept += await self._collect(paths)
+        if kept[_FOREIGN] and not self._claim.is_confirmed:
+            log.warning("%s", self._claim.advice)
         log.info("Objects kept: %s", ", ".join(f"{count} {why}" for why, count in kept.most_common()) or "none")
+
+    async def _drop_ended(self, notes: list[Note]) -> None:
+        """A holder may have sent its objects on, so its end counts only when the feed has caught up with it."""
+        holders = {(each.kind, each.subject) for each in notes if each.is_hold}
+        gone = {each for each in holders if await record_of(self._client, self._as_owner(*each)) is None}
+        ended = [each for each in notes if (each.kind, each.subject) in gone]
+        if ended:
+            await self._read_new_specs()
+        if self._sent_events:
+            await _in_threads(partial(self._records.note_gone, each, object_names.now()) for each in ended)
+        ended += (each for each in notes if each.kind == "gone" and self._is_read(hour_start_s(each.subject)))
+        await _in_threads(partial(self._store.remove, each.path) for each in ended)
+
+    def _is_read(self, hour_s: float) -> bool:
+        return hour_s + _SETTLED_S <= self._read_until_s
 
     async def _batches(self, found: Iterator[T]) -> AsyncIterator[list[T]]:
         """Reads the feed between batches, so that a long sweep causes no gap."""
@@ -181,85 +239,79 @@ class _Collector:
         old, kept = defaultdict[Owner, list[ObjectName]](list), Counter[str]()
         for path in paths:
             name = object_names.parse(path.partition(".")[0])  # A writer that crashed has left a file with a suffix.
-            if name is not None and name.hour_s + HOUR_S + self._min_age_s <= object_names.now():
-                old[name.owner].append(name._replace(path=path))
-            elif name is not None:
+            if name is None:
+                continue
+            if name.hour_s + HOUR_S + self._min_age_s > object_names.now():
                 kept[_YOUNG] += 1
+            elif not self._claim.is_confirmed or name.hour_s + _SETTLED_S < self._founded_s:
+                kept[_FOREIGN] += 1
+            else:
+                old[name.owner].append(name._replace(path=path))
+        offered = {owner: await self._offered_from_s(owner) for owner in old}
+        if any(offered.values()):  # Only now, so that it includes the workflows of the runs that are gone.
+            await self._read_new_specs()
         for owner, names in old.items():
-            if owner.kind != "runs":
-                kept += await self._collect_shared(owner, names)
-            elif await self._has_runs(owner.names[0]) or await self._has_events(owner.names[0]):
+            if owner.kind == "runs" and not offered[owner] and not self._sent_events:
                 kept[_IN_USE] += len(names)
             else:
-                await _in_threads(partial(self._store.remove, each.path) for each in names)
-                self._on_removed(owner, len(names))
+                kept += await self._collect_of(owner, names, offered[owner])
         return kept
 
-    async def _collect_shared(self, owner: Owner, names: list[ObjectName]) -> Counter[str]:
-        complete_s = max(self._subscribed_s, await asyncio.to_thread(self._records.last_gap_s)) + CLOCK_SKEW_S_MAX
-        offered_s = await self._offered_from_s(owner)
+    async def _collect_of(self, owner: Owner, names: list[ObjectName], offered_s: float) -> Counter[str]:
+        is_shared = owner.kind != "runs" or bool(self._sent_events)
+        traced_s = await asyncio.to_thread(self._traced_from_s, owner) if is_shared else 0
         notes = await asyncio.to_thread(self._records.notes, owner)
-        hidden = await asyncio.to_thread(self._records.notes, any_key(self._tenant, owner.names[0]))
-        kept = Counter[str]()
+        if owner.kind == "events":
+            notes_of_name = await asyncio.to_thread(self._records.notes, any_key(self._tenant, owner.names[0]))
+        else:
+            notes_of_name = []
+        unknown = await asyncio.to_thread(self._records.notes, any_owner(self._tenant)) if self._sent_events else []
+        kept, unused = Counter[str](), list[str]()
         for name in names:
-            releases = [each for each in notes if each.released == name.file]
-            released_s = max((each.hour_s + HOUR_S + CLOCK_SKEW_S_MAX for each in releases), default=None)
+            releases = [each for each in notes if each.kind == "free" and each.subject == name.file]
+            released_s = max((each.hour_s for each in releases), default=None)
+            holds = [*_holds_of(name, notes, released_s), *_later_than(name, notes_of_name)]
+            is_held = any(each.is_hold for each in holds)
             # An event that a held run declines returns to its key, so a hold also undoes the release.
-            if name.hour_s >= offered_s or (owner.kind == "events" and _is_held(name, notes, hidden)):
+            if name.hour_s >= offered_s or (is_held and owner.kind != "schedules"):
                 await _in_threads(partial(self._store.remove, each.path) for each in releases)
                 kept[_IN_USE] += 1
-            elif name.hour_s < complete_s:
+            elif name.hour_s < traced_s:
                 log.info("%s is kept, because the change feed does not show all runs that have it", name.path)
                 kept[_UNTRACED] += 1
-            elif released_s is None:
+            elif is_shared and released_s is None:
                 await asyncio.to_thread(self._records.note_release, name, object_names.now())
                 kept[_RELEASED] += 1
-            elif owner.kind == "schedules" and _held_by(notes, released_s):
+            elif is_held:
                 kept[_IN_USE] += 1
-            elif released_s > self._read_until_s:
+            elif _later_than(name, unknown):
+                kept[_HIDDEN] += 1
+            elif holds or (released_s is not None and not self._is_read(released_s)):
                 kept[_RELEASED] += 1
             else:
-                for path in (*(each.path for each in releases), name.path):
-                    await asyncio.to_thread(self._store.remove, path)
-                self._on_removed(owner, 1)
+                await _in_threads(partial(self._store.remove, each.path) for each in releases)
+                unused.append(name.path)
+        await _in_threads(partial(self._store.remove, path) for path in unused)
+        if unused:
+            self.removed += len(unused)
+            log.info("Removed %d of the objects in %s", len(unused), owner.folder)
         return kept
 
-    def _on_removed(self, owner: Owner, count: int) -> None:
-        self.removed += count
-        log.info("Removed %d of the objects in %s", count, owner.folder)
-
-    # The cluster
-
-    async def _has_runs(self, root: str) -> bool:
-        """Whether the root or a descendant exists. A spawned child can outlive its root."""
-        with suppress(NotFound):
-            await self._client.get_wf_run(WfRunId(id=root))
-            return True
-        request = SearchWfRunRequest(id_prefix=root + PARENT_SEPARATOR, limit=1)
-        async for page in pages(self._client, "SearchWfRun", request, WfRunIdList):
-            if page.results:
-                return True
-        return False
-
-    async def _has_events(self, root: str) -> bool:
-        """Whether an event waits for a run with this id to start."""
-        request = ListExternalEventsRequest(wf_run_id=WfRunId(id=root), limit=1)
-        return bool((await self._client.call("ListExternalEvents", request, ExternalEventList)).results)
+    def _traced_from_s(self, owner: Owner) -> float:
+        """Returns the time from which on the holds of the owner's objects are complete."""
+        feed_s = max(self._subscribed_s, self._records.last_s("gap")) + CLOCK_SKEW_S_MAX
+        sends_s = max(feed_s, self._records.last_s("upgrade") + CLOCK_SKEW_S_MAX)
+        if any(since_s < sends_s for since_s in self._sent_events.values()):
+            return sends_s
+        return 0 if owner.kind == "runs" else feed_s
 
     async def _offered_from_s(self, owner: Owner) -> float:
-        """Returns the time from which on the owner's objects can still reach a new run."""
-        try:
-            if owner.kind == "events":
-                id = CorrelatedEventId(
-                    external_event_def_id=ExternalEventDefId(name=owner.names[0]), key=owner.names[1]
-                )
-                await self._client.call("GetCorrelatedEvent", id, CorrelatedEvent)
-                return 0
-            schedule = await self._client.call("GetScheduledWfRun", ScheduledWfRunId(id=owner.names[0]), ScheduledWfRun)
-        except NotFound:
-            return float("inf")
+        """Returns the time from which on the owner still has its objects."""
+        record = await record_of(self._client, owner)
+        if not isinstance(record, ScheduledWfRun):
+            return float("inf") if record is None else 0
         # An update writes all inputs again, so one visible object dates the hidden ones too.
-        hours = [each.hour_s for value in schedule.variables.values() for each in objects_in(value)]
+        hours = [each.hour_s for value in record.variables.values() for each in objects_in(value)]
         return min(hours, default=0) - UPLOADS_S_MAX
 
 
@@ -268,22 +320,42 @@ def _needs_note(change: Change) -> bool:
         return change.kind == "gap"
     if record.HasField("wf_run"):
         return record.wf_run.HasField("scheduled_by")
-    return is_hidden(record.external_event.content) or any(envelopes_in(record.external_event.content))
+    content = (record.correlated_event if change.kind == "correlated_event" else record.external_event).content
+    return is_hidden(content) or any(envelopes_in(content))
+
+
+def _objects_within(value: VariableValue) -> tuple[list[ObjectName], bool]:
+    """Returns the objects of a value and of its sealed parts, and whether it could read all of them.
+
+    An object's content can name further objects, but only those of the same owner, and no later ones.
+    """
+    names, is_complete = objects_in(value), not is_hidden(value)
+    for marking, text in envelopes_in(value):
+        if marking is Marking.SEALED and can_nest(text):
+            try:
+                inner, is_whole = _objects_within(message_of(content_of({marking.key: text}), is_in_struct=False))
+            except (SettingError, ValueAccessError):
+                inner, is_whole = [], False
+            names, is_complete = names + inner, is_complete and is_whole
+    return names, is_complete
 
 
 def _may_hide_objects(event: ExternalEvent) -> bool:
     return is_hidden(event.content) or any(marking is Marking.SEALED for marking, _ in envelopes_in(event.content))
 
 
-def _is_held(name: ObjectName, notes: list[Note], hidden: list[Note]) -> bool:
-    """Whether a run has an event with this object, or a later one whose content is hidden."""
-    is_named = any(each.root is not None and 0 <= each.hour_s - name.hour_s <= UPLOADS_S_MAX for each in notes)
-    return is_named or any(each.hour_s + HOUR_S + CLOCK_SKEW_S_MAX >= name.hour_s for each in hidden)
+def _holds_of(name: ObjectName, notes: list[Note], released_s: float | None) -> list[Note]:
+    """Returns the owner's holds that can concern this object, including those that have ended."""
+    holds = (each for each in notes if each.kind != "free")
+    if name.owner.kind == "schedules":  # A hold has the hour in which the schedule started the run.
+        return [each for each in holds if released_s is None or each.hour_s <= released_s + _SETTLED_S]
+    span_s = UPLOADS_S_MAX if name.owner.kind == "events" else float("inf")
+    return [each for each in holds if 0 <= each.hour_s - name.hour_s <= span_s]
 
 
-def _held_by(notes: list[Note], time_s: float) -> bool:
-    """Whether a run that the schedule has started by that time exists."""
-    return any(each.root is not None and each.hour_s <= time_s for each in notes)
+def _later_than(name: ObjectName, hidden: list[Note]) -> list[Note]:
+    """Returns the holds for events with hidden content that were sent after the object was written."""
+    return [each for each in hidden if each.hour_s + _SETTLED_S >= name.hour_s]
 
 
 async def _in_threads(calls: Iterable[Callable[[], T]]) -> list[T]:

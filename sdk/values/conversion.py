@@ -7,6 +7,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values import transfers
 from konik.sdk.values.codec.compiler import shape_of
+from konik.sdk.values.codec.enclosure import adopted
 from konik.sdk.values.codec.messages import document_of, message_of
 from konik.sdk.values.codec.shape import Dialect, Document
 from konik.sdk.values.codec.tags import Tagged
@@ -24,7 +25,9 @@ def to_value(value: object, declared: Any = object) -> VariableValue:
 
     Raises ValueConversionError for a value that has no VariableValue.
     """
-    return value if isinstance(value, VariableValue) else _encode(value, declared, Dialect.VARIABLE)
+    if isinstance(value, VariableValue):
+        return adopted(value, transfers.task_inputs())
+    return _encode(value, declared, Dialect.VARIABLE)
 
 
 def with_classes(value: object) -> VariableValue:
@@ -68,7 +71,7 @@ def _encode(value: object, declared: Any, dialect: Dialect) -> VariableValue:
     try:
         shape = shape_of(declared, dialect)
         document = shape.write_constant(value) if transfers.is_defining() else shape.write(value)
-        return message_of(document, is_in_struct=dialect is Dialect.STRUCT)
+        return adopted(message_of(document, is_in_struct=dialect is Dialect.STRUCT), transfers.task_inputs())
     except RecursionError:
         raise ValueConversionError("the value contains itself, or is nested too deeply for JSON") from None
     except UnicodeEncodeError:

@@ -14,6 +14,9 @@ from konik.sdk.errors import ValueConversionError
 
 DEFAULT_TENANT: Final = "default"
 HOUR_S: Final = 3_600
+CLOCK_SKEW_S_MAX: Final = 600
+"""Between the cluster, the collector and the writers. It also covers a message between two partitions."""
+OWNER_KINDS: Final = ("runs", "schedules", "events")
 SEGMENT_CHARACTERS_MAX: Final = 200
 """A file name has at most 255 bytes, and the collector's notes add to a segment."""
 
@@ -59,7 +62,7 @@ class Owner(NamedTuple):
 
     tenant: str
     kind: str
-    """`runs`, `schedules` or `events`."""
+    """One of OWNER_KINDS."""
     names: tuple[str, ...]
     """The id of a run or a schedule, or the name and the key of an event."""
 
@@ -81,6 +84,10 @@ class ObjectName(NamedTuple):
     hour_s: float
     """The start of the hour in which it was written."""
     digest: bytes
+
+    def lasts_for(self, owner: Owner) -> bool:
+        """Whether the object stays for as long as the owner has it. A schedule or a key drops its earlier objects."""
+        return self.owner == owner and (owner.kind == "runs" or now() < self.hour_s + HOUR_S)
 
     @property
     def file(self) -> str:

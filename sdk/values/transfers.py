@@ -4,12 +4,15 @@ Only the value shows whether a conversion reaches a `Stored` part. It is therefo
 transfer interrupts it, and is then repeated in a thread. A value without such a part pays for no thread.
 """
 
-from collections.abc import Awaitable, Callable, Generator
+from collections.abc import Awaitable, Callable, Generator, Iterable
 from contextlib import AbstractContextManager, contextmanager
 from contextvars import ContextVar
 from typing import Final, TypeVar
 
 from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.task_requests_pb2 import ScheduledTask
+from konik.api.pb.task_run_pb2 import VarNameAndVal
+from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.object_names import Owner
 
@@ -39,11 +42,31 @@ def _in_definition() -> Owner:
 
 
 _owner: Final = ContextVar[Callable[[], Owner]]("owner", default=_no_owner)
+_task_inputs: Final = ContextVar[Iterable[VarNameAndVal]]("task_inputs", default=())
 
 
 def begin_upload() -> Owner:
     """Returns the owner of a new object. Raises NeedsTransfer, or ValueConversionError if there is none."""
     return _owner.get()()
+
+
+def receiver() -> Owner | None:
+    """Like `begin_upload`, but returns None if the value is not converted for a run, a schedule or an event."""
+    return None if _owner.get() is _no_owner else begin_upload()
+
+
+def task_inputs() -> Iterable[VariableValue]:
+    """The inputs of the task whose values are converted. Its run has their objects already."""
+    return (each.value for each in _task_inputs.get())
+
+
+@contextmanager
+def in_task(scheduled: ScheduledTask) -> Generator[None]:
+    token = _task_inputs.set(scheduled.variables)
+    try:
+        yield
+    finally:
+        _task_inputs.reset(token)
 
 
 def is_defining() -> bool:

@@ -29,7 +29,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
-from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs import ownership, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.tasks import attempts, closures, completion, history, revisions, task_runs
 from konik.statemachine.runs.tasks.task_runs import FINAL, OPEN, Task
@@ -216,6 +216,10 @@ def _copy_result(task: Task, request: ReportTaskRun, status: TaskStatus) -> Task
     if request.HasField("log_output"):
         attempt.log_output.CopyFrom(_storable(context, request.log_output, "log_output"))
     result = request.WhichOneof("result")
+    if result is not None and (
+        problem := ownership.problem_of_report(context, task.task_run, _values(request, result))
+    ):
+        return _unusable(attempt, VAR_SUB_ERROR, problem)
     if result == "exception":
         attempt.exception.CopyFrom(request.exception)
         attempt.exception.content.CopyFrom(_storable(context, request.exception.content, "content"))
@@ -234,6 +238,12 @@ def _copy_result(task: Task, request: ReportTaskRun, status: TaskStatus) -> Task
             if cause.HasField("content"):
                 cause.content.CopyFrom(_storable(context, cause.content, "content"))
     return status
+
+
+def _values(report: ReportTaskRun, result: str) -> list[VariableValue]:
+    if result == "output":
+        return [report.output]
+    return [report.exception.content, *(cause.content for cause in getattr(report, result).causes)]
 
 
 def _storable(context: Context, value: VariableValue, what: str) -> VariableValue:

@@ -14,6 +14,7 @@ from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.registry import SURVEYS, Kind, Method, StoredAnswer
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.requests import Requests
+from konik.statemachine.runs import ownership
 from konik.statemachine.security import access, audit
 from konik.statemachine.security.subject import name_of
 from konik.statemachine.topology import routes, routing
@@ -95,9 +96,11 @@ class CallRunner:
         request = None
         if method.kind is not Kind.INTERNAL:
             request = self.admit(command.method, command.tenant, command.principal, command.request, checks_slot=True)
-        answer = method.run(
-            context, self._read(method, command.request, self._transactions.view) if request is None else request
-        )
+        if request is None:
+            request = self._read(method, command.request, self._transactions.view)
+        if ownership.SIGN in command.request:
+            ownership.require_own_objects(context, request)
+        answer = method.run(context, request)
         return answer if isinstance(answer, StoredAnswer) else answer.SerializeToString(deterministic=True)
 
     def _answer(self, progress: EntryProgress, command: Command, answer: StoredAnswer, earlier: bytes | None) -> bytes:

@@ -15,9 +15,11 @@ from typing import Any, Final
 
 from konik.api.pb import changes_pb2 as pb
 from konik.api.pb.enums_pb2 import RUNNING
+from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.output_topic_pb2 import MetadataOutputTopicRecord
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR
+from konik.statemachine import version
 from konik.statemachine.context import Context, Written
 from konik.statemachine.feed import queues, subscriptions
 from konik.statemachine.feed.queues import Recorded
@@ -142,11 +144,15 @@ def _event(context: Context, table: Table[Any], raw: bytes) -> bytes:
     definition = context.definition(tables.EXTERNAL_EVENT_DEFS, key)
     if definition is None or definition.hides_content:
         event.content.CopyFrom(MASK)
-    if table is tables.EXTERNAL_EVENTS and (id := event.id.wf_run_id).HasField("parent_wf_run_id"):
-        # A sender may split a chosen id such as `order_17`, whose first part a reader would take for the root.
+    if table is tables.EXTERNAL_EVENTS and _may_mislead(context, id := event.id.wf_run_id):
         if (wf_run := context.load(WF_RUNS, tables.wf_run_key(context.tenant, id))) is not None:
             id.CopyFrom(wf_run.id)
     return canonical(event)
+
+
+def _may_mislead(context: Context, id: WfRunId) -> bool:
+    """A sender may split a chosen id such as `order_17`, or not split a child's. A reader would get the wrong root."""
+    return id.HasField("parent_wf_run_id") or ("_" in id.id and version.OWNED_OBJECTS.is_active(context.txn))
 
 
 def _checkpoint(context: Context, table: Table[Any], raw: bytes) -> bytes:

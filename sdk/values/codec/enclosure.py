@@ -11,7 +11,7 @@ SHA-256 of the content. For a sealed value that is an HMAC, which differs for ea
 import base64
 import hashlib
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Final
 
 from google.protobuf.message import DecodeError
@@ -21,6 +21,7 @@ from konik.sdk.errors import SettingError, ValueAccessError, ValueConversionErro
 from konik.sdk.values import object_names, settings, transfers
 from konik.sdk.values.codec.messages import document_of, message_of
 from konik.sdk.values.codec.shape import Document
+from konik.sdk.values.codec.substitution import may_have_envelopes, with_envelopes
 from konik.sdk.values.markers import MARKINGS, Marking
 from konik.sdk.values.narrowing import is_plain_dict
 from konik.sdk.values.sealing import KEY_NAME, Key
@@ -79,6 +80,38 @@ def content_of(envelope: Document, *, with_tags: bool = False) -> Document:
         raise _malformed(marking) from None
 
 
+def adopted(value: VariableValue, received: Iterable[VariableValue] = ()) -> VariableValue:
+    """Copies the objects of other owners, which reach a value as untyped envelopes. Raises ValueAccessError.
+
+    They would be removed with their owner. Those of the values that the new owner has `received` need no copy.
+    """
+    if not may_have_envelopes(value):
+        return value
+    known = b"".join(each.SerializeToString() for each in received)
+    return with_envelopes(value, lambda marking, text: text if text.encode() in known else _adopted(marking, text))
+
+
+def _adopted(marking: Marking, text: str) -> str:
+    envelope = {marking.key: text}
+    if Marking.STORED in marking:
+        name = object_names.parse(text.rpartition(":")[2])
+        if name is None or (owner := transfers.receiver()) is None or name.lasts_for(owner):
+            return text
+        return str(enclose(marking, lambda: content_of(envelope, with_tags=True))[marking.key])
+    try:
+        content = message_of(content_of(envelope, with_tags=True), is_in_struct=False) if can_nest(text) else None
+    except (SettingError, ValueAccessError):  # A process without the key can only pass the value on.
+        return text
+    if content is None or (copy := adopted(content)).SerializeToString() == content.SerializeToString():
+        return text
+    return str(enclose(marking, lambda: document_of(copy, with_tags=True))[marking.key])
+
+
+def can_nest(text: str) -> bool:
+    """Whether the content of the envelope with this text can have envelopes."""
+    return text.split(":")[-2:-1] == ["value"]
+
+
 def _download(path: str, key: Key | None, label: str) -> bytes:
     """Returns the verified content of an object. Raises ValueError for a path that Konik cannot have made."""
     if (name := object_names.parse(path)) is None:
@@ -106,7 +139,7 @@ def _serialized(document: Document) -> tuple[str, bytes]:
         return "bytes", document
     if type(document) is str:
         return "text", document.encode()
-    return "value", message_of(document, is_in_struct=False).SerializeToString(deterministic=True)
+    return "value", adopted(message_of(document, is_in_struct=False)).SerializeToString(deterministic=True)
 
 
 def _parsed(form: str, data: bytes, with_tags: bool) -> Document:

@@ -8,6 +8,8 @@ from typing import Annotated
 
 import pytest
 
+from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.sdk import (
     Event,
     NotFound,
@@ -72,6 +74,10 @@ class World:
         kinds = ("runs", "schedules", "events")
         return sorted(each.read_bytes() for kind in kinds for each in files(self.objects / "default" / kind))
 
+    def delete_all(self, workflow):
+        for run in self.cluster.runs(workflow):
+            self.cluster.engine.call("DeleteWfRun", DeleteWfRunRequest(id=WfRunId(id=run.read().id.id)))
+
     async def lose_changes(self):
         (found,) = await self.client.subscriptions()
         await self.client.subscribe(found.name, found.kinds, max_bytes=1024)
@@ -89,8 +95,11 @@ def nothing() -> None:
 @pytest.fixture
 def world(objects, monkeypatch):
     async def start(*workflows):
-        made = World(objects, monkeypatch, nothing, *workflows)
-        await made.after(DAY)
+        made = World(objects, monkeypatch, nothing, returns, *workflows)
+        made.cluster.start(returns, b"shows that the location is this cluster's")
+        assert await made.after(DAY) != []
+        made.delete_all(returns)
+        assert await made.after(DAY / 4) == []
         return made
 
     return start

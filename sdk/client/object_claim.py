@@ -1,0 +1,123 @@
+"""Decides whether a location's objects belong to the cluster that the collector asks.
+
+Another cluster would call every object unused. Nothing is therefore removed until the cluster has shown that it knows
+one of the objects. The location then names the cluster's subscription, and refuses every other cluster.
+"""
+
+import asyncio
+import re
+from collections.abc import Iterable
+from itertools import groupby, islice
+from typing import Final
+from uuid import uuid4
+
+from google.protobuf.message import Message
+
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.sdk.client.async_client import Client
+from konik.sdk.client.changes import Kind, SubscriptionStatus
+from konik.sdk.client.object_owners import record_of, values_of
+from konik.sdk.client.object_records import Records
+from konik.sdk.client.owners import tenant_of
+from konik.sdk.errors import SettingError
+from konik.sdk.values import object_names
+from konik.sdk.values.object_names import CLOCK_SKEW_S_MAX, HOUR_S, OWNER_KINDS, Owner, segment
+from konik.sdk.values.object_stores import ObjectStore
+
+_FIRST_KINDS: Final[list[Kind]] = ["wf_run", "external_event", "deleted"]
+"""Those of release 0.3.0."""
+_KINDS: Final[list[Kind]] = [*_FIRST_KINDS, "correlated_event"]
+
+_GENERATED_ID: Final = re.compile(r"[0-9a-f]{32}")
+_PATH: Final = re.compile(rb"(?<=:)[-\w=/]+/\d{10}-[0-9a-f]{64}")
+_PAGE: Final = 200
+
+
+class Claim:
+    """A cluster's claim to the objects of one tenant in one location."""
+
+    def __init__(self, client: Client, store: ObjectStore, records: Records) -> None:
+        self.is_confirmed = False
+        self._client, self._tenant, self._store, self._records = client, tenant_of(client), store, records
+        self._name: str | None = None
+
+    async def subscription(self) -> SubscriptionStatus:
+        """Returns the location's subscription, and creates the first one. Raises SettingError for another cluster."""
+        name = self._name or await asyncio.to_thread(self._records.subscription) or await self._subscribe()
+        if (found := await self._status(name)) is None and await self._may_take_over(name):
+            found = await self._status(name := await self._subscribe())
+        if found is None or not set(_FIRST_KINDS) <= set(found.kinds):
+            raise SettingError(
+                f"the objects in {self._store} belong to a cluster with the subscription {name}, and this cluster "
+                "has no such subscription, or has changed its kinds. Check the address and the tenant. If they are "
+                f"right, delete {self._records.own_folder} in that location"
+            )
+        if not set(_KINDS) <= set(found.kinds):
+            await asyncio.to_thread(self._records.note_last, "upgrade", object_names.now())
+            await self._client.subscribe(name, {*found.kinds, *_KINDS}, max_bytes=found.max_bytes)
+        self._name = name
+        return found
+
+    async def _status(self, name: str) -> SubscriptionStatus | None:
+        return next((each for each in await self._client.subscriptions() if each.name == name), None)
+
+    async def _subscribe(self) -> str:
+        await self._client.subscribe(name := f"objects-{uuid4().hex[:12]}", _KINDS)
+        await asyncio.to_thread(self._records.note_subscription, name)
+        return name
+
+    async def _may_take_over(self, name: str) -> bool:
+        """An earlier collector may have asked the wrong cluster."""
+        return not await asyncio.to_thread(self._records.is_confirmed, name) and await self._knows_an_object()
+
+    @property
+    def advice(self) -> str:
+        assert self._name is not None
+        return (
+            f"No object in {self._store} is removed, because this cluster has not shown that it uses any of them. "
+            "Check the address and the tenant. If they are right, wait for a run that has a Stored value, or create "
+            f"the empty object {self._records.confirmation(self._name)}"
+        )
+
+    async def load(self) -> None:
+        assert self._name is not None
+        self.is_confirmed = self.is_confirmed or await asyncio.to_thread(self._records.is_confirmed, self._name)
+
+    async def examine_store(self) -> None:
+        """Confirms the claim if the owner of any object refers to it."""
+        if not self.is_confirmed and await self._knows_an_object():
+            await self._confirm()
+
+    async def examine(self, records: Iterable[Message], deleted: Iterable[WfRun]) -> None:
+        """Confirms the claim if a change of the feed refers to an object."""
+        if not self.is_confirmed and await asyncio.to_thread(self._is_evidence, records, deleted):
+            await self._confirm()
+
+    async def _confirm(self) -> None:
+        assert self._name is not None
+        await asyncio.to_thread(self._store.put, self._records.confirmation(self._name), b"")
+        self.is_confirmed = True
+
+    async def _knows_an_object(self) -> bool:
+        paths = (path for kind in OWNER_KINDS for path in self._store.paths(f"{segment(self._tenant)}/{kind}"))
+        owners = (owner for owner, _ in groupby(each.owner for each in map(object_names.parse, paths) if each))
+        while page := await asyncio.to_thread(lambda: list(islice(owners, _PAGE))):
+            for owner in page:
+                if (record := await record_of(self._client, owner)) is not None:
+                    runs = [record] if isinstance(record, WfRun) else []
+                    values = await values_of(self._client, runs[0].id) if runs else []
+                    if await asyncio.to_thread(self._is_evidence, [record, *values], runs):
+                        return True
+        return False
+
+    def _is_evidence(self, records: Iterable[Message], runs: Iterable[WfRun]) -> bool:
+        """A chosen id is none, because another cluster may have a run with the same."""
+        texts = {text.decode() for each in records for text in _PATH.findall(each.SerializeToString())}
+        names = (each for each in map(object_names.parse, texts) if each and each.owner.tenant == self._tenant)
+        return any(self._store.has(each.path) for each in names) or any(map(self._has_unique_objects, runs))
+
+    def _has_unique_objects(self, run: WfRun) -> bool:
+        if not _GENERATED_ID.fullmatch(run.id.id) or run.id.HasField("parent_wf_run_id"):
+            return False
+        names = map(object_names.parse, self._store.paths(Owner(self._tenant, "runs", (run.id.id,)).folder))
+        return any(each and each.hour_s + HOUR_S + CLOCK_SKEW_S_MAX >= run.start_time.seconds for each in names)

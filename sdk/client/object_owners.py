@@ -1,0 +1,92 @@
+"""Asks the cluster about the owners and holders of objects, for the collector."""
+
+import json
+import re
+from contextlib import suppress
+from typing import Final
+
+from google.protobuf.message import Message
+
+from konik.api.pb.external_event_pb2 import CorrelatedEvent
+from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId, ScheduledWfRunId, TenantId, WfRunId
+from konik.api.pb.queries_pb2 import (
+    ExternalEventList,
+    ListExternalEventsRequest,
+    ListTaskRunsRequest,
+    ListVariablesRequest,
+    SearchWfRunRequest,
+    TaskRunList,
+    VariableList,
+    WfRunIdList,
+)
+from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
+from konik.api.pb.security_pb2 import Tenant
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.sdk.client.async_client import Client
+from konik.sdk.client.deployment.contracts import Contract
+from konik.sdk.client.deployment.specs import nodes_of
+from konik.sdk.client.searches import pages
+from konik.sdk.errors import NotFound, PermissionDenied
+from konik.sdk.ids import PARENT_SEPARATOR
+from konik.sdk.values.object_names import Owner
+
+_OPEN_TYPE: Final = re.compile(r'"(any|unknown|dict|Stored[^"]*)"')
+"""The types that can hold the envelope of an object."""
+
+
+async def record_of(client: Client, owner: Owner) -> Message | None:
+    """Returns the owner's schedule, event or run, or None if it is gone.
+
+    A descendant stands in for a root, which it can outlive, and so does an event that waits for the run to start.
+    """
+    id = owner.names[-1]
+    with suppress(NotFound):
+        if owner.kind == "schedules":
+            return await client.call("GetScheduledWfRun", ScheduledWfRunId(id=id), ScheduledWfRun)
+        if owner.kind == "events":
+            event = CorrelatedEventId(external_event_def_id=ExternalEventDefId(name=owner.names[0]), key=id)
+            return await client.call("GetCorrelatedEvent", event, CorrelatedEvent)
+        return await client.get_wf_run(WfRunId(id=id))
+    if owner.kind != "runs":
+        return None
+    request = SearchWfRunRequest(id_prefix=id + PARENT_SEPARATOR, limit=1)
+    async for page in pages(client, "SearchWfRun", request, WfRunIdList):
+        if page.results:
+            return WfRun(id=page.results[0])
+    events = await client.call(
+        "ListExternalEvents", ListExternalEventsRequest(wf_run_id=WfRunId(id=id), limit=1), ExternalEventList
+    )
+    return next(iter(events.results), None)
+
+
+async def values_of(client: Client, run: WfRunId) -> list[Message]:
+    """Returns the first pages of a run's variables, events and calls, as far as the caller may read them."""
+    found = list[Message]()
+    for method, request, answer in (
+        ("ListVariables", ListVariablesRequest, VariableList),
+        ("ListExternalEvents", ListExternalEventsRequest, ExternalEventList),
+        ("ListTaskRuns", ListTaskRunsRequest, TaskRunList),
+    ):
+        with suppress(NotFound, PermissionDenied):
+            found.append(await client.call(method, request(wf_run_id=run), answer))
+    return found
+
+
+async def founded_s(client: Client, tenant: str) -> float:
+    """Returns when the tenant was created, or 0 if the caller may not read that."""
+    with suppress(PermissionDenied):
+        return (await client.call("GetTenant", TenantId(id=tenant), Tenant)).created_at.seconds
+    return 0
+
+
+def open_events(spec: WfSpec) -> set[str]:
+    """Returns the events with which a workflow can send objects. The compiler refuses only those that declare one."""
+    sent = {node.send_event.external_event_def_id.name for node in nodes_of(spec) if node.HasField("send_event")}
+    types = Contract.of(spec).types if sent else {}
+    return {
+        name
+        for name in sent
+        if (content := types.get(("event", name))) is None
+        or _OPEN_TYPE.search(json.dumps([content.type, content.classes]))
+    }
