@@ -24,6 +24,7 @@ from konik.api.pb.runs_pb2 import ListThreadRunsRequest, ThreadRunList
 from konik.api.pb.streams_pb2 import ReadStreamRequest, StreamPieces
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import RunFailed, ScheduleStatus, WorkflowEvent, from_value
+from konik.sdk.client.failures import message_of
 from konik.sdk.client.inspection import log_lines
 from konik.sdk.client.long_polls import Published
 from konik.sdk.client.migration_reports import MigrationReport
@@ -209,7 +210,7 @@ class Run(Generic[R]):
     def _why_unfinished(self) -> str:
         steps = self._node_runs() if self.is_held else ()
         for step in (each for each in steps if is_held(each)):
-            return f"it is held by hold_failures, until rescue() or fail(): {step.failures[-1].message}"
+            return f"it is held by hold_failures, until rescue() or fail(): {message_of(step.failures[-1])}"
         return "it has not finished, and waits at the last of:"
 
     def _node_runs(self, thread: int | None = None) -> list[NodeRun]:

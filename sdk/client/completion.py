@@ -10,9 +10,11 @@ from konik.api.pb.runs_pb2 import CompleteTaskRequest
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.api.pb.task_run_pb2 import TaskAttempt, TaskRun
 from konik.sdk.client import owners
+from konik.sdk.client.failures import message_of
 from konik.sdk.errors import FailedPrecondition, NotFound, PermissionDenied, ValueConversionError
 from konik.sdk.language import reports
 from konik.sdk.language.completion import CompleteLater, parse_token, traits_of
+from konik.sdk.language.sealed_errors import has_envelope
 from konik.sdk.values import losses
 from konik.sdk.values.codec.messages import document_of
 from konik.sdk.values.conversion import from_value, with_classes
@@ -36,7 +38,8 @@ async def complete(client: "ApiClient", token: str, result: object, task: "Task[
 
 async def _is_repeat(client: "ApiClient", report: ReportTaskRun) -> bool:
     """Whether an earlier call has sent the same content. The cluster cannot tell, because the envelopes differ."""
-    if any(envelopes_in(report.output)) or any(envelopes_in(report.exception.content)):
+    texts = (report.error.attributes, *(each.attributes for each in report.exception.causes))
+    if any(envelopes_in(report.output)) or any(envelopes_in(report.exception.content)) or any(map(has_envelope, texts)):
         with suppress(NotFound, PermissionDenied):
             last = (await client.call("GetTaskRun", report.task_run_id, TaskRun)).attempts[-1]
             if last.is_completed_from_outside:
@@ -46,7 +49,7 @@ async def _is_repeat(client: "ApiClient", report: ReportTaskRun) -> bool:
 
 def _outcome(of: TaskAttempt | ReportTaskRun) -> tuple[object, ...]:
     raised, contents = of.exception, (opened(document_of(each)) for each in (of.output, of.exception.content))
-    return of.status, raised.name, raised.message, raised.attributes, *contents
+    return of.status, raised.name, raised.message, raised.attributes, message_of(of.error), *contents
 
 
 def request(token: str, result: object, task: "Task[Any] | None") -> CompleteTaskRequest:

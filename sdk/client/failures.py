@@ -6,6 +6,7 @@ from contextlib import suppress
 from typing import Any, cast, get_type_hints
 
 from konik.api.pb.node_run_pb2 import Failure as RecordedFailure
+from konik.api.pb.task_run_pb2 import LHTaskError
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.errors import (
     Cause,
@@ -19,6 +20,8 @@ from konik.sdk.errors import (
 )
 from konik.sdk.language.class_paths import class_path
 from konik.sdk.language.primitives import Failure
+from konik.sdk.language.sealed_errors import opened
+from konik.sdk.language.stand_ins import StandIn
 from konik.sdk.values.conversion import from_value
 
 Namespace = Mapping[str, object]
@@ -30,9 +33,14 @@ _OWN: Namespace = {each.__name__: each for each in (Failure, TaskException, Task
 def cause_of(failure: RecordedFailure) -> Cause:
     """Converts a failure. Without Python classes, its name and message stand in for the class and the text."""
     cause = cause_of(failure.cause) if failure.HasField("cause") else None
-    if failure.classes:
-        return Cause(tuple(each.rpartition(".")[2] for each in failure.classes), failure.text, failure.place, cause)
-    return Cause((failure.failure_name,), failure.text or failure.message, failure.place, cause)
+    classes = tuple(each.rpartition(".")[2] for each in failure.classes)
+    text = opened(failure.text if classes else failure.text or failure.message, failure.attributes)
+    return Cause(classes or (failure.failure_name,), text, failure.place, cause)
+
+
+def message_of(failure: RecordedFailure | LHTaskError) -> str:
+    """The message of a failure or of a task's error. A sealed one is opened if this process has the key."""
+    return opened(failure.message, failure.attributes)
 
 
 def run_failed(id: str, run: WfRun, namespace: Namespace | None = None) -> RunFailed:
@@ -43,7 +51,7 @@ def run_failed(id: str, run: WfRun, namespace: Namespace | None = None) -> RunFa
     return RunFailed(
         id,
         run.failure.failure_name,
-        run.failure.message,
+        message_of(run.failure),
         cause=cause_of(run.failure),
         failed_compensations=failed,
         compensations_failed=run.compensations_failed,
@@ -108,6 +116,6 @@ def _class_of(failure: RecordedFailure, namespace: Namespace) -> type[Exception]
 
 def _subclasses(kind: type[Exception]) -> Iterator[type[Exception]]:
     for each in type.__subclasses__(kind):
-        if not issubclass(each, HandlerFailed):
+        if not issubclass(each, HandlerFailed | StandIn):
             yield each
             yield from _subclasses(each)

@@ -8,17 +8,21 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from konik.api.pb import incidents_pb2 as pb
 from konik.api.pb.bulk_job_pb2 import BULK_JOB_RUNNING, BulkJob
+from konik.api.pb.enums_pb2 import TASK_SUCCESS
 from konik.api.pb.ids_pb2 import WfSpecId
+from konik.api.pb.queries_pb2 import ListTaskRunsRequest, TaskRunList
 from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client import jobs, lock_waiters, migrations, repairs
 from konik.sdk.client.deployment.specs import latest_version, version_text, versions
 from konik.sdk.client.machine_version import REPAIRS, require_version
 from konik.sdk.client.searches import every_page, pages
-from konik.sdk.errors import PermissionDenied, Unimplemented, WorkflowError, abridged
+from konik.sdk.errors import NotFound, PermissionDenied, SettingError, Unimplemented, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
+from konik.sdk.language.sealed_errors import HIDDEN_TEXT, opened
 from konik.sdk.logs import logger
 from konik.sdk.transport.interfaces import ApiClient
+from konik.sdk.values.settings import keyring
 
 if TYPE_CHECKING:
     from konik.sdk.language.workflows import WorkflowFunction
@@ -26,6 +30,7 @@ if TYPE_CHECKING:
 log = logger(__name__)
 
 _LOCK_HOLDERS_READ = 10
+_TASKS_READ = 1_000
 
 _STATES: dict[int, Literal["retrying", "stuck", "held"]] = {
     pb.Incident.RETRYING: "retrying",
@@ -108,7 +113,7 @@ async def list_incidents(client: ApiClient, workflow: "WorkflowFunction[..., Any
     request, found, is_incomplete = pb.ListIncidentsRequest(wf_spec_name=name), list[Incident](), False
     with _requiring_incidents():
         async for page in pages(client, "ListIncidents", request, pb.IncidentList):
-            found += map(_incident, page.results)
+            found += [_incident(each, await _latest_error(client, each)) for each in page.results]
             is_incomplete |= page.incomplete
     if name and not found and await latest_version(client, name) is None:
         raise _unknown(name)
@@ -126,14 +131,36 @@ async def _with_blocked_runs(client: ApiClient, incident: Incident, limits: set[
     return replace(incident, blocked_runs=tuple(dict.fromkeys(blocked)))
 
 
-def _incident(found: pb.Incident) -> Incident:
+async def _latest_error(client: ApiClient, incident: pb.Incident) -> str:
+    """Opens a sealed message if this process has the key. Only the task has its envelope."""
+    shown = incident.latest.error
+    with suppress(NotFound, PermissionDenied, SettingError):
+        if not shown.endswith(HIDDEN_TEXT) or keyring().is_empty:
+            return shown
+        request = ListTaskRunsRequest(wf_run_id=incident.latest.wf_run_id, limit=_TASKS_READ)
+        tasks = (await client.call("ListTaskRuns", request, TaskRunList)).results
+        attempts = [
+            each
+            for task in tasks
+            if task.status != TASK_SUCCESS and task.task_def_id.name in incident.step.label.split()
+            for each in task.attempts
+            if each.error.attributes and shown.endswith(each.error.message)
+        ]
+        if attempts:
+            return opened(
+                shown, max(reversed(attempts), key=lambda each: each.end_time.ToNanoseconds()).error.attributes
+            )
+    return shown
+
+
+def _incident(found: pb.Incident, error: str) -> Incident:
     return Incident(
         id=found.id,
         workflow=found.wf_spec_name,
         state=_STATES.get(found.state, "failed"),
         step=found.step.label,
         place=found.step.place,
-        error=found.latest.error,
+        error=error,
         pattern=found.pattern,
         runs=found.wf_runs,
         rescuable=found.rescuable,

@@ -20,7 +20,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent as ThrownEvent
 from konik.sdk.client import masked_values, migrations, owners, repairs
-from konik.sdk.client.failures import Namespace, run_failed
+from konik.sdk.client.failures import Namespace, message_of, run_failed
 from konik.sdk.client.inspection import main_variables, values_of
 from konik.sdk.client.long_polls import (
     Published,
@@ -394,6 +394,6 @@ class Run(Generic[R]):
         message = step.failures[-1].message if step.failures else thread.error_message
         if step.task.HasField("task_run_id"):
             task = await self._client.call("GetTaskRun", step.task.task_run_id, TaskRun)
-            message = (task.attempts[-1].error.message if task.attempts else "") or message
+            message = (message_of(task.attempts[-1].error) if task.attempts else "") or message
         content = from_value(step.failures[-1].content) if step.failures else None
         return RunFailed(self.id, name, message, content=content)

@@ -8,6 +8,7 @@ from hashlib import blake2b
 
 from konik.sdk.compiler.module import Module
 from konik.sdk.values.records import record_of
+from konik.sdk.values.schema import has_sealed_default
 
 
 def factory_digests(module: Module) -> dict[str, str]:
@@ -15,8 +16,10 @@ def factory_digests(module: Module) -> dict[str, str]:
     found = {}
     for kind, id in module.class_ids.items():
         for entry in module.classes.get(id, {}).get("fields", ()):
-            if not entry.keys() & {"default", "factory"} and (factory := record_of(kind).fields[entry["name"]].factory):
-                text = ascii(list(_descriptions(factory)))
+            field = record_of(kind).fields[entry["name"]]
+            # A digest would let a reader test guesses of a sealed default.
+            if field.factory and not entry.keys() & {"default", "factory"} and not has_sealed_default(field):
+                text = ascii(list(_descriptions(field.factory)))
                 found[f"{id}.{entry['name']}"] = blake2b(text.encode(), digest_size=4).hexdigest()
     return found
 

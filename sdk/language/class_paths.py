@@ -6,6 +6,7 @@ from pathlib import PurePath
 from typing import Final
 
 from konik.api.pb.values_pb2 import ClassOrigins
+from konik.sdk.language.stand_ins import StandIn
 
 STANDARD: Final = "std."
 
@@ -80,4 +81,4 @@ def loaded_classes() -> Iterator[type[BaseException]]:
     pending = [BaseException]
     while pending:
         yield (kind := pending.pop())
-        pending += type.__subclasses__(kind)
+        pending += (each for each in type.__subclasses__(kind) if not issubclass(each, StandIn))

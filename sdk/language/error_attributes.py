@@ -3,10 +3,13 @@
 import inspect
 import json
 import math
+from contextlib import suppress
+from functools import lru_cache
 from types import GetSetDescriptorType, MemberDescriptorType
 from typing import Final
 
 from konik.sdk.errors import TaskException
+from konik.sdk.values.codec.secrecy import annotations_of, declares_sealed, evaluated
 
 STRING_CHARACTERS_MAX: Final = 500
 TEXT_BYTES_MAX: Final = 2_000
@@ -25,11 +28,30 @@ _ABSENT: Final = object()
 def attributes_of(error: BaseException) -> str:
     """Returns the public attributes as a JSON object, or "" if there are none."""
     values = public_attributes(error) | _property_owners(type(error))
+    values |= dict.fromkeys(_sealed_among(values, error), _ABSENT)
     entries = [f"{json.dumps(name)}:{_text(value)}" for name, value in values.items()]
     entries.sort(key=lambda each: (len(each), each))
     while sum(len(each) + 1 for each in entries) >= TEXT_BYTES_MAX:
         entries = [_INCOMPLETE, *(each for each in entries[:-1] if each != _INCOMPLETE)]
     return "{" + ",".join(entries) + "}" if entries else ""
+
+
+@lru_cache(maxsize=1_024)
+def sealed_names(kind: type) -> frozenset[str]:
+    """The attributes of an exception class, and the parameters of its constructor, that have a `Sealed` part."""
+    found = {name for name, each in annotations_of(kind).items() if declares_sealed(each)}
+    for base in kind.__mro__:
+        with suppress(NameError):  # Python 3.14 evaluates annotations only now.
+            parameters: dict[str, object] = getattr(vars(base).get("__init__"), "__annotations__", {})
+            found |= {name for name, each in parameters.items() if declares_sealed(evaluated(each, base))}
+    return frozenset(found)
+
+
+def _sealed_among(values: dict[str, object], error: BaseException) -> list[str]:
+    """An attribute cannot be sealed, so it is lost. So is another name for the same string."""
+    marked = sealed_names(type(error))
+    texts = {each for name in marked if type(each := vars(error).get(name)) is str}
+    return [name for name, value in values.items() if name in marked or (type(value) is str and value in texts)]
 
 
 def public_attributes(error: BaseException) -> dict[str, object]:

@@ -4,21 +4,22 @@ import math
 import traceback
 from collections.abc import Iterator
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 from konik.api.pb.enums_pb2 import LHErrorType, TaskStatus
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.api.pb.task_run_pb2 import LHTaskError, LHTaskException, ReportedCause
-from konik.sdk.errors import TaskException, ValueAccessError, ValueConversionError
+from konik.sdk.errors import TaskException, ValueConversionError
 from konik.sdk.language.class_paths import origins_of
 from konik.sdk.language.completion import CompleteLater
-from konik.sdk.language.error_attributes import ALL_LOST, attributes_of
+from konik.sdk.language.error_attributes import ALL_LOST, attributes_of, sealed_names
 from konik.sdk.language.retries import RetryAfter
+from konik.sdk.language.sealed_errors import HIDDEN_TEXT, attributes_with, public_text
 from konik.sdk.transport.sizes import USE_STORED
 from konik.sdk.values import losses
+from konik.sdk.values.codec.secrecy import UNREADABLE, annotations_of
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.envelopes import envelopes_in
-from konik.sdk.values.records import hints_of
 from konik.sdk.values.schema import holds_envelope, is_masked
 from konik.sdk.values.typedefs import masks_whole_value
 
@@ -31,7 +32,6 @@ CAUSES_MAX, CAUSE_BYTES_MAX = 8, 4_000
 _CAUSE_CHARACTERS_MAX = CAUSE_BYTES_MAX - 50
 """Leaves space for the note that says how much is left out."""
 MESSAGE_CHARACTERS_MAX = 8_000
-HIDDEN_TEXT = "*****"
 
 
 class Stage(NamedTuple):
@@ -54,24 +54,25 @@ def success(result: object, declared: Any) -> ReportTaskRun:
 def raised(error: BaseException, *, is_sealed: bool = False) -> ReportTaskRun:
     """Returns the report of a task function that has raised the error. Raises if a business error cannot be sent.
 
-    A technical error of a task with `Sealed` values has only its classes, because its text may quote those values.
-    So have the causes of any of its errors.
+    A technical error of a task with `Sealed` values has its classes and a sealed text, because the text and the
+    attributes may quote those values. So have the causes of any of its errors.
     """
+    is_sealed = is_sealed or has_sealed_part(error)
     if isinstance(error, TaskException):
-        report = _business_exception(error)
-        report.exception.causes.extend(_causes(error, is_sealed or any(envelopes_in(report.exception.content))))
+        report = _business_exception(error, is_sealed)
+        report.exception.causes.extend(_causes(error, is_sealed, is_hidden=any(envelopes_in(report.exception.content))))
         return report
     if isinstance(error, CompleteLater):
         milliseconds = math.ceil(error.timeout.total_seconds() * 1000)
         return ReportTaskRun(status=TaskStatus.TASK_RUNNING, completes_within_ms=milliseconds)
     if isinstance(error, RetryAfter):
-        report = failure(FUNCTION, f"RetryAfter: {error}")
+        report = failure(FUNCTION, f"RetryAfter: {public_text(error) if is_sealed else error}")
         report.retry_after.delay_ms = math.ceil(error.delay.total_seconds() * 1000)
         report.retry_after.closes_limit = "" if error.close is None else error.close.name
         return report
-    if is_sealed and not isinstance(error, ValueAccessError):  # That one names only keys and paths.
+    if is_sealed and public_text(error) == HIDDEN_TEXT:
         report = failure(FUNCTION, f"{type(error).__name__}: {HIDDEN_TEXT}")
-        report.error.text = HIDDEN_TEXT
+        report.error.text, report.error.attributes = HIDDEN_TEXT, attributes_with(_text(error))
     else:
         report = failure(FUNCTION, summary(error))
         report.error.text, report.error.attributes = _text(error), attributes_of(error)
@@ -81,8 +82,21 @@ def raised(error: BaseException, *, is_sealed: bool = False) -> ReportTaskRun:
     return report
 
 
-def _causes(error: BaseException, is_hidden: bool) -> Iterator[ReportedCause]:
+def has_sealed_part(error: BaseException) -> bool:
+    """Whether the class of the error, or of an error that its traceback shows, declares a `Sealed` part."""
+    pending: list[BaseException] = [error]
+    for each in pending:
+        if sealed_names(type(each)):
+            return True
+        members = cast(Any, each).exceptions if isinstance(each, BaseExceptionGroup) else ()
+        linked = (each.__cause__, each.__context__, *members)
+        pending += [one for one in linked if one is not None and not any(one is seen for seen in pending)]
+    return False
+
+
+def _causes(error: BaseException, is_sealed: bool, *, is_hidden: bool = False) -> Iterator[ReportedCause]:
     """A cause with masked or sealed content is hidden with its own causes, because no mask would cover it."""
+    is_hidden, is_any_masked = is_hidden or is_sealed, False
     for _ in range(CAUSES_MAX + 1):  # One more tells the cluster that the chain is cut.
         if error.__cause__ is None:
             return
@@ -92,7 +106,8 @@ def _causes(error: BaseException, is_hidden: bool) -> Iterator[ReportedCause]:
         if isinstance(error, TaskException):
             cause.name = storable(str(error.name), MESSAGE_CHARACTERS_MAX)
             declared = _content_type(error)
-            is_hidden = is_hidden or is_masked(declared) or holds_envelope(declared)
+            is_any_masked = is_any_masked or is_masked(declared)
+            is_hidden = is_hidden or is_any_masked or holds_envelope(declared)
             if not is_hidden:
                 cause.text = storable(str(error.message), _CAUSE_CHARACTERS_MAX)
                 with suppress(ValueConversionError):  # The error itself must still be reported.
@@ -102,6 +117,8 @@ def _causes(error: BaseException, is_hidden: bool) -> Iterator[ReportedCause]:
             cause.text = _text(error, _CAUSE_CHARACTERS_MAX)
         if not is_hidden:
             cause.attributes = attributes_of(error)
+        elif is_sealed and not is_any_masked:
+            cause.attributes = attributes_with(str(error.message) if isinstance(error, TaskException) else _text(error))
         yield cause
 
 
@@ -128,13 +145,15 @@ def _text(error: BaseException, characters_max: int = MESSAGE_CHARACTERS_MAX) ->
 
 
 def _content_type(error: TaskException) -> Any:
-    with suppress(NameError):
-        return hints_of(type(error)).get("content", object)
-    return object
+    return annotations_of(type(error)).get("content", object)
 
 
-def _business_exception(error: TaskException) -> ReportTaskRun:
-    declared = _content_type(error)
+def _business_exception(error: TaskException, is_sealed: bool) -> ReportTaskRun:
+    if (declared := _content_type(error)) is UNREADABLE and is_sealed:
+        raise ValueConversionError(
+            f"the annotation of {type(error).__name__}.content cannot be read, so it may have a Sealed part; import or "
+            "define its names at the top level of the module"
+        )
     content = _require_size(losses.sent(error.content, declared, f"the content of {type(error).__name__}"))
     is_enclosed = error.message is error.content and any(envelopes_in(content))  # A Failure repeats a string.
     exception = LHTaskException(name=error.name, message="" if is_enclosed else error.message, content=content)

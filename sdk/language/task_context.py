@@ -202,7 +202,7 @@ class TaskContext:
         return self._scheduled.is_limited
 
     def log(self, entry: object) -> None:
-        """Adds a line to the log output that is stored with the attempt."""
+        """Adds a line to the log output that is stored with the attempt. A task with `Sealed` values seals it."""
         self._log.append(str(entry))
 
     @property

@@ -23,6 +23,7 @@ from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.containers import AbstractArray, FixedTuple
 from konik.sdk.values.codec.enveloped import Enveloped
 from konik.sdk.values.codec.libraries import Delegated, ModelShape
+from konik.sdk.values.codec.secrecy import declares_sealed
 from konik.sdk.values.codec.shape import Dialect, Shape, TypeJson, type_name, walk
 from konik.sdk.values.codec.tags import split
 from konik.sdk.values.codec.wrappers import Wrapper
@@ -120,6 +121,17 @@ def has_content(value: object, annotation: Any) -> bool:
             except ValueConversionError:
                 return True
     return False
+
+
+def has_sealed_default(field: Field) -> bool:
+    """Whether the field's default, or what its factory makes, has a `Sealed` part. Compiled code would show it."""
+    if (field.factory is None and field.default is MISSING) or not declares_sealed(field.type):
+        return False
+    try:
+        default = field.default if field.factory is None else field.factory()
+    except Exception:  # It may need arguments, or a setting that only workers have.
+        return True
+    return has_content(default, field.type)
 
 
 def holds_stored(annotation: Any) -> bool:

@@ -8,7 +8,9 @@ import base64
 import hmac
 import os
 import re
-from collections.abc import Mapping
+from collections.abc import Generator, Mapping
+from contextlib import contextmanager
+from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final, Self
 
 from konik.sdk.errors import SettingError, ValueAccessError
@@ -25,6 +27,30 @@ _NONCE: Final = bytes(12)
 """A derived key encrypts one value only."""
 
 _FORMAT: Final = f"Write NAME:KEY, where KEY is the output of `openssl rand -base64 {KEY_BYTES}`"
+
+_uses: Final = ContextVar[set[bool] | None]("secret_uses", default=None)
+"""Threads and asyncio tasks copy the variable, so they share the set."""
+
+
+@contextmanager
+def watching_secrets() -> Generator[None]:
+    """Sets the scope of `has_secret`."""
+    token = _uses.set(set())
+    try:
+        yield
+    finally:
+        _uses.reset(token)
+
+
+def note_secret() -> None:
+    """Records that the running code has a sealed value in plain text. Each use of a key does."""
+    if (uses := _uses.get()) is not None:
+        uses.add(True)
+
+
+def has_secret() -> bool:
+    """Whether the code inside `watching_secrets` has had a sealed value in plain text."""
+    return bool(_uses.get())
 
 
 class Key:
@@ -95,10 +121,15 @@ class Keyring:
         return cls(secrets)
 
     @property
+    def is_empty(self) -> bool:
+        return not self._keys
+
+    @property
     def current(self) -> Key:
         """The key for new values. Raises ValueAccessError if there is none."""
         if not self._keys:
             raise ValueAccessError(f"a Sealed value needs a key. Set {KEYS}, or call configure_values(keys=…)")
+        note_secret()
         return next(iter(self._keys.values()))
 
     def named(self, name: str) -> Key:
@@ -108,4 +139,5 @@ class Keyring:
             raise ValueAccessError(
                 f"a value was sealed with the key {name!r}, and this process has {known}. Add that key to {KEYS}"
             )
+        note_secret()
         return self._keys[name]

@@ -17,9 +17,10 @@ from typing import Any, Protocol, TypeVar
 
 from konik.api.pb.enums_pb2 import TaskStatus
 from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
+from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk import tracing
 from konik.sdk.errors import TaskException, ValueAccessError, ValueConversionError, WorkerError
-from konik.sdk.language import reports
+from konik.sdk.language import reports, sealed_errors, stand_ins
 from konik.sdk.language.checkpoints import Checkpoints, converted_in
 from konik.sdk.language.completion import CompleteLater
 from konik.sdk.language.interceptors import Interceptor, enter_task
@@ -30,6 +31,8 @@ from konik.sdk.language.retries import RetryAfter
 from konik.sdk.language.task_context import CANCELLED, TaskBlocks, TaskContext, activate, is_sealed
 from konik.sdk.logs import logger
 from konik.sdk.values import losses
+from konik.sdk.values.codec.secrecy import declares_sealed
+from konik.sdk.values.sealing import has_secret, note_secret, watching_secrets
 
 T = TypeVar("T")
 
@@ -123,29 +126,48 @@ async def run(
     def converted(convert: Callable[[], T]) -> Awaitable[T]:
         return converted_in(scheduled, checkpoints, convert)
 
-    try:
-        with activate(context), running_task(blocks):
-            async with AsyncExitStack() as stack:
-                await enter_task(stack, interceptors, context)
-                stage = INPUT
-                arguments = await converted(partial(task.arguments, scheduled, context))
-                stage = FUNCTION
-                try:
+    async def call() -> ReportTaskRun | BaseException:
+        """Only this frame has the plain values. It returns an error, because a coroutine cannot raise StopIteration."""
+        nonlocal stage
+        try:
+            stage = INPUT
+            arguments = await converted(partial(task.arguments, scheduled, context))
+            stage = FUNCTION
+            try:
+                result = task.invoke(arguments)
+                if task.is_async:
+                    result = await cancellation.guard(result)
+            except CompleteLater as later:  # It is no error, so no interceptor and no span sees it.
+                return reports.raised(later)
+            stage = RESULT
+            report = await converted(partial(_success, task, result))
+            stage = FUNCTION
+            return report
+        except BaseException as error:
+            return stand_ins.stand_in(error) if _is_secret(task, context, error) else error
+
+    with watching_secrets():
+        try:
+            with activate(context), running_task(blocks):
+                async with AsyncExitStack() as stack:
+                    await enter_task(stack, interceptors, context)
                     with tracing.attempt_span(scheduled):
-                        result = task.invoke(arguments)
-                        if task.is_async:
-                            result = await cancellation.guard(result)
-                except CompleteLater as later:  # It is no error, so no interceptor sees it.
-                    outcome = reports.raised(later)
-                else:
-                    stage = RESULT
-                    outcome = await converted(partial(_success, task, result))
-                    stage = FUNCTION
-    except BaseException as error:
-        outcome = await _failure(task, context, stage, error, converted)
-    if context.log_output:
-        outcome.log_output.str = reports.storable(context.log_output, LOG_CHARACTERS_MAX)
+                        if isinstance(outcome := await call(), BaseException):
+                            raise outcome
+        except BaseException as error:
+            outcome = await _failure(task, context, stage, stand_ins.original(error), converted)
+        if text := reports.storable(context.log_output, LOG_CHARACTERS_MAX):
+            outcome.log_output.CopyFrom(
+                sealed_errors.sealed_log(text) if _is_secret(task, context) else VariableValue(str=text)
+            )
     return _with_attempt_id(outcome, scheduled)
+
+
+def _is_secret(task: Runnable, context: TaskContext, error: BaseException | None = None) -> bool:
+    """A task also meets sealed values that its signature lacks: in checkpoints, streams, errors and clients."""
+    if error is not None and reports.has_sealed_part(error):
+        note_secret()  # The log gets its traceback.
+    return has_secret() or is_sealed(context) or any(map(declares_sealed, task.types))
 
 
 def unfinished(attempt: ScheduledTask | ReportTaskRun, why: str) -> ReportTaskRun:
@@ -182,41 +204,47 @@ async def _failure(
     converted: Callable[[Callable[[], ReportTaskRun]], Awaitable[ReportTaskRun]],
 ) -> ReportTaskRun:
     """Returns the report for an attempt that raised `error`, which may be any BaseException."""
+    __tracebackhide__ = True  # Sentry can attach the stack to a log record, and this frame has the real error.
     try:
         if context.is_cancelled and isinstance(error, asyncio.CancelledError | WorkerError):
             log.info("%s (%s) was cancelled by its workflow", task.name, context.idempotency_key)
             return reports.failure(stage, CANCELLED)
+        is_hidden = _is_secret(task, context, error)
         if isinstance(error, RetryAfter) and stage is FUNCTION:
-            log.info("%s (%s) has backed off: %s", task.name, context.idempotency_key, error)
-            return reports.raised(error)
+            text = sealed_errors.public_text(error) if is_hidden else error
+            log.info("%s (%s) has backed off: %s", task.name, context.idempotency_key, text)
+            return reports.raised(error, is_sealed=is_hidden)
         if isinstance(error, TaskException):
             try:
-                return await converted(partial(reports.raised, error, is_sealed=is_sealed(context)))
+                return await converted(partial(reports.raised, error, is_sealed=is_hidden))
             except Exception as unusable:  # The task may have given it any name, message and content.
-                stage, error = RESULT, unusable
+                stage, error, is_hidden = RESULT, unusable, _is_secret(task, context, unusable)
         if isinstance(error, ValueAccessError):  # A later attempt, or another worker, may succeed.
             stage = FUNCTION
-        is_hidden = is_sealed(context)
         if stage is not FUNCTION and isinstance(error, ValueConversionError):
             message = explanation = str(error)
         else:
-            message = reports.summary(error)
-            explanation = "".join(traceback.format_exception(error.with_traceback(_task_traceback(error, stage))))
-            if not is_hidden:
-                context.log(explanation)
+            BaseException.with_traceback(error, _task_traceback(error, stage))
+            message, explanation = reports.summary(error), "".join(traceback.format_exception(error))
+            context.log(explanation)
+        if is_hidden:
+            explanation = "".join(traceback.format_exception(stand_ins.stand_in(error)))
+            explanation += f"The text is sealed. With the key, `konik show {context.wf_run_id}` prints it."
         explanation = reports.storable(explanation, LOG_CHARACTERS_MAX)
         log.warning("%s (%s) failed: %s", task.name, context.idempotency_key, explanation)
         if stage is FUNCTION:
             return reports.raised(error, is_sealed=is_hidden)
-        return reports.failure(stage, _unconvertible(task, stage) if is_hidden else message)
+        return _unconvertible(task, stage, message) if is_hidden else reports.failure(stage, message)
     except BaseException:  # Formatting an exception calls its own methods, which may raise anything.
         return reports.failure(stage, f"{task.name} failed with an exception that cannot be converted to a string")
 
 
-def _unconvertible(task: Runnable, stage: Stage) -> str:
-    """The message for a task with `Sealed` values. A validator's own message may quote them."""
+def _unconvertible(task: Runnable, stage: Stage, message: str) -> ReportTaskRun:
+    """The report for a task with `Sealed` values. A validator's own message may quote them."""
     what = "an input" if stage is INPUT else "the result"
-    return f"{what} of {task.name} does not fit its type. The task has Sealed values, so see the worker's log"
+    report = reports.failure(stage, f"{what} of {task.name} does not fit its type: {sealed_errors.HIDDEN_TEXT}")
+    report.error.attributes = sealed_errors.attributes_with(message)
+    return report
 
 
 def _task_traceback(error: BaseException, stage: Stage) -> TracebackType | None:

@@ -14,8 +14,9 @@ from konik.sdk.cli.run_page.page import Page
 from konik.sdk.cli.run_page.switches import past_switches, pending_switch
 from konik.sdk.cli.run_page.waits import explanation
 from konik.sdk.cli.values import moment, shown, upcoming
-from konik.sdk.client.failures import cause_of
+from konik.sdk.client.failures import cause_of, message_of
 from konik.sdk.ids import wf_run_id_text
+from konik.sdk.language.sealed_errors import opened_log
 from konik.sdk.names import step_label
 
 LOG_LINES_MAX = 100
@@ -86,12 +87,12 @@ def _origin(page: Page) -> list[str]:
     if page.origin_step.node.source:
         lines.append(f"  {page.origin_step.source}")
     if failure is not None and failure.message:
-        lines.append(as_written(failure.message))
+        lines.append(as_written(message_of(failure)))
     if task is not None and task.attempts:
         lines += [f"  {each.var_name} = {shown(each.value)}" for each in task.input_variables]
         last = task.attempts[-1]
         lines.append(f"  {TaskStatus.Name(last.status)} at worker {last.task_worker_id or 'none'}")
-        lines += filter(None, [(last.log_output.str or last.error.message).rstrip()])
+        lines += filter(None, [(opened_log(last.log_output) or message_of(last.error)).rstrip()])
     if step.wait_for_child_wf.HasField("child_wf_run_id"):
         lines.append(f"{_show_child(step)} says more.")
     colour = COLOURS["HELD" if is_held(step) else LHStatus.Name(page.run.status)]

@@ -15,6 +15,7 @@ from konik.sdk.cli.values import duration, moment, shortened, upcoming
 from konik.sdk.client.inspection import attempt_count, dropped_attempts
 from konik.sdk.client.open_forms import FormId
 from konik.sdk.ids import wf_run_id_text
+from konik.sdk.language.sealed_errors import opened
 
 AHEAD_MAX = 10_000
 """The cluster counts no further waiters."""
@@ -123,7 +124,8 @@ def last_error(task: TaskRun, run: WfRun) -> str:
     if failed.status == TASK_TIMEOUT:
         return f"the attempt timed out after {duration(task.timeout_seconds)}"
     error = failed.error
-    text = MASK if run.masked else (error.text if error.classes else error.message).strip().partition("\n")[0]
+    whole = opened(error.text if error.classes else error.message, error.attributes)
+    text = MASK if run.masked else whole.strip().partition("\n")[0]
     return shortened(": ".join(filter(None, (*error.classes[:1], text)))) or "the worker gave no reason"
 
 

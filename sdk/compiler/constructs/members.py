@@ -28,6 +28,7 @@ from konik.sdk.errors import TaskSignatureError, WorkflowError, WorkflowSyntaxEr
 from konik.sdk.language.primitives import Failure
 from konik.sdk.language.source_files import SourceLost
 from konik.sdk.values.records import is_record, record_of
+from konik.sdk.values.schema import has_sealed_default
 
 
 def resolve(to: Translator) -> None:
@@ -160,7 +161,7 @@ def _add_factories(kind: type, to: Translator) -> None:
     """Lets a run fill in a field like `default_factory=uuid4` when an input, an event or a form leaves it out."""
     for entry in to.module.classes[to.module.class_ids[kind]].get("fields", ()):
         factory, uses = record_of(kind).fields[entry["name"]].factory, len(to.members)
-        if factory is None or "default" in entry:
+        if factory is None or "default" in entry or has_sealed_default(record_of(kind).fields[entry["name"]]):
             continue
         try:
             with to.within(thread=None):

@@ -26,6 +26,7 @@ from konik.sdk.values.codec.classes import RecordShape, Slot
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect
 from konik.sdk.values.records import MISSING, Field, is_record, library_of, record_of
+from konik.sdk.values.schema import has_sealed_default
 
 _GUARDS = {
     Operation.TEXT: ("__repr__", "__str__"),
@@ -277,6 +278,8 @@ def _add_resets(kind: Any, to: Translator) -> Iterator[Difference]:
 
 def add_default(kind: type, field: Field, entry: dict[str, Any], key: str, to: Translator) -> bool:
     """Names a function that gives the field's default in its entry. False if programs cannot compute that."""
+    if has_sealed_default(field):
+        return False
     code = _step_free(lambda: [default_of(kind, field, to.context.calls[0].tree, to)], to)
     if code is not None:
         entry[key] = _add_function(f"{kind.__name__}.{field.name}", [], code[0], to)

@@ -100,7 +100,11 @@ def check_envelopes(kind: type, given: Mapping[str, Operand], node: ast.AST, to:
     for name, field in record_of(kind).fields.items():
         if name in given and (problem := mismatch(type_of(given[name]), field.type)) is not None:
             raise to.refuse(node, f"{kind.__name__}.{name} {problem}")
-        if name not in given and field.default is not MISSING and schema.has_content(field.default, field.type):
+        if name in given:
+            continue
+        if schema.has_sealed_default(field) or (
+            field.default is not MISSING and schema.has_content(field.default, field.type)
+        ):
             raise to.refuse(node, f"{kind.__name__}.{name} is Stored or Sealed, and its default is plain. Pass a value")
 
 

@@ -11,8 +11,9 @@ from functools import cached_property
 from typing import Any, NamedTuple, Union
 
 from konik.sdk.errors import ValueConversionError
-from konik.sdk.values.annotations import may_be_none
+from konik.sdk.values.annotations import bare, may_be_none
 from konik.sdk.values.codec.scalars import Integer, Plain
+from konik.sdk.values.codec.secrecy import declares_sealed
 from konik.sdk.values.codec.shape import (
     IS_PROBING,
     Compiler,
@@ -25,8 +26,9 @@ from konik.sdk.values.codec.shape import (
     walk,
 )
 from konik.sdk.values.codec.tags import Tagged
+from konik.sdk.values.markers import Marking, marking_of
 from konik.sdk.values.narrowing import is_plain_dict, is_plain_list
-from konik.sdk.values.records import MISSING, STRUCTS, Field, field_types, library_of, record_of
+from konik.sdk.values.records import MISSING, STRUCTS, Field, field_types, is_record, library_of, record_of
 
 CLASS_KEY = "$class"
 """Names the class of an instance of a subclass, where the annotation names only its base class."""
@@ -101,6 +103,13 @@ class RecordShape(Shape):
                 warnings.warn(f"{subclass.name} may not arrive as it is sent: {subclass.first_problem}", stacklevel=1)
             return {CLASS_KEY: kind.__qualname__, **document}
         return document
+
+    def is_sealed_by(self, other: Shape) -> bool:
+        if not isinstance(other, RecordShape):
+            return False
+        own, others = field_types(self.annotation), field_types(other.annotation)
+        sealing = (slot.field.name for slot in self.slots.values() if slot.shape.holds_sealed)
+        return all(_seals_alike(own[name], others.get(name), self.compile) for name in sealing)
 
     def fits(self, value: Any) -> bool:
         """Only the fields of a generic class can tell two of its shapes apart."""
@@ -278,6 +287,21 @@ class RecordShape(Shape):
     @property
     def name(self) -> str:
         return type_name(self.annotation)
+
+
+def _seals_alike(declared: Any, other: Any, compile: Compiler) -> bool:
+    """Whether a field of another class has the declared type, a narrower one, or is sealed as a whole."""
+    if declared == other or Marking.SEALED in marking_of(other):
+        return True
+    if Marking.SEALED in marking_of(declared) or not compile(other, Dialect.JSON).holds_sealed:
+        return False
+    kind, narrower = bare(declared), bare(other)
+    if is_record(kind) and is_record(narrower) and kind in narrower.__mro__:
+        return kind is narrower or compile(kind, Dialect.JSON).is_sealed_by(compile(narrower, Dialect.JSON))
+    arguments = typing.get_args(kind), typing.get_args(narrower)
+    return len(arguments[0]) == len(arguments[1]) > 0 and all(
+        not declares_sealed(one) or _seals_alike(one, two, compile) for one, two in zip(*arguments, strict=True)
+    )
 
 
 def _assign(record: object, name: str, value: object) -> None:

@@ -14,7 +14,7 @@ from konik.sdk.values.codec.enveloped import Enveloped
 from konik.sdk.values.codec.scalars import SCALARS
 from konik.sdk.values.codec.shape import Dialect, Shape
 from konik.sdk.values.codec.unions import Alternatives
-from konik.sdk.values.codec.wrappers import Alias, Converted, Remarked, Unsupported, subclass_shape
+from konik.sdk.values.codec.wrappers import Alias, Foreign, Remarked, Unsupported, subclass_shape
 from konik.sdk.values.markers import marking_in
 from konik.sdk.values.narrowing import class_of, is_subclass
 from konik.sdk.values.records import STRUCTS, library_of
@@ -110,13 +110,15 @@ def _class(annotation: Any, kind: type, dialect: Dialect) -> Shape | None:
     if built_in is not None or converter is None:
         return built_in
     carrier = shape_of(converter.carrier, dialect)
-    return Converted(kind, carrier, converter.write, converter.read, is_selective=True)
+    return Foreign(annotation, carrier, converter.write, converter.read, "the converter")
 
 
 def _built_in(annotation: Any, kind: type, dialect: Dialect) -> Shape | None:
     if kind in SCALARS:
         return SCALARS[kind](kind, dialect, shape_of)
-    special = libraries.secret_shape(annotation, dialect, shape_of) or libraries.library_shape(kind, dialect, shape_of)
+    special = libraries.secret_shape(annotation, dialect, shape_of) or libraries.library_shape(
+        annotation, dialect, shape_of
+    )
     if special is not None:
         return special
     if is_subclass(kind, enum.Enum):

@@ -2,7 +2,7 @@
 
 import json
 import typing
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import cached_property
 from types import NoneType
@@ -11,6 +11,7 @@ from typing import Any
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.annotations import substituted, type_bindings
 from konik.sdk.values.codec.scalars import escaped
+from konik.sdk.values.codec.secrecy import declares_sealed, evaluated
 from konik.sdk.values.codec.shape import (
     Compiler,
     Describer,
@@ -251,6 +252,15 @@ def _is_json_text(document: Document) -> bool:
     return True
 
 
+def _typed_dicts(annotation: Any) -> Iterator[tuple[Any, dict[Any, Any]]]:
+    """A TypedDict and its ancestors, each with the values of its type variables. Their MRO has only `dict`."""
+    kind = typing.get_origin(annotation) or annotation
+    yield kind, (bindings := type_bindings(annotation, kind))
+    for base in vars(kind).get("__orig_bases__", ()):
+        if hasattr(typing.get_origin(base) or base, "__required_keys__"):
+            yield from _typed_dicts(substituted(base, bindings))
+
+
 class TypedDictionary(Shape):
     """A TypedDict. Keys that it does not declare are kept, as in any dict."""
 
@@ -259,7 +269,15 @@ class TypedDictionary(Shape):
     def __init__(self, annotation: Any, dialect: Dialect, compile: Compiler) -> None:
         super().__init__(dict, dialect, compile)
         self.annotation = annotation
-        self._other = compile(Any, dialect.inner)
+
+    @cached_property
+    def _other(self) -> Shape:
+        """The shape under an undeclared key. `extra_items` counts only if it has a `Sealed` part."""
+        for kind, bindings in _typed_dicts(self.annotation):
+            extra = substituted(evaluated(getattr(kind, "__extra_items__", Any), kind), bindings)
+            if declares_sealed(extra):
+                return self.compile(extra, self.dialect.inner)
+        return self.compile(Any, self.dialect.inner)
 
     @cached_property
     def _hints(self) -> dict[str, Any]:
@@ -268,7 +286,12 @@ class TypedDictionary(Shape):
     @cached_property
     def fields(self) -> dict[str, Shape]:
         bindings = type_bindings(self.annotation, typing.get_origin(self.annotation) or self.annotation)
-        return {key: self.compile(substituted(hint, bindings), self.dialect.inner) for key, hint in self._hints.items()}
+        hints = {key: substituted(hint, bindings) for key, hint in self._hints.items()}
+        # An inherited type variable is `Any` in the data of earlier releases, so only a `Sealed` one is replaced.
+        for kind, inherited in _typed_dicts(self.annotation):
+            given = {key: substituted(self._hints[key], inherited) for key in kind.__annotations__}
+            hints |= {key: hint for key, hint in given.items() if declares_sealed(hint)}
+        return {key: self.compile(hint, self.dialect.inner) for key, hint in hints.items()}
 
     @cached_property
     def required(self) -> list[str]:
@@ -298,7 +321,7 @@ class TypedDictionary(Shape):
         return ["typeddict", {key: describer(shape) for key, shape in self.fields.items()}, self.required]
 
     def parts(self) -> Iterable[Shape]:
-        return self.fields.values()
+        return [*self.fields.values(), *([self._other] if type(self._other) is not Untyped else [])]
 
     @property
     def name(self) -> str:

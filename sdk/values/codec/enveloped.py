@@ -6,6 +6,7 @@ from typing import Any, TypedDict
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.codec.enclosure import content_of, enclose, marking_of_envelope
 from konik.sdk.values.codec.messages import document_of, message_of
+from konik.sdk.values.codec.secrecy import IS_ENCRYPTED
 from konik.sdk.values.codec.shape import IS_PROBING, Describer, Dialect, Document, Shape, TypeJson, opaque
 from konik.sdk.values.codec.tags import untagged
 from konik.sdk.values.codec.wrappers import Converted, unwrapped
@@ -29,15 +30,20 @@ class Enveloped(Converted):
         # A StructDef has maps, but no JSON objects.
         carrier = content.compile(dict[str, str] if dialect is Dialect.STRUCT else _CARRIERS[marking], dialect)
         self.marking, self.content = marking, _without_none(content)
+        self.is_sealed = Marking.SEALED in marking
         super().__init__(self.content.kind, carrier, self.dump, self._open, is_selective=True)
 
     def write(self, value: object) -> Document:
         return None if value is None else self.dump(value)
 
     def dump(self, value: Any) -> Document:
-        if IS_PROBING.get():
-            return self.content.write(value)
-        return enclose(self.marking, lambda: self._checked(self.content.write(value)))
+        token = IS_ENCRYPTED.set(self.is_sealed or IS_ENCRYPTED.get())
+        try:
+            if IS_PROBING.get():
+                return self.content.write(value)
+            return enclose(self.marking, lambda: self._checked(self.content.write(value)))
+        finally:
+            IS_ENCRYPTED.reset(token)
 
     def _checked(self, document: Document) -> Document:
         """Reads the content as its receiver will, because the cluster cannot check its type."""

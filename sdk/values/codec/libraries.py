@@ -9,16 +9,26 @@ import sys
 import typing
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
+from copy import copy as copy_of
 from datetime import date, datetime
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Annotated, Any
 
 from konik.sdk.errors import ValueConversionError
+from konik.sdk.values.annotations import substituted
 from konik.sdk.values.codec import fields_set
 from konik.sdk.values.codec.classes import RecordShape
+from konik.sdk.values.codec.secrecy import (
+    IS_ENCRYPTED,
+    annotations_of,
+    declares_sealed,
+    require_unsealed,
+    result_of,
+    sealed_class_in,
+)
 from konik.sdk.values.codec.shape import Compiler, Describer, Dialect, Document, Shape, TypeJson, opaque, walk
 from konik.sdk.values.codec.tags import untagged
-from konik.sdk.values.codec.wrappers import Converted, Unsupported
+from konik.sdk.values.codec.wrappers import Converted, Foreign, Unsupported
 from konik.sdk.values.narrowing import is_plain_dict, is_plain_list
 from konik.sdk.values.records import Field, record_of
 
@@ -42,13 +52,14 @@ _VALIDATING_METADATA = frozenset(
 _FORMAT_SETTINGS = {"ser_json_bytes": "bytes", "ser_json_timedelta": "timedelta", "ser_json_temporal": "date"}
 
 
-def library_shape(kind: Any, dialect: Dialect, compile: Compiler) -> Shape | None:
+def library_shape(annotation: Any, dialect: Dialect, compile: Compiler) -> Shape | None:
     """The shape of a class that pydantic or msgspec treats specially. None for any other class."""
+    kind = typing.get_origin(annotation) or annotation
     pydantic, msgspec = sys.modules.get("pydantic"), sys.modules.get("msgspec")
     if msgspec is not None and issubclass(kind, msgspec.Struct) and _needs_msgspec(kind):
         carrier = compile(list if kind.__struct_config__.array_like else dict, dialect)
         return LibraryWritten(
-            kind, carrier, msgspec.to_builtins, lambda data: msgspec_convert(data, kind), is_selective=True
+            annotation, carrier, msgspec.to_builtins, partial(msgspec_convert, annotation=kind), "the encoder"
         )
     if pydantic is None or not hasattr(kind, "__get_pydantic_core_schema__"):
         return None
@@ -58,11 +69,13 @@ def library_shape(kind: Any, dialect: Dialect, compile: Compiler) -> Shape | Non
         if issubclass(kind, secret):
             return Converted(kind, compile(carried, dialect), secret.get_secret_value, kind, is_masked=True)
     if not issubclass(kind, pydantic.BaseModel) or kind is pydantic.BaseModel:
-        return Unsupported(kind, dialect, compile) if dialect is Dialect.PYDANTIC else None
-    if kind.__pydantic_decorators__.model_serializers:
-        return LibraryWritten(
-            kind, compile(Any, dialect), _dump_model, lambda data: _validate(kind, data), is_selective=True
+        return (
+            Unsupported(annotation if declares_sealed(annotation) else kind, dialect, compile)
+            if dialect is Dialect.PYDANTIC
+            else None
         )
+    if kind.__pydantic_decorators__.model_serializers:
+        return LibraryWritten(kind, compile(Any, dialect), _dump_model, partial(_validate, kind), "the serializer")
     return (RootModelShape if issubclass(kind, pydantic.RootModel) else ModelShape)(kind, dialect, compile)
 
 
@@ -104,7 +117,8 @@ def _needs_msgspec(kind: Any) -> bool:
 
 
 def _dump_model(model: Any, **options: Any) -> Any:
-    return model.model_dump(mode="json", by_alias=True, round_trip=True, **options)
+    """pydantic's warning about a value of another type would quote it."""
+    return model.model_dump(mode="json", by_alias=True, round_trip=True, warnings=not IS_ENCRYPTED.get(), **options)
 
 
 def _validate(model: Any, data: object, *, strict: bool | None = None) -> Any:
@@ -119,7 +133,7 @@ def _validate(model: Any, data: object, *, strict: bool | None = None) -> Any:
     return made
 
 
-class LibraryWritten(Converted):
+class LibraryWritten(Foreign):
     """A record that only its library can write. The library would ignore `Stored` and `Sealed` on its fields."""
 
     @cached_property
@@ -127,18 +141,14 @@ class LibraryWritten(Converted):
         fields = record_of(self.kind).fields.values()
         return next((each.name for each in fields if self.compile(each.type, Dialect.JSON).holds_envelope), None)
 
-    @property
-    def is_sendable(self) -> bool:  # type: ignore[override]
-        return self._marked_field is None
-
     def dump(self, value: Any) -> Document:
-        if (problem := self.problem()) is not None:
-            raise ValueConversionError(problem)
+        if self._marked_field is not None:
+            raise ValueConversionError(self.problem())
         return super().dump(value)
 
     def problem(self) -> str | None:
         if self._marked_field is None:
-            return None
+            return super().problem()
         return (
             f"{self.name} is serialized by its library, which would send its Stored or Sealed field "
             f"{self._marked_field} as plain data; mark the whole {self.name} instead"
@@ -189,9 +199,13 @@ class ModelShape(RecordShape):
     def _field_shape(self, field: Field, annotation: Any) -> Shape:
         declared = super()._field_shape(field, annotation)
         inside = list(walk(declared, _parts_outside_models))
-        if any(shape.is_envelope for shape in inside):  # pydantic would write the content.
+        if any(shape.is_envelope for shape in inside) or declares_sealed(
+            annotation
+        ):  # pydantic would write the content.
             return declared
         if self._has_serializer(field, inside):
+            if any(declares_sealed(result_of(each.info, each.func, self.kind)) for each in self._serializers(field)):
+                return declared
             return Delegated(f"{self.name}.{field.name}", declared, None)
         foreign = next((shape for shape in inside if isinstance(shape, Unsupported)), None)
         if foreign is None:
@@ -203,11 +217,14 @@ class ModelShape(RecordShape):
             return Delegated(declared.name, declared, None)
         return Delegated(declared.name, declared, foreign.problem(), is_sendable=foreign is not declared)
 
+    def _serializers(self, field: Field) -> list[Any]:
+        serializers = self.kind.__pydantic_decorators__.field_serializers.values()
+        return [each for each in serializers if {field.name, "*"} & set(each.info.fields)]
+
     def _has_serializer(self, field: Field, inside: list[Shape]) -> bool:
         if self.kind.model_fields[field.name].exclude or any(isinstance(each, Converted) for each in inside):
             return False
-        serializers = self.kind.__pydantic_decorators__.field_serializers.values()
-        if any({field.name, "*"} & set(serializer.info.fields) for serializer in serializers):
+        if self._serializers(field):
             return True
         settings, forms = (
             self.kind.model_config,
@@ -222,20 +239,68 @@ class ModelShape(RecordShape):
     def _delegated(self) -> set[str]:
         return {slot.field.name for slot in self.slots.values() if isinstance(slot.shape, Delegated)}
 
+    @cached_property
+    def _extra(self) -> Shape:
+        """The shape of the extra fields together. Their annotation counts only if it has a `Sealed` part."""
+        declared = annotations_of(self.kind).get("__pydantic_extra__") if self.keeps_extra else None
+        if arguments := self.kind.__pydantic_generic_metadata__["args"]:
+            parameters = self.kind.__pydantic_generic_metadata__["origin"].__pydantic_generic_metadata__["parameters"]
+            declared = substituted(declared, dict(zip(parameters, arguments, strict=False)))
+        return self.compile(declared if declares_sealed(declared) else dict, Dialect.PYDANTIC)
+
+    def parts(self) -> Iterable[Shape]:
+        is_declared = self._extra is not self.compile(dict, Dialect.PYDANTIC)
+        return [*super().parts(), *([self._extra] if is_declared else [])]
+
     def _dump_fields(self, value: Any) -> Document:
         untyped = self.compile(Any, Dialect.PYDANTIC)
-        names = self._delegated | self._computed.keys()
-        own: dict[str, Any] = {}
-        if names:
-            own = value.model_dump(mode="json", by_alias=True, include=set(self._computed))
-            own |= _dump_model(value, include=self._delegated)
+        own = self._serialized(value) if self._delegated or self._computed else {}
         document: dict[str, Document] = {}
         for key, (field, shape) in self.slots.items():
             if field.name in value.__dict__:
                 is_own = field.name in self._delegated and key in own
                 document[key] = untyped.write(own[key]) if is_own else shape.write(value.__dict__[field.name])
-        document |= untyped.write(value.model_extra or {})
+        if extra := value.model_extra:
+            # Input under a second name of a field becomes an extra field.
+            document |= self._extra.write({key: item for key, item in extra.items() if key not in self._sealed_keys})
         return document | {key: untyped.write(own[key]) for key in self._computed.values() if key in own}
+
+    @cached_property
+    def _sealed_keys(self) -> set[str | int]:
+        sealed = (field for field, _ in self.slots.values() if declares_sealed(field.type))
+        return {
+            key for each in sealed for key in (each.name, each.written, *(path[0] for path in self._paths[each.name]))
+        }
+
+    def _serialized(self, model: Any) -> dict[str, Any]:
+        """The delegated and the computed fields, as pydantic writes them. Their code can read the whole model."""
+        for name in self._delegated:
+            require_unsealed(model.__dict__.get(name), f"pydantic's serializer of {self.name}.{name}")
+        if IS_ENCRYPTED.get() or not (self.holds_sealed or sealed_class_in(model)):
+            computed: dict[str, Any] = model.model_dump(
+                mode="json", by_alias=True, include=set(self._computed), warnings=not IS_ENCRYPTED.get()
+            )
+            return computed | _dump_model(model, include=self._delegated)  # type: ignore[no-any-return]
+        if not self._delegated:  # The receiver computes the computed fields again.
+            return {}
+        try:
+            return _dump_model(self._without_sealed(model), include=self._delegated)  # type: ignore[no-any-return]
+        except ValueError as error:  # pydantic wraps what a serializer raises.
+            raise ValueConversionError(
+                f"a serializer of {self.name} has failed. It cannot read a Sealed part or a private attribute, "
+                f"because its result is sent as plain data: {error}"
+            ) from None
+
+    def _without_sealed(self, model: Any) -> Any:
+        """A copy without the fields that have a `Sealed` part, and without what may be derived from them."""
+        copy = copy_of(model)
+        for name, item in model.__dict__.items():
+            if name not in self.kind.model_fields or name in self._sealed_keys or sealed_class_in(item):
+                del copy.__dict__[name]
+        if copy.model_extra and (self._extra.holds_sealed or sealed_class_in(copy.model_extra)):
+            copy.model_extra.clear()
+        object.__setattr__(copy, "__pydantic_private__", {})
+        return copy
 
     def distance(self, document: Mapping[str, Document]) -> tuple[int, int]:
         unknown, missing = super().distance(document)
@@ -267,7 +332,10 @@ class ModelShape(RecordShape):
         others = {
             key: item for key, item in document.items() if key in unknown and (not is_closed or key in self._aliases)
         }
-        data = self.compile(dict, Dialect.PYDANTIC).read(others, exact=False)
+        try:
+            data = self._extra.read(others, exact=False)
+        except ValueConversionError:  # An earlier release has not sealed them.
+            data = self.compile(dict, Dialect.PYDANTIC).read(others, exact=False)
         for name, value in values.items():
             _put(data, self._paths[name][0], value)
         return _validate(self.kind, data, strict=False if self._delegated else None)
@@ -328,6 +396,8 @@ class RootModelShape(ModelShape):
         return {}
 
     def _dump_fields(self, value: Any) -> Document:
+        if self._delegated:
+            require_unsealed(value.root, f"pydantic's serializer of {self.name}")
         return self.root.write(_dump_model(value) if self._delegated else value.root)
 
     def read(self, document: Document, exact: bool) -> Any:

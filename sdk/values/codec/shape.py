@@ -9,6 +9,7 @@ from functools import cached_property
 from typing import Any, Protocol, TypeAlias
 
 from konik.sdk.errors import ValueConversionError
+from konik.sdk.values.codec.secrecy import IS_ENCRYPTED
 from konik.sdk.values.codec.tags import Tagged, split
 
 Document: TypeAlias = Any
@@ -66,6 +67,8 @@ class Shape(ABC):
     is_masked = False
     is_envelope = False
     """Whether its values are `Stored` or `Sealed`."""
+    is_sealed = False
+    """Whether its values are `Sealed`, or have such a part that none of its `parts` stands for."""
     is_sendable = True
     """False if `problem` concerns every value."""
     is_decoded = True
@@ -90,12 +93,25 @@ class Shape(ABC):
     def write_undeclared(self, value: object) -> Document:
         """Writes a value by its own class, unless that would send a `Stored` or `Sealed` part as plain data."""
         own = self.compile(type(value), self.dialect)
-        if self.holds_envelope and value is not None and not own.holds_envelope:
+        if value is not None and not self._is_kept_by(own):
             raise ValueConversionError(
                 f"{self.name} has a Stored or Sealed part, which this {own.name} would send as plain data. "
                 "Pass a value of the declared type"
             )
         return own.dump(value)
+
+    def _is_kept_by(self, own: "Shape") -> bool:
+        if self.holds_envelope and not own.holds_envelope:
+            return False
+        return not self.holds_sealed or IS_ENCRYPTED.get() or self.is_sealed_by(own)
+
+    def is_sealed_by(self, other: "Shape") -> bool:
+        """Whether the shape of another class seals each part that this one seals."""
+        return self in (other, getattr(other, "carrier", None))
+
+    @cached_property
+    def holds_sealed(self) -> bool:
+        return any(shape.is_sealed for shape in walk(self, _readable_parts))
 
     @cached_property
     def holds_envelope(self) -> bool:

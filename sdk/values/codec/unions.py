@@ -54,13 +54,16 @@ class Alternatives(Shape):
             nearest = next((base for base in type(value).__mro__ if base in classes), None)
             found = [member for member, kind in zip(found, classes, strict=True) if kind is nearest]
         if len(found) > 1:
-            found = [member for member in found if member.fits(value)]
+            found = _fitting(found, value)
         if not found:
             return super().write(value)
         document = found[0].write(value)
         if found[0] is not self._not_none[0] and (self._is_shadowed(found[0]) or self._is_taken(found[0], document)):
             return Tagged(document, "member", self._labels[found[0]])
         return document
+
+    def is_sealed_by(self, other: Shape) -> bool:
+        return any(each.holds_sealed and each.is_sealed_by(other) for each in map(unwrapped, self._not_none))
 
     @cached_property
     def _labels(self) -> dict[Shape, list[Any]]:
@@ -136,6 +139,22 @@ class Alternatives(Shape):
     @property
     def name(self) -> str:
         return " | ".join(member.name for member in self._declared).replace("NoneType", "None")
+
+
+def _fitting(members: list[Shape], value: object) -> list[Shape]:
+    """The members that can write a value. If its sender may have meant one with a `Sealed` part, that comes first."""
+    found = [member for member in members if member.fits(value)]
+    if not any(member.holds_sealed for member in members):
+        return found
+    sealing = [member for member in found if _seals(member, value)]
+    if not sealing and found and any(isinstance(each, Untyped) for each in walk(found[0])):  # That fits anything.
+        sealing = [member for member in members if member.holds_sealed]
+    return sealing or found
+
+
+def _seals(member: Shape, value: object) -> bool:
+    shape = unwrapped(member)
+    return shape.holds_sealed and (not shape.is_envelope or all(content.fits(value) for content in shape.parts()))
 
 
 def _rank(member: Shape, document: Document) -> tuple[int, int]:

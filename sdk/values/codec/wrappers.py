@@ -11,8 +11,9 @@ from typing import Any
 from uuid import UUID
 
 from konik.sdk.errors import ValueConversionError
-from konik.sdk.values.annotations import resolved
+from konik.sdk.values.annotations import resolved, substituted, type_bindings
 from konik.sdk.values.codec.containers import instead_of, no_wire_format
+from konik.sdk.values.codec.secrecy import IS_ENCRYPTED, declares_sealed, exposure, require_unsealed
 from konik.sdk.values.codec.shape import Compiler, Describer, Dialect, Document, Shape, TypeJson, opaque, type_name
 from konik.sdk.values.codec.tags import Tagged, untagged
 from konik.sdk.values.narrowing import is_subclass
@@ -109,6 +110,9 @@ class Converted(Shape):
     def dump(self, value: Any) -> Document:
         return self.carrier.write(self._to_carrier(value))
 
+    def is_sealed_by(self, other: Shape) -> bool:
+        return self.carrier.is_sealed_by(other)
+
     def fits(self, value: Any) -> bool:
         return super().fits(value) and (self.is_selective or self.carrier.fits(self._to_carrier(value)))
 
@@ -130,6 +134,42 @@ class Converted(Shape):
         return (self.carrier,)
 
 
+class Foreign(Converted):
+    """A class that a library or a converter serializes. That code ignores markers, so a `Sealed` part is refused."""
+
+    def __init__(
+        self,
+        annotation: Any,
+        carrier: Shape,
+        to_carrier: Callable[[Any], Any],
+        from_carrier: Callable[[Any], Any],
+        writer: str,
+    ) -> None:
+        kind = typing.get_origin(annotation) or annotation
+        super().__init__(kind, carrier, to_carrier, from_carrier, is_selective=True)
+        self._annotation, self._writer = annotation, f"{writer} of {self.name}"
+
+    @cached_property
+    def is_sendable(self) -> bool:  # type: ignore[override]
+        return self.problem() is None
+
+    @cached_property
+    def is_sealed(self) -> bool:  # type: ignore[override]
+        return declares_sealed(self._annotation)
+
+    def is_sealed_by(self, other: Shape) -> bool:
+        return False
+
+    def dump(self, value: Any) -> Document:
+        if not self.is_sendable and not IS_ENCRYPTED.get():
+            raise ValueConversionError(self.problem())
+        require_unsealed(value, self._writer)
+        return super().dump(value)
+
+    def problem(self) -> str | None:
+        return exposure(self._writer, type_name(self._annotation)) if self.is_sealed else None
+
+
 class Unsupported(Shape):
     """A type without a wire format. A value of a supported class can still be written in its place."""
 
@@ -138,6 +178,13 @@ class Unsupported(Shape):
     def __init__(self, kind: Any, dialect: Dialect, compile: Compiler, parts: Sequence[Shape] = ()) -> None:
         super().__init__(kind, dialect, compile)
         self._parts = parts
+
+    @cached_property
+    def is_sealed(self) -> bool:  # type: ignore[override]
+        return not self._parts and declares_sealed(self.kind)
+
+    def is_sealed_by(self, other: Shape) -> bool:
+        return any(part.is_sealed_by(other) for part in self._parts)
 
     def dump(self, value: object) -> Document:
         raise no_wire_format(type(value))
@@ -154,6 +201,8 @@ class Unsupported(Shape):
         return self._parts
 
     def problem(self) -> str:
+        if declares_sealed(self.kind):
+            return f"{type_name(self.kind)} has a Sealed part that Konik cannot write; use a plain record or a list"
         return f"no VariableType for {type_name(self.kind)}: {instead_of(self.kind)}"
 
 
@@ -168,7 +217,7 @@ def subclass_shape(annotation: Any, kind: Any, dialect: Dialect, compile: Compil
     if base is None:
         return None
     declared = (typing.get_args(each) for each in (annotation, *getattr(kind, "__orig_bases__", ())))
-    arguments = next(filter(None, declared), ())
+    arguments = _base_arguments(annotation) or next(filter(None, declared), ())
     if is_subclass(kind, collections.Counter):
         arguments = (*(arguments or [Any]), int)
     carrier = compile(base[arguments] if arguments else base, dialect)
@@ -177,6 +226,21 @@ def subclass_shape(annotation: Any, kind: Any, dialect: Dialect, compile: Compil
     if is_subclass(kind, collections.defaultdict):
         return FactoryLost(kind, carrier, base, partial(kind, None))
     return (DequeShape if is_subclass(kind, collections.deque) else Converted)(kind, carrier, base, kind)
+
+
+def _base_arguments(annotation: Any) -> tuple[Any, ...]:
+    """The arguments that reach the built-in base of a class such as `class Table(dict[str, T], Generic[T])`.
+
+    Without a `Sealed` part, the arguments are taken as they are written, which earlier releases have stored.
+    """
+    if not declares_sealed(annotation):
+        return ()
+    for owner in (typing.get_origin(annotation) or annotation).__mro__:
+        for base in vars(owner).get("__orig_bases__", ()):
+            if getattr(typing.get_origin(base), "__module__", None) in ("builtins", "collections"):
+                own = dict(zip(base.__parameters__, typing.get_args(annotation), strict=False))
+                return typing.get_args(substituted(base, type_bindings(annotation, owner) or own))
+    return ()
 
 
 def _collection_base(kind: type) -> Any:

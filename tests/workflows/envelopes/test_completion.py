@@ -89,11 +89,12 @@ def test_a_plain_result_needs_no_task():
 
 
 @pytest.mark.parametrize("step", [verify, dictate])
-def test_the_text_of_a_technical_error_is_not_sent(step, objects):
+def test_the_text_of_a_technical_error_is_sealed_and_can_be_repeated(step, objects):
     cluster, _, token = waiting_at(step)
-    cluster.complete(token, ValueError(SECRET))
+    for _ in range(2):
+        cluster.complete(token, ValueError(SECRET))
 
-    assert cluster.incidents()[0].error == "ValueError: *****"
+    assert cluster.incidents()[0].error == f"ValueError: {SECRET}"
     assert_hidden(cluster, objects)
 
 

@@ -21,10 +21,10 @@ def visit(secret: Secret, option: str, is_secret: bool) -> None:
 
 
 @pytest.mark.parametrize("option", ["key", "share"])
-def test_a_sealed_task_may_use_only_its_plain_arguments(option, caplog):
+def test_a_sealed_task_may_use_only_its_plain_arguments(option):
     cluster = Cluster(visit)
     assert cluster.start(visit, SECRET, option, False).status == "COMPLETED"
     cluster.sync_client().set_limit(lock, concurrent=0)
     run = cluster.start(visit, SECRET, option, True)
     assert not any(SECRET.encode() in key + value for key, value in cluster.engine.view.pairs.items())
-    assert run.status == "ERROR" and "an argument that is not sealed" in caplog.text
+    assert run.status == "ERROR" and "an argument that is not sealed" in cluster.incidents()[0].error

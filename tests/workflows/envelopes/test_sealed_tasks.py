@@ -87,7 +87,7 @@ class Unknown(LookupError):
         self.ssn = ssn
 
 
-def test_a_technical_error_has_its_classes_and_only_the_workers_log_has_its_text(objects, caplog):
+def test_a_technical_error_has_its_classes_and_a_sealed_text(objects, caplog):
     @task
     def find(ssn: Secret) -> None:
         raise Unknown(ssn)
@@ -107,12 +107,14 @@ def test_a_technical_error_has_its_classes_and_only_the_workers_log_has_its_text
     cluster = Cluster(flow)
     cluster.start(flow, SECRET)
 
-    assert [each.error for each in cluster.incidents()] == ["ValueError: *****"]
+    assert [each.error for each in cluster.incidents()] == [
+        f"ValueError: invalid literal for int() with base 10: '{SECRET}'"
+    ]
     assert SECRET.encode() not in state_of(cluster)
-    assert f"no patient has {SECRET}" in caplog.text
+    assert "Unknown: *****" in caplog.text and SECRET not in caplog.text
 
 
-def test_a_result_that_does_not_fit_fails_the_task(objects, caplog):
+def test_a_result_that_does_not_fit_fails_the_task(objects):
     @task
     def number(ssn: Secret) -> Annotated[int, Sealed()]:
         return ssn
@@ -131,10 +133,10 @@ def test_a_result_that_does_not_fit_fails_the_task(objects, caplog):
     cluster = Cluster(flow)
 
     assert [cluster.start(flow, SECRET, each).status for each in (True, False)] == ["ERROR"] * 2
-    stored, sealed = sorted((each.error for each in cluster.incidents()), key=lambda error: "log" in error)
+    stored, sealed = sorted((each.error for each in cluster.incidents()), key=lambda error: "number" in error)
     assert "Stored[bytes]: bytes is expected, not str" in stored
-    assert "the result of number" in sealed and "worker's log" in sealed and "is expected" not in sealed
-    assert "Sealed[int]: int is expected, not str" in caplog.text
+    assert sealed == "the result of number does not fit its type: Sealed[int]: int is expected, not str"
+    assert b"int is expected" not in state_of(cluster)
     with pytest.raises(ValueConversionError, match="str is expected, not int"):
         cluster.start(flow, 17, True)
 

@@ -1,0 +1,62 @@
+"""The marker search against a real node: its log, its state, its own log lines, a backup and the feed."""
+
+import asyncio
+import subprocess
+import sys
+
+import pytest
+
+from konik.sdk import Client, RunFailed, Worker, configure_values, task, task_context, workflow
+from tests.processes.client_clusters import client_cluster
+from tests.workflows.envelopes.clinic import KEY, files
+from tests.workflows.sealing.marker import MARKER, has_marker, sentry_of_the_guide, watching
+from tests.workflows.sealing.shapes import SUPPORTED, build
+from tests.workflows.sealing.test_errors import FAULTS, call, call_async, flow
+
+pytestmark = [pytest.mark.thorough, pytest.mark.asyncio, pytest.mark.filterwarnings("ignore")]
+
+PLAIN = "a value that is not sealed"
+SHAPES = [build("str", ("model", name)) for name in sorted(SUPPORTED - {"masked"})]
+"""A mask would hide the whole value from the feed."""
+Everything = tuple[*(kind for kind, _ in SHAPES)]
+
+
+@task
+def carry(value: Everything, note: str) -> Everything:
+    task_context().log(value)
+    task_context().checkpoint(repr, value)
+    return value
+
+
+@workflow
+def carried(value: Everything, note: str) -> Everything:
+    return carry(value, note)
+
+
+async def test_nothing_outside_the_process_has_the_marker(tmp_path, request):
+    request.addfinalizer(configure_values)
+    configure_values(objects=tmp_path / "objects", keys={"one": KEY})
+    value = tuple(each for _, each in SHAPES)
+    faults = [each for each in FAULTS if not each.startswith("back-off")]
+    with client_cluster(tmp_path / "cluster", size=1) as cluster, watching(has_stacks=True) as exports:
+        cluster.bootstrap()
+        async with Client(cluster.addresses, interceptors=[sentry_of_the_guide()]) as client:
+            await client.subscribe("all")
+            await client.deploy(carried, flow)
+            async with Worker(client, [carry, call, call_async]):
+                assert await (await carried.start(client, value, PLAIN)).result(timeout=60) == value
+                runs = [await flow.start(client, MARKER, each, one) for each in faults for one in (False, True)]
+                for run in runs:
+                    with pytest.raises(RunFailed):
+                        await run.result(timeout=120)
+            with pytest.raises(RunFailed, match=f"503 for {MARKER}"):
+                await runs[0].result()
+            feed = b"".join([each.record.SerializeToString() async for each in client.changes("all", follow=False)])
+        backup = [sys.executable, "-m", "konik.sdk.cli", "backup", tmp_path / "backup", "--server", *cluster.addresses]
+        await asyncio.to_thread(subprocess.run, backup, check=True, timeout=60)
+        cluster.kill()
+
+    node = b"".join(each.read_bytes() for each in files(tmp_path / "cluster"))
+    kept = {"feed": feed, "node": node, "backup": (tmp_path / "backup").read_bytes()}
+    assert all(PLAIN.encode() in each for each in kept.values()) and exports.events
+    assert [name for name, each in kept.items() if has_marker(each)] + exports.leaks() == []

@@ -1,0 +1,1 @@
+from tests.workflows.envelopes.conftest import objects  # noqa: F401

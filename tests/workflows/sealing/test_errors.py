@@ -1,0 +1,381 @@
+"""The errors of a task with sealed values: holders of the key read them, and nothing that is exported has them."""
+
+import asyncio
+import dataclasses
+import logging
+import sys
+import traceback
+from contextlib import asynccontextmanager, contextmanager
+from datetime import timedelta
+from typing import Annotated
+
+import pydantic
+import pytest
+
+from konik.sdk import (
+    CompleteLater,
+    Failure,
+    Interceptor,
+    RetryAfter,
+    RunFailed,
+    Sealed,
+    Stream,
+    configure_values,
+    task,
+    task_context,
+    workflow,
+)
+from konik.testing import Cluster
+from tests.samples import sample
+from tests.unit.sdk.cli.terminal import connect, konik
+from tests.workflows.envelopes.clinic import KEY, OTHER_KEY, Secret
+from tests.workflows.sealing.marker import MARKER, has_marker, sentry_of_the_guide, watching
+
+
+class Unavailable(ConnectionError):
+    status = 0
+
+    def __init__(self, secret, status=503):
+        super().__init__(f"{status} for {secret}")
+        self.message = self.detail = self.key = secret
+        self.status = status
+
+
+@dataclasses.dataclass(frozen=True)
+class Frozen(Exception):
+    secret: str
+
+
+class Marked(Exception):
+    secret: Secret
+
+
+class Declined(Failure):
+    content: Secret
+
+
+class DeclinedWithAttributes(Failure):
+    def __init__(self, secret: Secret):
+        super().__init__("declined")
+        self.secret = self.copy = secret
+
+
+class DeclinedWithUnreadable(Failure):
+    content: Secret
+    other: "Missing"  # noqa: F821
+
+
+class Unreadable(Failure):
+    content: "Missing"  # noqa: F821
+
+
+class Slower(RetryAfter):
+    def __str__(self):
+        return MARKER
+
+
+class Person(pydantic.BaseModel):
+    age: int
+
+
+def caused(error, secret):
+    try:
+        int(secret)
+    except ValueError as cause:
+        raise error from cause
+
+
+def during(secret):
+    try:
+        int(secret)
+    except ValueError:
+        raise LookupError("unknown")  # noqa: B904
+
+
+def noted(secret):
+    error = ValueError("unknown")
+    error.add_note(secret)
+    raise error
+
+
+def cyclic(secret):
+    error = ValueError(secret)
+    error.__cause__ = KeyError(secret)
+    error.__cause__.__cause__ = error
+    raise error
+
+
+def throw(error):
+    raise error
+
+
+FAULTS = {
+    "text and attributes": lambda secret: throw(Unavailable(secret)),
+    "local variable": lambda secret: 1 / 0,
+    "cause": lambda secret: caused(LookupError("unknown"), secret),
+    "context": during,
+    "note": noted,
+    "cycle": cyclic,
+    "group": lambda secret: throw(ExceptionGroup(secret, [ExceptionGroup("inner", [ValueError(secret)])])),
+    "file name": lambda secret: open(f"/missing/{secret}"),  # noqa: SIM115
+    "syntax": lambda secret: compile(f"{secret} {secret}", "<rule>", "eval"),
+    "namespace": lambda secret: eval("1 / 0", {"secret": secret}),
+    "attribute name": lambda secret: getattr(secret, secret),
+    "unicode": lambda secret: f"{secret}é".encode("ascii"),
+    "validation": lambda secret: Person(age=secret),
+    "frozen": lambda secret: throw(Frozen(secret)),
+    "exit": sys.exit,
+    "stop": lambda secret: throw(StopIteration(secret)),
+    "cancelled": lambda secret: throw(asyncio.CancelledError(secret)),
+    "long": lambda secret: throw(ValueError(f"{secret} é\ud800" * 5_000)),
+    "result": lambda secret: {secret: object()},
+    "business": lambda secret: throw(Declined(secret)),
+    "business with a cause": lambda secret: caused(Failure("declined"), secret),
+    "business with attributes": lambda secret: throw(DeclinedWithAttributes(secret)),
+    "business with another unreadable annotation": lambda secret: throw(DeclinedWithUnreadable(secret)),
+    "business with unreadable content": lambda secret: throw(Unreadable(secret)),
+    "back-off with a cause": lambda secret: caused(RetryAfter(3_600), secret),
+    "back-off with a text": lambda secret: throw(Slower(3_600)),
+    "log line": lambda secret: task_context().log(secret) or 1 / 0,
+}
+
+
+@task
+def call(key: Secret, fault: str) -> None:
+    return FAULTS[fault](key)
+
+
+@task
+async def call_async(key: Secret, fault: str) -> None:
+    return FAULTS[fault](key)
+
+
+@workflow
+async def flow(key: Secret, fault: str, is_async: bool = False) -> None:
+    if is_async:
+        await call_async(key, fault)
+    else:
+        call(key, fault)
+
+
+class Logged(Interceptor):
+    @contextmanager
+    def around_task(self, context):
+        try:
+            yield
+        except BaseException as error:
+            dump = traceback.TracebackException.from_exception(error, capture_locals=True)
+            logging.getLogger("konik.test").exception("%r %r %r %s", error, error.args, vars(error), [*dump.format()])
+            raise
+
+
+def watched(flow):
+    cluster = Cluster(flow, interceptors=[sentry_of_the_guide(), Logged()])
+    cluster.sync_client().subscribe("all")
+    return cluster
+
+
+@pytest.mark.parametrize(("is_async", "fault"), sample([(one, each) for one in (False, True) for each in FAULTS], 14))
+def test_nothing_that_is_exported_has_the_value(is_async, fault):
+    with watching() as exports:
+        cluster = watched(flow)
+        run = cluster.start(flow, MARKER, fault, is_async)
+        assert run.status != "COMPLETED" and exports.events and "cannot be converted" not in exports.places()["logs"]
+        assert exports.leaks(cluster) == []
+
+
+def test_the_search_finds_a_value_that_is_not_sealed():
+    @task
+    def open_call(key: str) -> None:
+        raise ValueError(key)
+
+    @workflow
+    def open_flow(key: str) -> None:
+        open_call(key)
+
+    with watching() as exports:
+        cluster = watched(open_flow)
+        cluster.start(open_flow, MARKER)
+        assert exports.leaks(cluster) == ["logs", "spans", "sentry", "log", "state", "feed"]
+
+
+def fetch() -> Secret:
+    return MARKER
+
+
+pieces = Stream("pieces", Secret)
+SOURCES = {
+    "checkpoint": lambda: int(task_context().checkpoint(str.strip, task_context().checkpoint(fetch))),
+    "stream": lambda: pieces.write(MARKER) or int(MARKER),
+    "error": lambda: throw(Marked(MARKER)),
+    "cause": lambda: throw(ExceptionGroup("several", [Declined(MARKER)])),
+}
+
+
+@pytest.mark.parametrize("source", sample(SOURCES, 4))
+def test_a_sealed_value_that_the_signature_lacks_is_not_exported(source):
+    @task
+    def plain(source: str) -> None:
+        SOURCES[source]()
+
+    @workflow
+    def plain_flow(source: str) -> None:
+        plain(source)
+
+    with watching() as exports:
+        cluster = watched(plain_flow)
+        assert cluster.start(plain_flow, source).status == "ERROR"
+        assert exports.leaks(cluster) == []
+
+
+def test_a_validator_that_refuses_an_input_is_not_exported():
+    @dataclasses.dataclass
+    class Checked:
+        secret: str
+
+        def __post_init__(self):
+            if task_context().task:
+                raise ValueError(self.secret)
+
+    @task
+    def check(value: Annotated[Checked, Sealed()]) -> None: ...
+
+    @workflow
+    def checked(value: Annotated[Checked, Sealed()]) -> None:
+        check(value)
+
+    with watching() as exports:
+        cluster = watched(checked)
+        cluster.start(checked, Checked(MARKER))
+        assert MARKER in cluster.incidents()[0].error
+        assert exports.leaks(cluster) == []
+
+
+def readings(cluster, run):
+    with pytest.raises(RunFailed) as failed:
+        run.result  # noqa: B018
+    return [failed.value.cause.text, failed.value.message, cluster.incidents()[0].error, konik("show", "run").stdout]
+
+
+def test_clients_and_konik_show_read_the_error_only_with_the_key(monkeypatch):
+    cluster = connect(monkeypatch, Cluster(flow))
+    run = cluster.start(flow.options(id="run"), MARKER, "text and attributes")
+
+    configure_values(keys={"two": OTHER_KEY, "one": KEY})
+    texts = readings(cluster, run)
+    assert all(f"503 for {MARKER}" in each for each in texts) and "Traceback" in texts[-1]
+    for keys in ({}, {"one": OTHER_KEY}):
+        configure_values(keys=keys)
+        assert all("*****" in each and not has_marker(each) for each in readings(cluster, run))
+
+
+@pytest.mark.parametrize(("fault", "text"), [("cause", "caused by ValueError: invalid literal"), ("long", "…")])
+def test_a_cause_and_the_start_of_a_long_text_are_read(fault, text):
+    configure_values(keys={"k" * 64: KEY})
+    with pytest.raises(RunFailed) as failed:
+        Cluster(flow).start(flow, MARKER, fault).result  # noqa: B018
+    assert text in str(failed.value.cause) and MARKER in str(failed.value.cause)
+
+
+def test_retries_except_clauses_and_incidents_work(monkeypatch):
+    @task(retries=2)
+    def send(key: Secret) -> None:
+        raise Unavailable(key, 500 + task_context().attempt_number)
+
+    @workflow
+    def careful(key: Secret) -> str:
+        try:
+            send(key)
+        except ConnectionError as error:
+            return str(error)
+        return "sent"
+
+    cluster = connect(monkeypatch, Cluster(careful, retries=True))
+    runs = [cluster.start(careful.options(id=key), key) for key in ("first", "second")]
+    (incident,) = cluster.incidents()
+    assert (incident.state, incident.runs, incident.error) == (
+        "retrying",
+        2,
+        f"Unavailable: 500 for {incident.latest_run}",
+    )
+    assert "500 for first" in konik("show", "first").stdout
+
+    cluster.skip(timedelta(hours=1))
+    assert [each.result for each in runs] == ["*****"] * 2 and cluster.incidents() == []
+
+
+def test_an_interceptor_decides_by_classes_and_attributes_and_its_cause_is_the_real_error():
+    class Translated(Interceptor):
+        @contextmanager
+        def around_task(self, context):
+            try:
+                yield
+            except Unavailable as error:
+                raise LookupError(error.status) from error
+            except pydantic.ValidationError as error:
+                raise LookupError(error.error_count()) from None
+            except FileNotFoundError as error:
+                raise LookupError(error.errno) from None
+
+    def cause(fault):
+        with pytest.raises(RunFailed) as failed:
+            cluster.start(flow, MARKER, fault).result  # noqa: B018
+        return failed.value.cause
+
+    cluster = Cluster(flow, interceptors=[Translated()])
+    first = cause("text and attributes")
+    assert (first.text, first.cause.classes[:2], first.cause.text) == (
+        "503",
+        ("Unavailable", "ConnectionError"),
+        f"503 for {MARKER}",
+    )
+    assert [cause(each).text for each in ("validation", "file name")] == ["1", "2"]
+
+
+def test_a_timeout_of_an_interceptor_recognises_its_cancellation():
+    class Hurried(Interceptor):
+        @asynccontextmanager
+        async def around_task(self, context):
+            async with asyncio.timeout(0):
+                yield
+
+    @task
+    async def wait(key: Secret) -> None:
+        await asyncio.sleep(60)
+
+    @workflow
+    async def waiting(key: Secret) -> None:
+        await wait(key)
+
+    cluster = Cluster(waiting, interceptors=[Hurried()])
+    cluster.start(waiting, MARKER)
+    assert cluster.incidents()[0].error == "TimeoutError"
+
+
+def test_sentry_and_the_span_have_the_class_and_the_line():
+    with watching() as exports:
+        Cluster(flow, interceptors=[sentry_of_the_guide()]).start(flow, MARKER, "text and attributes")
+    (reported,) = next(each for each in exports.events if "exception" in each)["exception"]["values"]
+    frame = reported["stacktrace"]["frames"][-1]
+    assert (reported["type"], reported["value"], frame["context_line"].strip()) == (
+        "Unavailable",
+        "*****",
+        "raise error",
+    )
+    (span,) = (each for each in exports.spans.get_finished_spans() if each.name == "call")
+    assert not span.status.is_ok and span.events[0].attributes["exception.type"].endswith("Unavailable")
+
+
+def test_complete_later_is_no_error_in_a_trace():
+    @task
+    def later() -> int:
+        raise CompleteLater(60)
+
+    @workflow
+    def waiting() -> int:
+        return later()
+
+    with watching() as exports:
+        Cluster(waiting).start(waiting)
+    (span,) = (each for each in exports.spans.get_finished_spans() if each.name == "later")
+    assert span.status.is_ok and not span.events
