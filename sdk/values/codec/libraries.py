@@ -69,11 +69,8 @@ def library_shape(annotation: Any, dialect: Dialect, compile: Compiler) -> Shape
         if issubclass(kind, secret):
             return Converted(kind, compile(carried, dialect), secret.get_secret_value, kind, is_masked=True)
     if not issubclass(kind, pydantic.BaseModel) or kind is pydantic.BaseModel:
-        return (
-            Unsupported(annotation if declares_sealed(annotation) else kind, dialect, compile)
-            if dialect is Dialect.PYDANTIC
-            else None
-        )
+        named = annotation if declares_sealed(annotation) else kind  # The name is part of stored definitions.
+        return Unsupported(named, dialect, compile) if dialect is Dialect.PYDANTIC else None
     if kind.__pydantic_decorators__.model_serializers:
         return LibraryWritten(kind, compile(Any, dialect), _dump_model, partial(_validate, kind), "the serializer")
     return (RootModelShape if issubclass(kind, pydantic.RootModel) else ModelShape)(kind, dialect, compile)
@@ -199,9 +196,8 @@ class ModelShape(RecordShape):
     def _field_shape(self, field: Field, annotation: Any) -> Shape:
         declared = super()._field_shape(field, annotation)
         inside = list(walk(declared, _parts_outside_models))
-        if any(shape.is_envelope for shape in inside) or declares_sealed(
-            annotation
-        ):  # pydantic would write the content.
+        # pydantic would write the content.
+        if any(shape.is_envelope for shape in inside) or declares_sealed(annotation):
             return declared
         if self._has_serializer(field, inside):
             if any(declares_sealed(result_of(each.info, each.func, self.kind)) for each in self._serializers(field)):

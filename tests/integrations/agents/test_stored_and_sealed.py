@@ -112,4 +112,4 @@ def test_the_error_for_invalid_output_does_not_quote_a_sealed_answer(framework, 
     cluster = cluster_with(court, judge, agent_with(framework, [], output=Verdict, retries=0))
     assert cluster.start(court, answer).status == "ERROR"
     assert b"31415926" not in b"".join(cluster.engine.view.pairs.values())
-    assert cluster.incidents()[0].error.endswith(": *****")
+    assert cluster.incidents()[0].pattern.endswith(": *****")
