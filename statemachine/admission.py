@@ -77,7 +77,7 @@ _FIELDS_BY_LIMIT: Final = {
         GetStreamAddressRequest.name
         RetryDelay.closes_limit PollTaskRequest.queue GetLimitKeyRequest.permit
         PutSubscriptionRequest.name DeleteSubscriptionRequest.name AwaitChangesRequest.name AwaitChangesRequest.id
-        AcknowledgeChangesRequest.name AcknowledgeChangesRequest.id
+        AcknowledgeChangesRequest.name AcknowledgeChangesRequest.id PutSubscriptionRequest.workflows[]
         HeldAttempts.process TransferLeadershipRequest.node AddMemberRequest.node RemoveMemberRequest.node
     """,
     CRON_BYTES_MAX: "ScheduleWfRequest.cron_expression",
@@ -164,7 +164,7 @@ _FIELDS_BY_LIMIT: Final = {
         ListThreadRunsRequest.statuses RepairAction.Migrate.accept RepairAction.Assign.variables
         RepairAction.Rewind.accept SwitchRule.accept PreviewMigrationRequest.child_candidates
         RepairAction.Assign.typed TaskNode.permits AcquireNode.permits Node.blocks AcquireTaskPermitRequest.within
-        PutSubscriptionRequest.kinds
+        PutSubscriptionRequest.kinds PutSubscriptionRequest.workflows PutSubscriptionRequest.statuses
     """,
     LIST_ITEMS_MAX: """
         LHTaskError.causes LHTaskException.causes ReportedCause.classes

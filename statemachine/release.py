@@ -147,6 +147,7 @@ _ADDED_IN_4: Final = {
     "RepairAction.Migrate": "if_current from_now_on",
     "RepairAction.Rewind": "accept",
     "SwitchRule": "wf_spec_id accept",
+    "PutSubscriptionRequest": "workflows statuses",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

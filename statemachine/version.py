@@ -311,6 +311,8 @@ SETTLED_CHILDREN: Final = Change(4)
 """A rewind owes nothing for a child workflow that has failed, even if its parent has not raised that yet."""
 OWNED_OBJECTS: Final = Change(4)
 """A caller cannot hand over a `Stored` value of another owner, and the feed gives each event its run's true root."""
+FEED_FILTERS: Final = Change(4)
+"""The feed stores the workflow of each change, and a subscription can select workflows and statuses."""
 
 
 class UnknownVersion(Exception):

@@ -2,6 +2,7 @@ import datetime
 
 from google.protobuf import empty_pb2 as _empty_pb2
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
+from konik.api.pb import enums_pb2 as _enums_pb2
 from konik.api.pb import output_topic_pb2 as _output_topic_pb2
 from konik.api.pb import wf_run_pb2 as _wf_run_pb2
 from google.protobuf.internal import containers as _containers
@@ -39,30 +40,38 @@ CHANGE_DEFINITION: ChangeKind
 CHANGE_DELETED: ChangeKind
 
 class Subscription(_message.Message):
-    __slots__ = ("name", "id", "kinds", "max_bytes", "created_at")
+    __slots__ = ("name", "id", "kinds", "max_bytes", "created_at", "workflows", "statuses")
     NAME_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     KINDS_FIELD_NUMBER: _ClassVar[int]
     MAX_BYTES_FIELD_NUMBER: _ClassVar[int]
     CREATED_AT_FIELD_NUMBER: _ClassVar[int]
+    WORKFLOWS_FIELD_NUMBER: _ClassVar[int]
+    STATUSES_FIELD_NUMBER: _ClassVar[int]
     name: str
     id: str
     kinds: _containers.RepeatedScalarFieldContainer[ChangeKind]
     max_bytes: int
     created_at: _timestamp_pb2.Timestamp
-    def __init__(self, name: _Optional[str] = ..., id: _Optional[str] = ..., kinds: _Optional[_Iterable[_Union[ChangeKind, str]]] = ..., max_bytes: _Optional[int] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    workflows: _containers.RepeatedScalarFieldContainer[str]
+    statuses: _containers.RepeatedScalarFieldContainer[_enums_pb2.LHStatus]
+    def __init__(self, name: _Optional[str] = ..., id: _Optional[str] = ..., kinds: _Optional[_Iterable[_Union[ChangeKind, str]]] = ..., max_bytes: _Optional[int] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., workflows: _Optional[_Iterable[str]] = ..., statuses: _Optional[_Iterable[_Union[_enums_pb2.LHStatus, str]]] = ...) -> None: ...
 
 class PutSubscriptionRequest(_message.Message):
-    __slots__ = ("name", "kinds", "max_bytes", "unless_known")
+    __slots__ = ("name", "kinds", "max_bytes", "unless_known", "workflows", "statuses")
     NAME_FIELD_NUMBER: _ClassVar[int]
     KINDS_FIELD_NUMBER: _ClassVar[int]
     MAX_BYTES_FIELD_NUMBER: _ClassVar[int]
     UNLESS_KNOWN_FIELD_NUMBER: _ClassVar[int]
+    WORKFLOWS_FIELD_NUMBER: _ClassVar[int]
+    STATUSES_FIELD_NUMBER: _ClassVar[int]
     name: str
     kinds: _containers.RepeatedScalarFieldContainer[ChangeKind]
     max_bytes: int
     unless_known: bool
-    def __init__(self, name: _Optional[str] = ..., kinds: _Optional[_Iterable[_Union[ChangeKind, str]]] = ..., max_bytes: _Optional[int] = ..., unless_known: bool = ...) -> None: ...
+    workflows: _containers.RepeatedScalarFieldContainer[str]
+    statuses: _containers.RepeatedScalarFieldContainer[_enums_pb2.LHStatus]
+    def __init__(self, name: _Optional[str] = ..., kinds: _Optional[_Iterable[_Union[ChangeKind, str]]] = ..., max_bytes: _Optional[int] = ..., unless_known: bool = ..., workflows: _Optional[_Iterable[str]] = ..., statuses: _Optional[_Iterable[_Union[_enums_pb2.LHStatus, str]]] = ...) -> None: ...
 
 class DeleteSubscriptionRequest(_message.Message):
     __slots__ = ("name",)
@@ -113,7 +122,7 @@ class AwaitChangesRequest(_message.Message):
     def __init__(self, name: _Optional[str] = ..., id: _Optional[str] = ..., after: _Optional[_Union[FeedCursor, _Mapping]] = ..., no_wait: bool = ...) -> None: ...
 
 class Change(_message.Message):
-    __slots__ = ("id", "position", "kind", "time_ms", "record", "definition", "deleted")
+    __slots__ = ("id", "position", "kind", "time_ms", "record", "definition", "deleted", "workflow")
     ID_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
@@ -121,6 +130,7 @@ class Change(_message.Message):
     RECORD_FIELD_NUMBER: _ClassVar[int]
     DEFINITION_FIELD_NUMBER: _ClassVar[int]
     DELETED_FIELD_NUMBER: _ClassVar[int]
+    WORKFLOW_FIELD_NUMBER: _ClassVar[int]
     id: str
     position: int
     kind: ChangeKind
@@ -128,7 +138,8 @@ class Change(_message.Message):
     record: _output_topic_pb2.OutputTopicRecord
     definition: _output_topic_pb2.MetadataOutputTopicRecord
     deleted: _wf_run_pb2.WfRun
-    def __init__(self, id: _Optional[str] = ..., position: _Optional[int] = ..., kind: _Optional[_Union[ChangeKind, str]] = ..., time_ms: _Optional[int] = ..., record: _Optional[_Union[_output_topic_pb2.OutputTopicRecord, _Mapping]] = ..., definition: _Optional[_Union[_output_topic_pb2.MetadataOutputTopicRecord, _Mapping]] = ..., deleted: _Optional[_Union[_wf_run_pb2.WfRun, _Mapping]] = ...) -> None: ...
+    workflow: str
+    def __init__(self, id: _Optional[str] = ..., position: _Optional[int] = ..., kind: _Optional[_Union[ChangeKind, str]] = ..., time_ms: _Optional[int] = ..., record: _Optional[_Union[_output_topic_pb2.OutputTopicRecord, _Mapping]] = ..., definition: _Optional[_Union[_output_topic_pb2.MetadataOutputTopicRecord, _Mapping]] = ..., deleted: _Optional[_Union[_wf_run_pb2.WfRun, _Mapping]] = ..., workflow: _Optional[str] = ...) -> None: ...
 
 class ChangeBatch(_message.Message):
     __slots__ = ("id", "changes", "cursor", "acknowledged", "has_more")

@@ -25,7 +25,7 @@ _sym_db = _symbol_database.Default()
 from konik.api.pb import changes_pb2 as konik_dot_v1_dot_changes__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x13konik/v1/feed.proto\x12\x08konik.v1\x1a\x16konik/v1/changes.proto\">\n\rSubscriptions\x12-\n\rsubscriptions\x18\x01 \x03(\x0b\x32\x16.konik.v1.Subscription\"\x8b\x01\n\tFeedQueue\x12\x0c\n\x04last\x18\x01 \x01(\x04\x12\x10\n\x08\x61ppended\x18\x02 \x01(\x04\x12\x12\n\nsize_bytes\x18\x03 \x01(\x04\x12\x14\n\x0c\x61\x63knowledged\x18\x04 \x01(\x04\x12\x0f\n\x07removed\x18\x05 \x01(\x04\x12\x0f\n\x07\x64ropped\x18\x06 \x01(\x04\x12\x12\n\ndropped_ms\x18\x07 \x01(\x03\"\x81\x01\n\x07\x46\x65\x65\x64Row\x12\x0e\n\x06origin\x18\x01 \x01(\r\x12\r\n\x05slots\x18\x02 \x01(\r\x12\x0f\n\x07time_ms\x18\x03 \x01(\x03\x12\x10\n\x08\x61ppended\x18\x04 \x01(\x04\x12#\n\x05kinds\x18\x05 \x03(\x0e\x32\x14.konik.v1.ChangeKind\x12\x0f\n\x07objects\x18\x06 \x03(\x0c\"\x16\n\x08\x46\x65\x65\x64Trim\x12\n\n\x02id\x18\x01 \x01(\tb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x13konik/v1/feed.proto\x12\x08konik.v1\x1a\x16konik/v1/changes.proto\">\n\rSubscriptions\x12-\n\rsubscriptions\x18\x01 \x03(\x0b\x32\x16.konik.v1.Subscription\"\x8b\x01\n\tFeedQueue\x12\x0c\n\x04last\x18\x01 \x01(\x04\x12\x10\n\x08\x61ppended\x18\x02 \x01(\x04\x12\x12\n\nsize_bytes\x18\x03 \x01(\x04\x12\x14\n\x0c\x61\x63knowledged\x18\x04 \x01(\x04\x12\x0f\n\x07removed\x18\x05 \x01(\x04\x12\x0f\n\x07\x64ropped\x18\x06 \x01(\x04\x12\x12\n\ndropped_ms\x18\x07 \x01(\x03\"\x94\x01\n\x07\x46\x65\x65\x64Row\x12\x0e\n\x06origin\x18\x01 \x01(\r\x12\r\n\x05slots\x18\x02 \x01(\r\x12\x0f\n\x07time_ms\x18\x03 \x01(\x03\x12\x10\n\x08\x61ppended\x18\x04 \x01(\x04\x12#\n\x05kinds\x18\x05 \x03(\x0e\x32\x14.konik.v1.ChangeKind\x12\x0f\n\x07objects\x18\x06 \x03(\x0c\x12\x11\n\tworkflows\x18\x07 \x03(\t\"\x16\n\x08\x46\x65\x65\x64Trim\x12\n\n\x02id\x18\x01 \x01(\tb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -37,7 +37,7 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_FEEDQUEUE']._serialized_start=122
   _globals['_FEEDQUEUE']._serialized_end=261
   _globals['_FEEDROW']._serialized_start=264
-  _globals['_FEEDROW']._serialized_end=393
-  _globals['_FEEDTRIM']._serialized_start=395
-  _globals['_FEEDTRIM']._serialized_end=417
+  _globals['_FEEDROW']._serialized_end=412
+  _globals['_FEEDTRIM']._serialized_start=414
+  _globals['_FEEDTRIM']._serialized_end=436
 # @@protoc_insertion_point(module_scope)

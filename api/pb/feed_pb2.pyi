@@ -32,20 +32,22 @@ class FeedQueue(_message.Message):
     def __init__(self, last: _Optional[int] = ..., appended: _Optional[int] = ..., size_bytes: _Optional[int] = ..., acknowledged: _Optional[int] = ..., removed: _Optional[int] = ..., dropped: _Optional[int] = ..., dropped_ms: _Optional[int] = ...) -> None: ...
 
 class FeedRow(_message.Message):
-    __slots__ = ("origin", "slots", "time_ms", "appended", "kinds", "objects")
+    __slots__ = ("origin", "slots", "time_ms", "appended", "kinds", "objects", "workflows")
     ORIGIN_FIELD_NUMBER: _ClassVar[int]
     SLOTS_FIELD_NUMBER: _ClassVar[int]
     TIME_MS_FIELD_NUMBER: _ClassVar[int]
     APPENDED_FIELD_NUMBER: _ClassVar[int]
     KINDS_FIELD_NUMBER: _ClassVar[int]
     OBJECTS_FIELD_NUMBER: _ClassVar[int]
+    WORKFLOWS_FIELD_NUMBER: _ClassVar[int]
     origin: int
     slots: int
     time_ms: int
     appended: int
     kinds: _containers.RepeatedScalarFieldContainer[_changes_pb2.ChangeKind]
     objects: _containers.RepeatedScalarFieldContainer[bytes]
-    def __init__(self, origin: _Optional[int] = ..., slots: _Optional[int] = ..., time_ms: _Optional[int] = ..., appended: _Optional[int] = ..., kinds: _Optional[_Iterable[_Union[_changes_pb2.ChangeKind, str]]] = ..., objects: _Optional[_Iterable[bytes]] = ...) -> None: ...
+    workflows: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, origin: _Optional[int] = ..., slots: _Optional[int] = ..., time_ms: _Optional[int] = ..., appended: _Optional[int] = ..., kinds: _Optional[_Iterable[_Union[_changes_pb2.ChangeKind, str]]] = ..., objects: _Optional[_Iterable[bytes]] = ..., workflows: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class FeedTrim(_message.Message):
     __slots__ = ("id",)

@@ -82,6 +82,7 @@ export interface AcquireTaskPermitRequest {
   share?: string;
   weight?: number;
   within?: number[];
+  callPermit?: number;
 }
 
 export interface AcquireTaskPermitResponse {
@@ -247,6 +248,7 @@ export interface Change {
   record?: OutputTopicRecord;
   definition?: MetadataOutputTopicRecord;
   deleted?: WfRun;
+  workflow?: string;
 }
 
 export interface ChangeBatch {
@@ -1581,6 +1583,8 @@ export interface PutSubscriptionRequest {
   kinds?: ChangeKind[];
   maxBytes?: string;
   unlessKnown?: boolean;
+  workflows?: string[];
+  statuses?: LHStatus[];
 }
 
 export interface PutTaskDefRequest {
@@ -2343,6 +2347,8 @@ export interface Subscription {
   kinds?: ChangeKind[];
   maxBytes?: string;
   createdAt?: string;
+  workflows?: string[];
+  statuses?: LHStatus[];
 }
 
 export interface SubscriptionList {

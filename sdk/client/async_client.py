@@ -43,7 +43,7 @@ from konik.sdk.client.open_forms import OpenForm
 from konik.sdk.client.repairs import Step
 from konik.sdk.client.runs import Run
 from konik.sdk.client.schedules import Repeated, Schedule, ScheduleStatus, list_schedules, status_of
-from konik.sdk.client.searches import RunFilters, matching_ids, search_request, with_members
+from konik.sdk.client.searches import RunFilters, Status, matching_ids, search_request, with_members
 from konik.sdk.client.starts import WithOptions, for_start, set_id, start_run
 from konik.sdk.clock import Clock
 from konik.sdk.deprecation import warn_deprecated
@@ -538,12 +538,22 @@ class Client(Connection):
         """
         return self._feed_readers.changes(name, follow)
 
-    async def subscribe(self, name: str, kinds: Iterable[Kind] | None = None, *, max_bytes: int | None = None) -> None:
+    async def subscribe(
+        self,
+        name: str,
+        kinds: Iterable[Kind] | None = None,
+        *,
+        workflows: "Iterable[WorkflowFunction[..., Any] | str] | None" = None,
+        statuses: Iterable[Status] | None = None,
+        max_bytes: int | None = None,
+    ) -> None:
         """Creates a subscription that collects the tenant's changes from now on, or replaces its settings.
 
-        `kinds` defaults to all. Beyond `max_bytes` in a partition, by default 256 MiB, the oldest changes become a gap.
+        `workflows` selects the changes of their runs, and `statuses` narrows those of the kind "wf_run", as in `runs`.
+        `kinds` defaults to all, or with `statuses` to "wf_run". Beyond `max_bytes` in a partition, by default 256 MiB,
+        the oldest changes become a gap.
         """
-        await changes.subscribe(self, name, kinds, max_bytes)
+        await changes.subscribe(self, name, kinds, max_bytes, workflows, statuses)
 
     async def unsubscribe(self, name: str) -> None:
         """Deletes a subscription with its changes. Raises NotFound."""

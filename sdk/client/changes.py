@@ -1,19 +1,33 @@
 """The change feed as users see it: changes, and the status of subscriptions."""
 
 from collections.abc import Callable, Coroutine, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
-from typing import Any, Final, Literal, get_args
+from functools import partial
+from operator import attrgetter
+from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar, cast, get_args, overload
 
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb import changes_pb2 as pb
+from konik.api.pb.enums_pb2 import LHStatus
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.output_topic_pb2 import MetadataOutputTopicRecord, OutputTopicRecord
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk.client.machine_version import CHANGE_FEED, require_version
-from konik.sdk.errors import WorkflowError
+from konik.sdk.client import change_values, owners
+from konik.sdk.client.deployment.specs import latest_version
+from konik.sdk.client.machine_version import CHANGE_FEED, FEED_FILTERS, require_version
+from konik.sdk.client.searches import STATUSES, Status
+from konik.sdk.errors import WorkflowError, abridged
+from konik.sdk.ids import wf_run_id_text
+from konik.sdk.language.primitives import Callee, Event, WorkflowEvent
+from konik.sdk.language.tasks import Task
 from konik.sdk.transport.interfaces import ApiClient
+
+if TYPE_CHECKING:
+    from konik.sdk.language.workflows import WorkflowFunction
+
+T = TypeVar("T")
 
 Kind = Literal[
     "wf_run",
@@ -32,14 +46,35 @@ Kind = Literal[
 _NUMBERS: Final[dict[Kind, Any]] = {kind: pb.ChangeKind.Value(f"CHANGE_{kind.upper()}") for kind in get_args(Kind)}
 KINDS: Final[dict[int, Kind]] = {number: kind for kind, number in _NUMBERS.items()}
 
+ChangeStatus = Literal[
+    "STARTING", "RUNNING", "COMPLETED", "HALTING", "HALTED", "ERROR", "EXCEPTION",
+    "SCHEDULED", "PENDING", "SUCCESS", "FAILED", "TIMEOUT", "OUTPUT_SERDE_ERROR", "INPUT_VAR_SUB_ERROR",
+    "UNASSIGNED", "ASSIGNED", "DONE", "CANCELLED",
+]  # fmt: skip
+"""Those of a run, the further ones of a task's call, and those of a form."""
+
+_NAMES: Final[dict[str, Callable[[Any], str]]] = {
+    "WfRun": attrgetter("wf_spec_id.name"),
+    "TaskRun": attrgetter("task_def_id.name"),
+    "UserTaskRun": attrgetter("user_task_def_id.name"),
+    "ExternalEvent": attrgetter("id.external_event_def_id.name"),
+    "CorrelatedEvent": attrgetter("id.external_event_def_id.name"),
+    "WorkflowEvent": attrgetter("id.workflow_event_def_id.name"),
+    "UserTaskDef": attrgetter("name"),
+    "Checkpoint": lambda checkpoint: "",
+}
+"""Return the name of an object, by its type. The other types have it in their id."""
+
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 class _Content:
     """What `Change` and `SyncChange` share."""
 
-    def __init__(self, message: pb.Change, acknowledge: Callable[[], Coroutine[Any, Any, None]]) -> None:
-        self._message, self._acknowledge = message, acknowledge
+    def __init__(
+        self, message: pb.Change, acknowledge: Callable[[], Coroutine[Any, Any, None]], client: ApiClient | None = None
+    ) -> None:
+        self._message, self._acknowledge, self._client = message, acknowledge, client
 
     def __repr__(self) -> str:
         return f"{type(self).__name__}(id={self.id!r}, kind={self.kind!r}, root_id={self.root_id!r})"
@@ -68,6 +103,51 @@ class _Content:
         return None if run is None else run.id
 
     @property
+    def run_id(self) -> str | None:
+        """The whole id of its own run, as `client.run` takes it. None where `root_id` is."""
+        run = _run_of(self._message, self.kind)
+        return None if run is None else wf_run_id_text(run)
+
+    @property
+    def workflow(self) -> str | None:
+        """The name of its run's workflow, or of the workflow that it defines.
+
+        None if it has neither, as an event that arrives before its run. In a change that was stored before version 4
+        of the state machine, only a run names its workflow.
+        """
+        return self._message.workflow or (self.name if self.kind in ("wf_run", "deleted") else None)
+
+    @property
+    def name(self) -> str | None:
+        """The name of the workflow, task, form, event, variable or definition. None for a checkpoint or a gap."""
+        if (content := self._object) is None:
+            return None
+        return _NAMES.get(content.DESCRIPTOR.name, attrgetter("id.name"))(content) or None
+
+    @property
+    def status(self) -> ChangeStatus | None:
+        """The status of a run, as in `Run.status`, of a task's call or of a form. None for the other kinds."""
+        if self.kind not in ("wf_run", "deleted", "task_run", "user_task_run"):
+            return None
+        statuses = self._object.DESCRIPTOR.fields_by_name["status"].enum_type.values_by_number
+        return cast(ChangeStatus, statuses[self._object.status].name.removeprefix("TASK_"))
+
+    @property
+    def _object(self) -> Any:
+        if (record := self.record or self.definition) is None:
+            return self.deleted
+        case = record.WhichOneof(cast(Any, record.DESCRIPTOR.oneofs[0].name))
+        return None if case is None else getattr(record, case)
+
+    async def _value(self, of: object) -> Any:
+        kinds, name, type = change_values.declared(of)
+        subject = f"the change {self.id} ({' '.join(filter(None, (self.kind, self.name, self.status)))})"
+        if self.kind not in kinds or self.name != name:
+            raise WorkflowError(f"{subject} is no {kinds[0]} of {name}; check its kind and its name first")
+        read = partial(change_values.read, self._message.record, of, type, subject)
+        return read() if self._client is None else await owners.converted(self._client, read)
+
+    @property
     def record(self) -> OutputTopicRecord | None:
         """The object after the change, with masked values hidden. None for a definition, a deletion or a gap."""
         return self._message.record if self._message.HasField("record") else None
@@ -94,17 +174,45 @@ class Change(_Content):
         """
         await self._acknowledge()
 
+    @overload
+    async def value(self, of: "WorkflowFunction[..., Coroutine[Any, Any, T]]") -> T: ...
+    @overload
+    async def value(self, of: "Task[Callable[..., Coroutine[Any, Any, T]]]") -> T: ...
+    @overload
+    async def value(self, of: "WorkflowFunction[..., T] | Event[T] | WorkflowEvent[T] | type[T]") -> T: ...
+    @overload
+    async def value(self, of: "Task[Callable[..., T]]") -> T: ...
+    async def value(self, of: object) -> Any:
+        """Returns the result of this workflow or task, the content of this event, or the answer to this form.
+
+        It has the type that `of` declares. Raises RunFailed for a run that has failed, ValueConversionError for a
+        masked value, and WorkflowError if the change is about something else or has no value.
+        """
+        return await self._value(of)
+
 
 class SyncChange(_Content):
     """One change of a subscription. `SyncClient.changes` yields them."""
 
-    def __init__(self, change: Change, wait_for: Callable[[Coroutine[Any, Any, None]], None]) -> None:
-        super().__init__(change._message, change._acknowledge)
+    def __init__(self, change: Change, wait_for: Callable[[Coroutine[Any, Any, Any]], Any]) -> None:
+        super().__init__(change._message, change._acknowledge, change._client)
         self._wait_for = wait_for
 
     def ack(self) -> None:
         """Acknowledges this change and all before it. See `Change.ack`."""
         self._wait_for(self._acknowledge())
+
+    @overload
+    def value(self, of: "WorkflowFunction[..., Coroutine[Any, Any, T]]") -> T: ...
+    @overload
+    def value(self, of: "Task[Callable[..., Coroutine[Any, Any, T]]]") -> T: ...
+    @overload
+    def value(self, of: "WorkflowFunction[..., T] | Event[T] | WorkflowEvent[T] | type[T]") -> T: ...
+    @overload
+    def value(self, of: "Task[Callable[..., T]]") -> T: ...
+    def value(self, of: object) -> Any:
+        """Returns the change's value, with the type that `of` declares. See `Change.value`."""
+        return self._wait_for(self._value(of))
 
 
 def _run_of(change: pb.Change, kind: Kind) -> WfRunId | None:
@@ -138,20 +246,72 @@ class SubscriptionStatus:
     """The time of the oldest of them."""
     has_gap: bool
     """Whether changes were dropped, and no reader has acknowledged the gap yet."""
+    workflows: list[str] = field(default_factory=list[str])
+    """The workflows that it selects. Empty if it has no such filter."""
+    statuses: list[Status] = field(default_factory=list[Status])
+    """The statuses of runs that it selects, likewise. "failed" is listed as "error" and "exception"."""
 
 
 async def require_feed(client: ApiClient) -> None:
     await require_version(client, "the change feed", needed=CHANGE_FEED)
 
 
-async def subscribe(client: ApiClient, name: str, kinds: Iterable[Kind] | None, max_bytes: int | None) -> None:
+async def subscribe(
+    client: ApiClient,
+    name: str,
+    kinds: Iterable[Kind] | None,
+    max_bytes: int | None,
+    workflows: "Iterable[WorkflowFunction[..., Any] | str] | None" = None,
+    statuses: Iterable[Status] | None = None,
+) -> None:
     if max_bytes is not None and (type(max_bytes) is not int or not 0 < max_bytes < 2**64):
         raise WorkflowError(f"max_bytes is a positive number of bytes or None, not {max_bytes!r}")
-    request = pb.PutSubscriptionRequest(
-        name=name, kinds=None if kinds is None else kind_numbers(kinds), max_bytes=max_bytes
-    )
+    request = pb.PutSubscriptionRequest(name=name, max_bytes=max_bytes)
+    if kinds is not None or statuses is not None:
+        request.kinds.extend(kind_numbers(["wf_run"] if kinds is None else kinds))
+    if statuses is not None:
+        request.statuses.extend(status_numbers(statuses))
     await require_feed(client)
+    for workflow in () if workflows is None else _listed("workflows", workflows):
+        request.workflows.append(await _workflow_name(client, workflow))
+    if request.workflows or request.statuses:
+        await require_version(client, "a subscription with workflows or statuses", needed=FEED_FILTERS)
     await client.call("PutSubscription", request, pb.Subscription)
+
+
+def _listed(parameter: str, given: Iterable[T]) -> list[T]:
+    if isinstance(given, str | Callee):
+        raise WorkflowError(f"{parameter} is a list; put its one item in brackets")
+    if not (items := list(given)):
+        raise WorkflowError(f"{parameter} selects no change; pass None for all")
+    return items
+
+
+async def _workflow_name(client: ApiClient, workflow: object) -> str:
+    """A misspelled name would silently select nothing. A function need not be deployed yet."""
+    if isinstance(workflow, Callee):
+        return workflow.name
+    if not isinstance(workflow, str):
+        raise WorkflowError(f"{abridged(repr(workflow))} is neither a @workflow function nor a workflow's name")
+    if not workflow or await latest_version(client, workflow) is None:
+        raise WorkflowError(
+            f"no workflow named {abridged(workflow)} is registered; `konik search wfSpec` lists those that are"
+        )
+    return workflow
+
+
+def status_numbers(statuses: Iterable[str]) -> list[LHStatus]:
+    """Reads statuses as `Client.runs` does. Raises WorkflowError."""
+    numbers = set[LHStatus]()
+    for status in _listed("statuses", statuses):
+        if (found := STATUSES.get(str(status).strip().lower())) is None:
+            raise WorkflowError(f"{status!r} is not a status; choose from {', '.join(get_args(Status))}")
+        numbers.update(found)
+    return sorted(numbers)
+
+
+def status_names(numbers: Iterable[LHStatus]) -> list[Status]:
+    return [cast(Status, LHStatus.Name(number).lower()) for number in numbers]
 
 
 def kind_numbers(kinds: Iterable[Kind]) -> list[pb.ChangeKind]:
@@ -187,6 +347,8 @@ async def statuses(client: ApiClient) -> list[SubscriptionStatus]:
             waiting=each.waiting,
             waiting_since=each.waiting_since.ToDatetime(UTC) if each.waiting else None,
             has_gap=each.has_gap,
+            workflows=list(each.subscription.workflows),
+            statuses=status_names(each.subscription.statuses),
         )
         for each in await summaries(client)
     ]

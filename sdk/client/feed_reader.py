@@ -111,7 +111,7 @@ class _Reader:
         for number, message in enumerate(messages, 1):
             self._yielded += 1
             self._is_within_batch = number < len(messages)
-            yield Change(message, partial(self._ack, self._yielded, before, slots, message.position))
+            yield Change(message, partial(self._ack, self._yielded, before, slots, message.position), self._client)
 
     def _divide(self, asked: Slots, end: int) -> Slots:
         """Returns the part of the range that has answered. The rest stays at its position, and is polled at once."""

@@ -45,6 +45,9 @@ STRICT_RATES: Final = 4
 TASK_PERMITS: Final = 4
 """The first version of the state machine that grants permits inside an attempt."""
 
+FEED_FILTERS: Final = 4
+"""The first version of the state machine whose subscriptions select workflows and statuses."""
+
 LANGUAGE: Final = 4
 """The newest language version. A language version has the number of the state machine that introduced it."""
 

@@ -24,7 +24,7 @@ from konik.sdk.client.open_forms import OpenForm
 from konik.sdk.client.repairs import Step
 from konik.sdk.client.runs import INSTEAD_OF_CANCEL, Run
 from konik.sdk.client.schedules import Repeated, Schedule, ScheduleStatus
-from konik.sdk.client.searches import RunFilters
+from konik.sdk.client.searches import RunFilters, Status
 from konik.sdk.client.starts import WithOptions
 from konik.sdk.client.stream_readers import ADDRESS_LIFETIME, OnReset, SyncStreamReader
 from konik.sdk.deprecation import warn_deprecated
@@ -353,9 +353,17 @@ class SyncClient:
         """Yields the changes of a subscription that are not acknowledged, like `Client.changes`."""
         return (SyncChange(each, self.wait_for) for each in self.iterate(self._client.changes(name, follow=follow)))
 
-    def subscribe(self, name: str, kinds: Iterable[Kind] | None = None, *, max_bytes: int | None = None) -> None:
+    def subscribe(
+        self,
+        name: str,
+        kinds: Iterable[Kind] | None = None,
+        *,
+        workflows: Iterable[WorkflowFunction[..., Any] | str] | None = None,
+        statuses: Iterable[Status] | None = None,
+        max_bytes: int | None = None,
+    ) -> None:
         """Creates a subscription to the tenant's changes, or replaces its settings, like `Client.subscribe`."""
-        self.wait_for(self._client.subscribe(name, kinds, max_bytes=max_bytes))
+        self.wait_for(self._client.subscribe(name, kinds, workflows=workflows, statuses=statuses, max_bytes=max_bytes))
 
     def unsubscribe(self, name: str) -> None:
         """Deletes a subscription with its changes. Raises NotFound."""

@@ -7,14 +7,15 @@ before the oldest one that is not confirmed. A killed exporter therefore repeats
 import asyncio
 import time
 from collections import deque
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Collection
 from contextlib import AbstractAsyncContextManager, aclosing
 from typing import Final, NamedTuple, Protocol
 
 from google.protobuf.message import Message
 
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.changes import Change
+from konik.sdk.client.changes import Change, status_names, status_numbers
+from konik.sdk.client.searches import Status
 from konik.sdk.errors import KonikError
 from konik.sdk.logs import logger
 
@@ -64,16 +65,30 @@ def key_of(change: Change) -> str:
     return change.root_id or ""
 
 
-async def export(client: Client, subscription: str, opening: AbstractAsyncContextManager[Destination]) -> None:
+async def export(
+    client: Client,
+    subscription: str,
+    opening: AbstractAsyncContextManager[Destination],
+    workflows: Collection[str] | None = None,
+    statuses: Collection[Status] | None = None,
+) -> None:
     """Exports a subscription until it is cancelled. Raises ExportError or RequestError.
 
     A missing subscription is created only after the destination has opened, so that wrong settings leave none behind.
+    The filter is not put on an existing one, because changes that another reader needs would be lost.
     """
     async with opening as destination:
-        waiting = {each.name: each.waiting for each in await client.subscriptions()}.get(subscription)
-        if waiting is None:
-            await client.subscribe(subscription)
-        backlog = "it is new, and has no earlier changes" if waiting is None else f"changes waiting: {waiting:,}"
+        found = next((each for each in await client.subscriptions() if each.name == subscription), None)
+        if found is None:
+            await client.subscribe(subscription, workflows=workflows, statuses=statuses)
+        elif (workflows and set(workflows) != set(found.workflows)) or (
+            statuses and status_names(status_numbers(statuses)) != found.statuses
+        ):
+            raise ExportError(
+                f"the subscription {subscription} exists, and selects other workflows or statuses; "
+                "change it with `konik subscription set`, or export another one"
+            )
+        backlog = "it is new, and has no earlier changes" if found is None else f"changes waiting: {found.waiting:,}"
         log.info("exporting the subscription %s to %s; %s", subscription, destination, backlog)
         await Relay(destination).run(client.changes(subscription))
 

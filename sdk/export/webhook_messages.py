@@ -6,12 +6,10 @@ from typing import Any, Final
 
 from google.protobuf.json_format import MessageToDict
 
-from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.output_topic_pb2 import MetadataOutputTopicRecord, OutputTopicRecord
 from konik.sdk.client.changes import Change
 from konik.sdk.errors import SettingError
 from konik.sdk.export.relay import content_of
-from konik.sdk.ids import wf_run_id_text
 
 GAP: Final = "feed.gap"
 DELETED: Final = "wf_run.deleted"
@@ -58,15 +56,6 @@ def selected(patterns: Iterable[str]) -> Collection[str]:
     return types
 
 
-def _run_id(content: Any) -> str | None:
-    """Returns the whole id of the run that the object is or belongs to. A child's own part of it is not unique."""
-    id = getattr(content, "id", content)
-    for found in (content, id, getattr(getattr(id, "task_run", id), "wf_run_id", None)):
-        if isinstance(found, WfRunId):
-            return wf_run_id_text(found)
-    return None
-
-
 def body_of(change: Change, tenant: str) -> str:
     """Returns the payload. `data` has the JSON of the HTTP API."""
     content = content_of(change)
@@ -75,7 +64,8 @@ def body_of(change: Change, tenant: str) -> str:
         "timestamp": change.time.isoformat(timespec="milliseconds").replace("+00:00", "Z"),
         "tenant": tenant,
         "rootId": change.root_id,
-        "runId": _run_id(content),
+        "runId": change.run_id,
+        "workflow": change.workflow,
         "data": {} if content is None else MessageToDict(content),
     }
     # Maps have no order of their own, and every delivery of a change must have the same body.

@@ -6,12 +6,14 @@ An acknowledgement deletes changes for all readers, so it needs the same permiss
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.changes_pb2 import (
+    CHANGE_WF_RUN,
     AcknowledgeChangesRequest,
     DeleteSubscriptionRequest,
     FeedCursor,
     PutSubscriptionRequest,
     Subscription,
 )
+from konik.api.pb.enums_pb2 import LHStatus
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, WRITE_METADATA
 from konik.statemachine import limits, meta, version
 from konik.statemachine.context import Context
@@ -39,7 +41,11 @@ def put_subscription(context: Context, request: PutSubscriptionRequest) -> Subsc
         message = f"a tenant has at most {limits.SUBSCRIPTIONS_MAX} subscriptions; delete one that is not read any more"
         raise Rejection(Code.RESOURCE_EXHAUSTED, message)
     subscription = Subscription(
-        name=request.name, kinds=kinds, max_bytes=request.max_bytes or limits.FEED_BYTES_DEFAULT
+        name=request.name,
+        kinds=kinds,
+        max_bytes=request.max_bytes or limits.FEED_BYTES_DEFAULT,
+        workflows=sorted(set(request.workflows)),
+        statuses=sorted(set(request.statuses)),
     )
     if known is None:
         subscription.id = _new_id(context)
@@ -60,6 +66,12 @@ def _check(request: PutSubscriptionRequest) -> None:
     require_name("Subscription", request.name)
     if unknown := set(request.kinds) - subscriptions.RESOURCES.keys():
         raise invalid(f"{min(unknown)} is not a kind of change that a subscription can select")
+    for workflow in request.workflows:
+        require_name("WfSpec", workflow)
+    if others := set(request.statuses).difference(LHStatus.values()):
+        raise invalid(f"{min(others)} is not a status of a WfRun")
+    if request.statuses and request.kinds and CHANGE_WF_RUN not in request.kinds:
+        raise invalid("statuses select changes of the kind wf_run; add that kind, or leave the statuses out")
     least, most = limits.FEED_BYTES_MIN, limits.FEED_BYTES_MAX
     if request.max_bytes and not least <= request.max_bytes <= most:
         raise invalid(f"max_bytes is {request.max_bytes:,}, and must be from {least:,} to {most:,}")

@@ -26,10 +26,12 @@ _POSITION_BYTES: Final = len(keys.long(0))
 
 
 class Recorded(NamedTuple):
-    """One change: its kind, and its serialised object."""
+    """One change: its kind, its serialised object, the name of its workflow, and the status if it is a WfRun."""
 
     kind: ChangeKind
     raw: bytes
+    workflow: str
+    status: int | None = None
 
 
 class Queue:
@@ -163,8 +165,10 @@ def append(context: Context, subscription: Subscription, changes: Sequence[Recor
         len(own_slots(context)),
     )
     for portion in _portions(changes):
-        kinds, objects = zip(*portion, strict=True)
+        kinds, objects, workflows, _ = zip(*portion, strict=True)
         row = FeedRow(origin=origin, slots=slot_count, time_ms=context.now_ms, kinds=kinds, objects=objects)
+        if any(workflows):
+            row.workflows.extend(workflows)
         queue.append(row, subscription.max_bytes)
     context.effects.append(KeyChanged(queue.key))
 

@@ -10,6 +10,7 @@ object is applied here, because that object may be deleted before the change is 
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import chain
 from operator import itemgetter
 from typing import Any, Final
 
@@ -23,6 +24,7 @@ from konik.statemachine import version
 from konik.statemachine.context import Context, Written
 from konik.statemachine.feed import queues, subscriptions
 from konik.statemachine.feed.queues import Recorded
+from konik.statemachine.feed.selection import Workflows, selected
 from konik.statemachine.storage import tables
 from konik.statemachine.storage.encoding import canonical
 from konik.statemachine.storage.tables import WF_RUNS, Table
@@ -79,15 +81,18 @@ def record(context: Context, writes: EntryWrites) -> None:
     """Appends the entry's changes to the subscriptions that want them."""
     for tenant, causes in writes.by_tenant.items():
         context.enter(tenant)
-        subscribed = [(each, frozenset(each.kinds[:])) for each in subscriptions.of(context)]
-        if wanted := {kind for _, kinds in subscribed for kind in kinds}:
-            changes = [change for written in causes.values() for change in _changes(context, written, wanted)]
-            for subscription, kinds in subscribed:
-                if own := [change for change in changes if change.kind in kinds]:
+        subscribed = subscriptions.of(context)
+        if wanted := {kind for each in subscribed for kind in each.kinds[:]}:
+            workflows = Workflows(context, chain.from_iterable(causes.values()))
+            changes = [each for written in causes.values() for each in _changes(context, written, wanted, workflows)]
+            for subscription in subscribed:
+                if own := selected(subscription, changes):
                     queues.append(context, subscription, own)
 
 
-def _changes(context: Context, written: Sequence[Written], wanted: set[pb.ChangeKind]) -> Iterator[Recorded]:
+def _changes(
+    context: Context, written: Sequence[Written], wanted: set[pb.ChangeKind], workflows: Workflows
+) -> Iterator[Recorded]:
     """Yields the changes of one cause. A deletion divides it, so a replaced run's changes precede its successor's."""
     spans: dict[bytes, tuple[Written, Written]] = {}
     for each in written:
@@ -95,26 +100,28 @@ def _changes(context: Context, written: Sequence[Written], wanted: set[pb.Change
             if _KINDS[each.table] in wanted:
                 spans[each.key] = (spans[each.key][0] if each.key in spans else each), each
         elif each.table is WF_RUNS and each.before is not None:
-            yield from _in_order(context, spans.values())
-            yield Recorded(pb.CHANGE_DELETED, _identity(each.before))
+            yield from _in_order(context, spans.values(), workflows)
+            yield Recorded(pb.CHANGE_DELETED, _identity(each.before), workflows.of(WF_RUNS, each.before))
+            workflows.on_deleted(each.key)
             spans = {}
-    yield from _in_order(context, spans.values())
+    yield from _in_order(context, spans.values(), workflows)
 
 
-def _in_order(context: Context, spans: Iterable[tuple[Written, Written]]) -> list[Recorded]:
+def _in_order(context: Context, spans: Iterable[tuple[Written, Written]], workflows: Workflows) -> list[Recorded]:
     """Returns a change for each object that qualifies, given its first and its last write."""
     ranked = []
     for first, last in spans:
         table, raw, rank = last.table, last.after, _BETWEEN
         if raw is None or raw == first.before:
             continue
+        workflow = workflows.of(table, raw)
         if table is WF_RUNS:
             if _status_before(first) == last.status_after:
                 continue
             rank = _FIRST if last.status_after == RUNNING else _LAST
         elif table in _PREPARE and (raw := _PREPARE[table](context, table, raw)) is None:
             continue
-        ranked.append((rank, Recorded(_KINDS[table], raw)))
+        ranked.append((rank, Recorded(_KINDS[table], raw, workflow, last.status_after)))
     ranked.sort(key=itemgetter(0))
     return [change for _, change in ranked]
 

@@ -1,6 +1,7 @@
 """Reading the change feed, and listing its subscriptions."""
 
 from collections.abc import Callable
+from itertools import zip_longest
 from operator import attrgetter
 from typing import Any, Final
 
@@ -91,11 +92,11 @@ def _fill(reader: Reader, queue: Queue, own: range, batch: pb.ChangeBatch) -> No
         row = FeedRow.FromString(raw)
         prefix, after = _id_prefix(batch.id, row.origin, row.time_ms), cursor.position
         is_from_before_split = row.slots != len(own)
-        changes = list(zip(row.kinds[:], row.objects[:], strict=True))
-        for position, (kind, stored) in enumerate(changes, last - len(changes) + 1):
+        changes = list(zip_longest(row.kinds[:], row.objects[:], row.workflows[:]))
+        for position, (kind, stored, workflow) in enumerate(changes, last - len(changes) + 1):
             if position > after:
                 change = batch.changes.add(
-                    id=f"{prefix}{position:x}", position=position, kind=kind, time_ms=row.time_ms
+                    id=f"{prefix}{position:x}", position=position, kind=kind, time_ms=row.time_ms, workflow=workflow
                 )
                 content = _show(change, stored)
                 if is_from_before_split and _slot(reader.tenant, kind, content) not in own:

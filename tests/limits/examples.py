@@ -258,7 +258,7 @@ def world():
         ("PutLimit", {"name": "new", "settings": SETTINGS}),
         ("OverrideLimit", {"name": "unused", "key": "acme", "settings": SETTINGS}),
         ("DeleteLimit", {"name": "unused"}),
-        ("PutSubscription", {"name": "new", "kinds": ["CHANGE_WF_RUN"]}),
+        ("PutSubscription", {"name": "new", "kinds": ["CHANGE_WF_RUN"], "workflows": ["a"], "statuses": ["ERROR"]}),
         ("DeleteSubscription", {"name": "unused"}),
         ("AwaitChanges", {"name": "feed", "id": feed, "after": {"end_slot": 4096}}),
         ("AcknowledgeChanges", {"name": "feed", "id": feed, "cursor": {"end_slot": 4096}}),

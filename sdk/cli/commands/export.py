@@ -5,16 +5,18 @@ import os
 from collections.abc import Generator
 from contextlib import AbstractAsyncContextManager, contextmanager, suppress
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, cast
 
 import typer
 
 from konik.api.inputs.documents import read_text
 from konik.sdk.cli.arguments import duration
+from konik.sdk.cli.commands.subscription import Statuses, Workflows
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import log_to_stderr
 from konik.sdk.client.async_client import Client
+from konik.sdk.client.searches import Status
 from konik.sdk.errors import KonikError
 from konik.sdk.export import kafka_settings, relay, webhook_messages
 from konik.sdk.worker.signals import SIGNALS
@@ -57,6 +59,8 @@ def kafka(
         bool,
         typer.Option("--skip-oversized", help="Log a record that exceeds its topic's limit and continue without it."),
     ] = False,
+    workflows: Workflows = None,
+    statuses: Statuses = None,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
@@ -71,7 +75,7 @@ def kafka(
     settings = kafka_settings.producer_settings(brokers, producer_config, os.environ)
     topics = Topics.of(cluster_id, _tenant())
     opening = connect(settings, topics, partitions, skips_gaps=skip_gaps, skips_oversized=skip_oversized)
-    _run(server, certificates, subscription, opening)
+    _run(server, certificates, subscription, opening, workflows, statuses)
 
 
 @app.command()
@@ -95,6 +99,8 @@ def webhook(
         int, typer.Option(min=1, max=relay.WINDOW_CHANGES_MAX, help="The most requests at once, each of another run.")
     ] = 8,
     timeout: Annotated[float, duration(help="How long one request may take.", least_s=0.1)] = 30,
+    workflows: Workflows = None,
+    statuses: Statuses = None,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
@@ -118,7 +124,8 @@ def webhook(
         except ValueError as error:
             raise UsageError(f"{secret_file}: {error}") from None
         signers = signers_of(secrets, str(secret_file))
-    _run(server, certificates, subscription, connect(Endpoint(url, signers, chosen, concurrency, timeout), _tenant()))
+    opening = connect(Endpoint(url, signers, chosen, concurrency, timeout), _tenant())
+    _run(server, certificates, subscription, opening, workflows, statuses)
 
 
 @contextmanager
@@ -140,10 +147,14 @@ def _run(
     certificates: Path | None,
     subscription: str,
     opening: AbstractAsyncContextManager[relay.Destination],
+    workflows: list[str] | None,
+    statuses: list[str] | None,
 ) -> None:
+    chosen = cast("list[Status] | None", statuses or None)
+
     async def until_a_signal(client: Client) -> None:
         log_to_stderr("INFO", "%(asctime)s %(levelname)s %(message)s")
-        exporting = asyncio.create_task(relay.export(client, subscription, opening))
+        exporting = asyncio.create_task(relay.export(client, subscription, opening, workflows or None, chosen))
 
         def stop() -> None:
             exporting.get_loop().call_soon_threadsafe(exporting.cancel)

@@ -14,9 +14,33 @@ from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import Format, Output, as_dict, print_all
 from konik.sdk.cli.values import moment
 from konik.sdk.client import changes
+from konik.sdk.client.searches import Status
 from konik.sdk.errors import WorkflowError
 
 app = typer.Typer(no_args_is_help=True, add_completion=False, help="Manage subscriptions to the change feed.")
+
+
+def _checked(statuses: list[str] | None) -> list[str] | None:
+    try:
+        if statuses:
+            changes.status_numbers(statuses)
+    except WorkflowError as error:
+        raise UsageError(f"--status: {error}") from None
+    return statuses
+
+
+Workflows = Annotated[
+    list[str] | None, typer.Option("--workflow", metavar="NAME", help="Collect only this workflow. Repeatable.")
+]
+Statuses = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--status",
+        metavar="STATUS",
+        callback=_checked,
+        help="Collect only runs with this status, such as failed. Repeatable.",
+    ),
+]
 
 
 @app.command("list")
@@ -30,6 +54,8 @@ def list_(output: Output = Format.TABLE, server: Server = None, certificates: Ce
 def set_(
     name: Annotated[str, typer.Argument(help="The subscription's name.")],
     kind: Annotated[list[str] | None, typer.Option(help="Collect only this kind, such as wf_run. Repeatable.")] = None,
+    workflows: Workflows = None,
+    statuses: Statuses = None,
     max_bytes: Annotated[str | None, typer.Option(help="What it may store in each partition. Default: 256MiB.")] = None,
     server: Server = None,
     certificates: Certificates = None,
@@ -45,7 +71,12 @@ def set_(
             changes.kind_numbers(kinds)
     except WorkflowError as error:
         raise UsageError(f"--kind: {error}") from None
-    ask_cluster(server, certificates, lambda client: client.subscribe(name, kinds, max_bytes=size))
+    chosen = cast("list[Status] | None", statuses or None)
+    ask_cluster(
+        server,
+        certificates,
+        lambda client: client.subscribe(name, kinds, workflows=workflows or None, statuses=chosen, max_bytes=size),
+    )
 
 
 @app.command()
@@ -64,6 +95,8 @@ def _table(found: list[SubscriptionSummary]) -> Table:
     for each in found:
         kinds = [changes.KINDS[kind] for kind in each.subscription.kinds]
         shown = "all" if {*kinds, "gap"} == set(changes.KINDS.values()) else ", ".join(kinds)
+        if only := [*each.subscription.workflows, *changes.status_names(each.subscription.statuses)]:
+            shown += f" (only {', '.join(only)})"
         since, gap = moment(each.waiting_since) if each.waiting else "", "yes" if each.has_gap else ""
         cells = each.subscription.name, shown, f"{each.waiting:,}", since, decimal(each.size_bytes), gap
         table.add_row(*map(Text, cells))

@@ -36,6 +36,22 @@ async def test_the_guides_receiver_gets_the_completed_runs(site):
 
 
 @pytest.mark.thorough
+async def test_a_filter_creates_the_subscription_and_must_match_an_existing_one(site):
+    async with receiving() as receiver:
+        command = ("webhook", NAME, receiver.url, "--workflow", "count", "--status")
+        for id in ("a", "b"):
+            exporter = site.export(*command, "completed", KONIK_WEBHOOK_SECRET=SECRET)
+            await to_thread(exporter.ready)
+            await to_thread(site.run, id)
+            await to_thread(site.catch_up, NAME)
+            await to_thread(exporter.terminate)
+        refused = site.export(*command, "failed", KONIK_WEBHOOK_SECRET=SECRET)
+        assert await to_thread(refused.exit_code) == 1 and "selects other workflows or statuses" in refused.log
+    events = [(each.event["type"], each.event["workflow"], each.event["runId"]) for each in receiver.attempts]
+    assert events == [("wf_run.completed", "count", id) for id in ("a", "b")]
+
+
+@pytest.mark.thorough
 async def test_an_exporter_that_is_killed_loses_nothing_and_keeps_the_order(site):
     for subscription in (NAME, "witness"):
         await to_thread(site.client.subscribe, subscription)
