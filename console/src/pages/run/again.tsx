@@ -45,6 +45,21 @@ function readable(value: VariableValue = {}, isMasked = false): VariableValue | 
   return isMasked || JSON.stringify(value).includes('"masked":true') ? undefined : value;
 }
 
+/** Whether an input can refer to an object, which is removed with its run. Only the SDK can copy one. */
+function hasObject(spec: WfSpec, name: string, value: VariableValue): boolean {
+  const text = JSON.stringify(value);
+  if (/"\$stored(\+sealed)?\\?"/.test(text)) return true;
+  if (!/"\$sealed\\?".*:value:/.test(text)) return false;
+  // The content of a sealed value is hidden, so its declared type decides.
+  const { contract } = JSON.parse(spec.module || "{}");
+  const [types = [], classes] = contract ? JSON.parse(contract) : [];
+  const declared = (types as string[][]).find(([kind, each]) => kind === "input" && each === name);
+  const described = JSON.stringify(declared?.[2] ?? "any");
+  return /"(any|unknown|dict|Stored[^"]*)"/.test(
+    described + (described.includes('"record"') ? JSON.stringify(classes) : ""),
+  );
+}
+
 export function RunAgain({ run, spec }: { run: WfRun; spec: WfSpec }) {
   const [isOpen, open] = useState(false);
   const [edits, edit] = useState<Record<string, string>>({});
@@ -70,6 +85,7 @@ export function RunAgain({ run, spec }: { run: WfRun; spec: WfSpec }) {
         : each;
     });
   const texts = { ...Object.fromEntries([...kept].map(([name, value]) => [name, editable(value)])), ...edits };
+  const shared = [...kept].find(([name, value]) => hasObject(spec, name, value))?.[0];
   const start = async () => {
     const unchanged = [...kept].filter(([name, value]) => texts[name] === editable(value));
     const { majorVersion = 0, revision = 0 } = latest!.id!;
@@ -85,6 +101,10 @@ export function RunAgain({ run, spec }: { run: WfRun; spec: WfSpec }) {
       act={start}
       opened={() => (open(true), edit({}))}
       closed={() => open(false)}
+      obstacle={
+        shared &&
+        `The input ${shared} can have a Stored value, which is removed with this run, and the console cannot copy it. Run this instead: konik retry ${idText(run.id)}`
+      }
       isIncomplete={!answer}
     >
       {earlier?.areFinal && kept.size > 0 && (
