@@ -71,5 +71,5 @@ def _stored(record: OutputTopicRecord, of: Any) -> tuple[VariableValue | None, b
             for name, value in record.user_task_run.results.items():
                 answer.struct.struct.fields[name].value.CopyFrom(value)
             return answer if record.user_task_run.status == DONE else None, False
-        case kind:  # The cluster does not say whether it has masked an event.
-            return getattr(record, str(kind)).content, True
+        case kind:  # An event is masked if its type is.
+            return getattr(record, str(kind)).content, False

@@ -98,6 +98,15 @@ def secretive(card: Annotated[str, Var(masked=True)]) -> None:
     echo(card)
 
 
+stars, pin = Event("stars", str), Event("pin", Annotated[str, Var(masked=True)])
+
+
+@workflow
+def rated() -> None:
+    stars.wait("key")
+    pin.wait("key")
+
+
 def unread(client, name="feed"):
     return list(client.changes(name, follow=False))
 
@@ -177,6 +186,17 @@ def test_asterisks_do_not_pass_for_a_masked_value():
     client.start(secretive, "4111")
     with pytest.raises(ValueConversionError, match="has a masked value"):
         unread(client)[-1].value(echo)
+
+
+def test_asterisks_are_an_events_value_unless_its_type_is_masked():
+    client = Cluster(rated).sync_client()
+    client.subscribe("feed", ["correlated_event"])
+    for event in (stars, pin):
+        client.send(event, "key", "*****")
+    rating, secret = unread(client)
+    assert rating.value(stars) == "*****"
+    with pytest.raises(ValueConversionError, match="has a masked value"):
+        secret.value(pin)
 
 
 def test_a_workflows_filter_also_selects_its_definition_and_its_deleted_runs():
