@@ -33,5 +33,6 @@ def with_envelopes(value: VariableValue, change: Callable[[Marking, str], str]) 
             setattr(part, case, _IN_JSON.sub(in_json, getattr(part, case)))
         elif len(entries) == 1 and entries[0].key.str in MARKINGS and entries[0].value.HasField("str"):
             entries[0].value.str = change(MARKINGS[entries[0].key.str], entries[0].value.str)
-        pending += [*part.array.items, *(each.value for each in (*entries, *part.struct.struct.fields.values()))]
+        pending += [*part.array.items, *(each.value for each in entries)]
+        pending += [each.value for each in part.struct.struct.fields.values()]
     return changed
