@@ -24,9 +24,9 @@ _MASK = VariableValue(str="*****")
 def declared(of: Any) -> tuple[tuple[str, ...], str, Any]:
     """Returns the kinds and the name of the changes that have a value of this declaration, and that value's type."""
     if isinstance(of, Event):
-        return ("external_event", "correlated_event"), of.name, of.content
+        return ("external_event", "correlated_event"), of.name, cast(Any, of).content
     if isinstance(of, WorkflowEvent):
-        return ("workflow_event",), of.name, of.content
+        return ("workflow_event",), of.name, cast(Any, of).content
     if isinstance(of, Task):
         return ("task_run",), of.name, of.returns
     if is_record(of):

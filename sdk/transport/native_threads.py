@@ -15,7 +15,7 @@ from contextlib import closing
 from types import SimpleNamespace
 from typing import Any, Final, TypeVar
 
-import grpc.aio
+import grpc
 
 from konik.sdk.errors import KonikError
 
