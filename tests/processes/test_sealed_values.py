@@ -51,7 +51,7 @@ async def test_nothing_outside_the_process_has_the_marker(tmp_path, request):
                         await run.result(timeout=120)
             with pytest.raises(RunFailed, match=f"503 for {MARKER}"):
                 await runs[0].result()
-            feed = b"".join([each.record.SerializeToString() async for each in client.changes("all", follow=False)])
+            feed = b"".join([each._message.SerializeToString() async for each in client.changes("all", follow=False)])
         backup = [sys.executable, "-m", "konik.sdk.cli", "backup", tmp_path / "backup", "--server", *cluster.addresses]
         await asyncio.to_thread(subprocess.run, backup, check=True, timeout=60)
         cluster.kill()

@@ -18,11 +18,14 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 from sentry_sdk.integrations.logging import LoggingIntegration
 
 from konik.sdk import tracing
+from konik.sdk.language import streams
 from konik.testing.engine import Engine
 from tests.workflows.envelopes.clinic import state_of
 
-MARKER = "-".join(["zq7x", "k9wv", "j3pf", "h5yb"])
+MARKER = "".join(["zq7x", "k9wv", "j3pf", "h5yb"])
 """Tracebacks quote source lines, so no line has it."""
+NUMBER = str(7**23)
+"""The marker for the agents' model server, which passes only numbers to tools."""
 
 
 def _encodings(data):
@@ -33,7 +36,7 @@ def _encodings(data):
             yield encode(bytes(offset) + data)[4:-4]
 
 
-ENCODINGS = {*_encodings(MARKER.encode())}
+ENCODINGS = {*_encodings(MARKER.encode()), *_encodings(NUMBER.encode())}
 
 
 def has_marker(data):
@@ -51,7 +54,7 @@ class Exports:
     """What this process has given to its log, its warnings, a trace collector, Sentry and the test kit's engine."""
 
     def __init__(self):
-        self.lines, self.events, self.entries, self.warnings = [], [], [], []
+        self.lines, self.events, self.entries, self.warnings, self.pieces = [], [], [], [], []
         self.spans = InMemorySpanExporter()
 
     def places(self, cluster=None):
@@ -61,10 +64,14 @@ class Exports:
             "spans": "".join(each.to_json() for each in self.spans.get_finished_spans()),
             "sentry": json.dumps(self.events, default=repr),
             "log": b"".join(self.entries),
+            "streams": "".join(self.pieces),
         }
         if cluster is not None:
             changes = cluster.sync_client().changes("all", follow=False)
-            found |= {"state": state_of(cluster), "feed": b"".join(each.record.SerializeToString() for each in changes)}
+            found |= {
+                "state": state_of(cluster),
+                "feed": b"".join(each._message.SerializeToString() for each in changes),
+            }
         return found
 
     def leaks(self, cluster=None):
@@ -77,7 +84,7 @@ def watching(*, has_stacks=False):
 
     With `has_stacks`, a log record has its stack. In the test kit, that includes the test's own frames.
     """
-    exports, apply = Exports(), Engine.apply
+    exports, apply, encode = Exports(), Engine.apply, streams._encode
     provider = TracerProvider(shutdown_on_exit=False)
     provider.add_span_processor(SimpleSpanProcessor(exports.spans))
     module = SimpleNamespace(**vars(trace) | {"get_tracer": provider.get_tracer})  # The global one can be set once.
@@ -86,10 +93,15 @@ def watching(*, has_stacks=False):
         exports.entries += [repr(each).encode() for each in commands]
         return apply(engine, *commands, **options)
 
+    def encoding(stream, piece):
+        exports.pieces.append(text := encode(stream, piece))
+        return text
+
     handler, logger = logging.Handler(), logging.getLogger("konik")
     handler.emit = lambda record: exports.lines.append(logging.Formatter().format(record) + repr(record.args))
     with ExitStack() as stack:
         stack.enter_context(patch.object(tracing, "_trace", lambda: module))
+        stack.enter_context(patch.object(streams, "_encode", encoding))
         stack.enter_context(patch.object(Engine, "apply", recording))
         stack.callback(logger.setLevel, logger.level)
         stack.callback(logger.removeHandler, handler)

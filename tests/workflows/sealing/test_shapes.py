@@ -175,10 +175,15 @@ def test_a_default_factory_is_not_compiled():
         assert exports.leaks() == []
 
 
-DECLARED = [("str", (name,)) for name in LAYERS if is_valid([name])]
+ROUTED = [
+    ("str", ("model", "wrap_field_serializer")),
+    *sampled(0, 60, 2, SUPPORTED),
+    *(("str", (name,)) for name in LAYERS if is_valid([name])),
+    *sampled(1, 150, 3),
+]
 
 
-@pytest.mark.parametrize(("leaf", "layers"), sample(sampled(0, 60, 2, SUPPORTED) + DECLARED + sampled(1, 150, 3), 150))
+@pytest.mark.parametrize(("leaf", "layers"), sample(ROUTED, 150))
 def test_nothing_that_a_run_exports_has_the_marker(leaf, layers, objects):
     with watching() as exports:
         cluster = Cluster(interceptors=[sentry_of_the_guide()])
