@@ -21,7 +21,8 @@ from konik.statemachine.values.walk import walk
 _DRAWS: Final = ("uuid.uuid4", "random.")
 _STORING_METHODS: Final = ("add", "append", "appendleft", "extend", "extendleft", "insert", "setdefault", "update")
 _MEANT_TO_BE_READ: Final = ("user_task", "throw_event", "sleep", "start_multiple_threads")
-_HELPER: Final = re.compile(r'\["var","%[^"]*\.|\["function",')
+_HELPER: Final = re.compile(r'\["var","%[^"]*\.|\["function","[^%]')
+"""A helper's variable, or a call. The functions that start with `%` are the compiler's own, and have no masks."""
 _COMPUTED: Final = re.compile(r'\["(var|function)",')
 _VISITS_MAX: Final = 500_000
 """The analysis is not metered, so this bounds its time."""

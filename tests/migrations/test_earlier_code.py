@@ -81,3 +81,14 @@ def test_a_run_of_version_2_is_retraced_if_its_first_inputs_are_known(body, is_k
 def test_a_move_does_not_test_a_condition_that_version_2_has_put_off():
     body = f"seen = 0\n{HANDLER.replace('total', 'seen')}\n    paid.wait(key)\nwait_until(lambda: seen > 1)"
     assert moves((body, f"{body}\nnote(key)"), (10, "interrupt", "poked", "text"), (30, "upgrade", 2), (60, MOVE))
+
+
+def test_the_functions_of_the_compiler_hide_no_mask():
+    """Two handlers may change one object, so the masked code calls the function that guards their writes."""
+    handlers = "".join(
+        f"@interrupt({each}, pauses=False)\ndef on_{each}(content: str) -> None:\n"
+        "    nonlocal total\n    total += compute(1)\n"
+        for each in ("poked", "nudged")
+    )
+    body = f"token: Annotated[str, Var(masked=True)] = key\n{handlers}total = 1\ntotal += len(paid.wait(key))"
+    assert moves((body, f"{body}\nfor each in rows:\n    note(str(each))"), (30, "upgrade", 3), (60, MOVE))
