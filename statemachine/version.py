@@ -277,6 +277,8 @@ TASK_CAUSES: Final = Change(4)
 """In this language version, a task's exception has the `__cause__` that its worker has reported."""
 WHOLE_REQUESTS: Final = Change(4)
 """A move compares everything that the code asks of a step, and gives each open step what the new code asks."""
+NO_RESULT_DURING_COMPENSATION: Final = Change(4)
+"""A thread that fails at its EXIT drops its result before it compensates, so a move leaves none of the old code."""
 RETURNED_BATCHES: Final = Change(4)
 """A batch of events that is cut short goes back to its queue, unless the code can still process it."""
 BEATEN_DESCENDANTS: Final = Change(4)

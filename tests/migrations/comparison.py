@@ -349,7 +349,8 @@ class Comparison:
             cluster.start(self._codes[origin or new], self._inputs)
             for stimulus in script:
                 cluster.advance(stimulus[0])
-                cluster.code = code if cluster.run().restarts else cluster.code
+                # A restart that passes a renamed parameter stays in the old version.
+                cluster.code = code if cluster.run().wf_spec_id == code.specs["flow"] else cluster.code
                 cluster.play([stimulus])
         cluster.declare(declarations)
         cluster.work()

@@ -460,9 +460,18 @@ def differences(run, twin, before):
                         continue
                     if table == "PART_NODE_RUN" and name in _refused_kinds(before.rows[table].get(key), one, other):
                         continue
+                    if name == "ThreadRun.output" and table == "PART_WF_RUN" and _has_left_its_exit(run, one):
+                        continue
                     if name in _RECEIPTS and found in _late_receipts(run, before):
                         continue
                     yield name, f"it is {_brief(found)}, and the twin has {_brief(expected)}, in {key}"
+
+
+def _has_left_its_exit(run, wf_run):
+    """Before version 4, a run that has failed at its exit keeps the unused result until it has compensated."""
+    *past, _ = (step for at, step in run.steps.items() if at[:2] == (wf_run.id.id, 0))
+    has_failed = any(each.HasField("exit") and each.failures for each in past)
+    return has_failed and wf_run.machine_version < 4 and not wf_run.HasField("end_time")
 
 
 def _unstarted_clocks(run, before):

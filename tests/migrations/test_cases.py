@@ -592,3 +592,10 @@ def test_a_variable_that_a_skipped_step_has_assigned_is_shown_as_none():
     case = Case((version(f"{body}\nshow(total, label, items, order)", ""),), ((120, "rescue", True),))
     comparison = replayed(case, [KEY], scripts.close)
     assert not comparison.failures and len(comparison.cluster.calls) == 1
+
+
+def test_a_run_moves_while_it_compensates_after_an_abort_at_its_exit():
+    handler = "@interrupt(poked, pauses=False)\ndef on_poked(content: str) -> None:\n    own.wait(key)"
+    sources = (version(f"{handler}\npaid.wait(key)\nundo(slow, 1)\nreturn {each}", "").source for each in (1, 2))
+    versions = (Version(each.replace("(key: str) -> None:\n    @", "(key: str) -> int:\n    @")) for each in sources)
+    moved(versions, (10, "interrupt", "poked", "text"), (20, "send", "paid", "text"), (30, "abort"), (60, MOVE))

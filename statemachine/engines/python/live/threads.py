@@ -65,6 +65,12 @@ def start(run: Run, spec: str, type: ThreadType, parent: ThreadRun, position: in
     return thread
 
 
+def drop_result(thread: ThreadRun) -> None:
+    """Thread 0 stores its result before it waits for its handlers, and can still fail then."""
+    thread.ClearField("output")
+    thread.output_masked = False
+
+
 def end(run: Run, thread: ThreadRun, failure: Failure | None, *, rescuable: bool = False) -> None:
     """Ends the thread, and with thread 0 the run."""
     thread.status = COMPLETED if failure is None else failures.status_of(failure)
@@ -80,8 +86,7 @@ def end(run: Run, thread: ThreadRun, failure: Failure | None, *, rescuable: bool
         thread.error_message = failure.message
         thread.failure.CopyFrom(failure)
         if version.NO_RESULT_AFTER_FAILURE.is_active(run.context.txn):
-            thread.ClearField("output")
-            thread.output_masked = False
+            drop_result(thread)
     save(run, thread)
     if thread.number == 0:
         if failure is not None:

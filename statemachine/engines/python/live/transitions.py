@@ -115,6 +115,9 @@ def catch(at: At, sink: str) -> None:
     if at.thread.number == 0 and at.run.wf_run.aborted_handlers:
         at.run.wf_run.ClearField("aborted_handlers")
         at.run.save()
+    if at.thread.HasField("output") and version.NO_RESULT_DURING_COMPENSATION.is_active(at.run.context.txn):
+        threads.drop_result(at.thread)
+        threads.save(at.run, at.thread)
     ends_batch = flow.gives_way(batches.failed_step(at)) and handler_failures.is_pending(at.run, at.thread)
     _continue_at(at.run, at.thread, sink, None, caught, _clause_for_pending(at) if ends_batch else None)
 
