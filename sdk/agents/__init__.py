@@ -4,6 +4,6 @@ The modules `pydantic_ai`, `openai_agents` and `langgraph` each have one functio
 name. This module has the values that pass between such a task and its workflow, and imports no framework.
 """
 
-from konik.sdk.agents.turns import ToolApproval, ToolCall, Turn
+from konik.sdk.agents.turns import ToolApproval, ToolCall, Turn, TurnUsage
 
-__all__ = ["ToolApproval", "ToolCall", "Turn"]
+__all__ = ["ToolApproval", "ToolCall", "Turn", "TurnUsage"]

@@ -7,13 +7,15 @@ secret can be guessed from its hash, and only values can be sealed.
 The task's own types decide the marking, so that it cannot be forgotten. If an input or the result has a `Sealed` part,
 every checkpoint is sealed. If it has a `Stored` part, the large checkpoints are stored.
 
-A permit covers one attempt. With a limit, an attempt therefore calls the model once, and ends before the next call.
+Each model call takes the permits of the task's own `limit=` inside the attempt. A cluster before version 4 cannot grant
+those, so there an attempt calls the model once, and ends before the next call.
 """
 
 import asyncio
 import functools
 import json
 import re
+import time
 from collections import Counter
 from collections.abc import Callable, Coroutine
 from concurrent.futures import CancelledError
@@ -22,9 +24,11 @@ from contextvars import ContextVar
 from hashlib import blake2b
 from typing import Annotated, Any, Final, Literal, NoReturn, NotRequired, Self, TypedDict, TypeVar
 
+from konik.sdk.agents.context_changes import Change, Snapshot, Watcher
 from konik.sdk.agents.supervision import CONTROL_ERRORS, AgentLoop, current_loop
 from konik.sdk.errors import WorkerError
 from konik.sdk.language import pieces
+from konik.sdk.language.limits import CallPermit
 from konik.sdk.language.retries import RetryAfter
 from konik.sdk.language.streams import Stream
 from konik.sdk.language.task_context import TaskContext, stored_keys, task_context
@@ -45,7 +49,7 @@ SHOWN_CHARACTERS_MAX: Final = 2_000
 PIECE_CHARACTERS_MAX: Final = 8_000
 """Fits a stream's piece, even if JSON escapes every character."""
 UNMATCHED_MODEL_CALLS_MAX: Final = 10
-"""With a limit, an agent whose requests differ in every attempt would call the model for ever."""
+"""Where a limit ends attempts, an agent whose requests differ in every attempt would call the model for ever."""
 
 _KEY: Final = re.compile(r"(?:model|tool|graph) (\d+) ([0-3]) .*", re.DOTALL)
 _ANNOTATIONS: Final[dict[Marking, Any]] = {
@@ -59,7 +63,7 @@ _is_in_call: ContextVar[bool] = ContextVar("is_in_call", default=False)
 
 
 class Record(TypedDict):
-    """The value of a checkpoint. Only the console reads `arguments` and `shown`."""
+    """The value of a checkpoint. Only the console reads `arguments`, `shown` and `ms`."""
 
     id: str
     kind: Kind
@@ -68,6 +72,14 @@ class Record(TypedDict):
     data: Any
     streamed: NotRequired[list[pieces.Written]]
     """What a tool has written to streams."""
+    ms: NotRequired[int]
+    """How long the call took."""
+    series: NotRequired[str]
+    """The hash of the call's scope, and for a tool also of its name."""
+    changes: NotRequired[list[Change]]
+    """What a tool has changed in the agent's context."""
+    effects: NotRequired[dict[str, Any]]
+    """What else the call has done to the framework's run, in the adapter's own form."""
 
 
 class NextPermit(RetryAfter):
@@ -98,13 +110,19 @@ class Journal:
     def __init__(self, context: TaskContext) -> None:
         self.unmatched: dict[str, Record] = {}
         """The stored records that no call of this attempt has taken, by id."""
-        self._marking, self._is_limited = _marking_of(context), context.is_limited
+        self._marking = _marking_of(context)
+        self._permits = context._scheduled.call_permits  # pyright: ignore[reportPrivateUsage]
+        self._has_one_permit = context.is_limited and not self._permits
+        self._asked: set[str] = set()
+        """The series in which this attempt has called a model."""
         self._loop = asyncio.get_running_loop()
         self._loading = self._loop.create_task(self._load())
         self._number = 0
         """The number in the latest key."""
         self._repeats = Counter[str]()
         self._running: set[Call] = set()
+        self._changes: list[Change] = []
+        """Those of all stored records, in order."""
         self._has_stored_call = False
         self._changed = asyncio.Event()
         self._stop_reason: BaseException | None = None
@@ -127,30 +145,60 @@ class Journal:
             if match := _KEY.fullmatch(key):
                 record: Record = json.loads(await _checkpoint(key, "", Marking(int(match[2]))))
                 self.unmatched[record["id"]] = record
+                self._changes += record.get("changes", ())
                 self._number = max(self._number, int(match[1]))
 
     def identify(self, *request: object) -> str:
         """Returns the hash of a request, and how often this attempt has made it before."""
-        digest = blake2b(repr(request).encode(errors="backslashreplace"), digest_size=16).hexdigest()
+        digest = _hash(*request)
         self._repeats[digest] += 1
         return f"{digest}.{self._repeats[digest]}"
 
-    async def begin(self, kind: Kind, name: str, *request: object) -> "Call":
-        """Returns a call, to be used in `async with`. It waits for ever if the call belongs to the next attempt."""
-        call = Call(self, kind, name, self.identify(kind, *request))
+    async def begin(self, kind: Kind, name: str, scope: str, *request: object) -> "Call":
+        """Returns a call, to be used in `async with`. It waits for ever if the call belongs to the next attempt.
+
+        `scope` identifies a sequence of calls, in which each may depend on the earlier ones.
+        """
+        series = _hash(scope, name) if kind == "tool" else _hash(scope)
+        call = Call(self, kind, name, self.identify(kind, scope, *request), series)
         call.record = self.unmatched.pop(call.id, None)
-        if call.record is None:
-            if kind == "model" and self._is_limited:
-                # A call that fails passes the permit on. Otherwise no attempt would reach a fallback model.
-                await self._until(lambda: all(each.kind != "model" for each in self._running))
-                if self._has_stored_call:  # Even a tool: after slow ones, old permits would be used in a burst.
-                    await self._stop(NextPermit(0))
+        try:
+            if call.record is not None:
+                current_loop().watcher.apply(call.record.get("changes", []), self._changes)
+                return call
+            await (self._admit_model(call) if kind == "model" else self._admit_tool(call, name, scope))
             if self._stop_reason is not None:
                 await self._stop(self._stop_reason)
             if (error := current_loop().control_error) is not None:
-                await self.on_call_failed(call, error)
-            self._running.add(call)
+                raise error
+        except BaseException as error:
+            self.on_call_ended(call)
+            await self.on_call_failed(call, error)
+            raise
+        self._running.add(call)
         return call
+
+    async def _admit_model(self, call: "Call") -> None:
+        self._asked.add(call.series)
+        for number in range(1, self._permits + 1):
+            await (permit := CallPermit(number)).__aenter__()
+            call.held.push(permit)
+        if self._has_one_permit:
+            # A call that fails passes the permit on. Otherwise no attempt would reach a fallback model.
+            await self._until(lambda: all(each.kind != "model" for each in self._running))
+            if self._has_stored_call:  # Even a tool: after slow ones, old permits would be used in a burst.
+                await self._stop(NextPermit(0))
+
+    async def _admit_tool(self, call: "Call", name: str, scope: str) -> None:
+        skipped = {each.get("series") for each in self.unmatched.values()}
+        if _hash(scope) in self._asked and {_hash(scope), call.series} <= skipped:
+            raise WorkerError(
+                f"the agent's request to the model differs from that of an earlier attempt, so the tool {name} would "
+                "run a second time; compute values that vary, such as the time, in the workflow. Then rewind the run"
+            )
+        if (loop := current_loop()).watcher.keeps:  # A stored change must not have a part of an unfinished tool's.
+            await loop.changing.acquire()
+            call.held.callback(loop.changing.release)
 
     async def save(self, name: str, record: Record) -> None:
         """Stores a record. A failure ends the attempt, so that no framework takes it for the error of a tool."""
@@ -186,10 +234,13 @@ class Journal:
             self._repeats[digest] -= 1
 
         def forget() -> None:
+            call.held.close()
             self._running.discard(call)
             self._changed.set()
 
-        if not self._loop.is_closed():
+        if asyncio._get_running_loop() is self._loop:
+            forget()
+        elif not self._loop.is_closed():
             self._loop.call_soon_threadsafe(forget)
 
     def wait_for(self, coroutine: Coroutine[Any, Any, T]) -> T:
@@ -202,9 +253,9 @@ class Journal:
         except CancelledError:
             raise asyncio.CancelledError from None  # `except Exception` must not catch it.
 
-    async def supervise(self, agent: Coroutine[Any, Any, T]) -> T:
+    async def supervise(self, agent: Coroutine[Any, Any, T], watcher: Watcher) -> T:
         """Runs an agent's loop until it ends, or the attempt has to end. Calls that are running finish first."""
-        loop = AgentLoop(agent)
+        loop = AgentLoop(agent, watcher)
         loop.task.add_done_callback(lambda _: self._changed.set())
 
         def has_ended() -> bool:
@@ -248,18 +299,24 @@ class Journal:
 class Call:
     """One model or tool call. If it has no `record`, make the call and `store` its result."""
 
-    def __init__(self, journal: Journal, kind: Kind, name: str, id: str) -> None:
+    def __init__(self, journal: Journal, kind: Kind, name: str, id: str, series: str) -> None:
         self.kind: Kind = kind
-        self.id, self._journal, self._name = id, journal, name
+        self.id, self.series, self._journal, self._name = id, series, journal, name
+        self.held = ExitStack()
+        """Its permits, or its turn to change the context."""
+        self._watcher, self._started = current_loop().watcher, 0.0
+        self._before: Snapshot | None = None
         self.record: Record | None = None
         self._written = 0
         self._streamed, self._exits = pieces.Recording(), ExitStack()
 
     def __enter__(self) -> Self:
+        self._started = time.monotonic()
         self._exits.callback(_is_in_call.reset, _is_in_call.set(True))
         if self.record is not None:
             pieces.replay(self.record.get("streamed", ()))
         elif self.kind == "tool":  # A model's text is part of its result.
+            self._before = self._watcher.snapshot()
             self._exits.enter_context(pieces.copied_to(self._streamed))
         return self
 
@@ -276,13 +333,22 @@ class Call:
         finally:
             self.__exit__()
 
-    async def store(self, data: object, shown: str, arguments: str = "") -> None:
-        """Stores the result as `data`, which must be JSON."""
+    async def store(self, data: object, shown: str, arguments: str = "", **effects: object) -> None:
+        """Stores the result as `data`. It and the effects must be JSON. An empty effect is left out."""
         record = Record(id=self.id, kind=self.kind, arguments=_cut(arguments), shown=_cut(shown), data=data)
+        record["series"], record["ms"] = self.series, round((time.monotonic() - self._started) * 1000)
+        if effects := {name: each for name, each in effects.items() if each}:
+            record["effects"] = effects
+        if self._before is not None and (changes := self._watcher.since(self._before)):
+            record["changes"] = changes
         if streamed := self._journal.kept(self._streamed, record):
             record["streamed"] = streamed
         await self._journal.save(self._name, record)
         self.record = record
+
+    @property
+    def effects(self) -> dict[str, Any]:
+        return {} if self.record is None else self.record.get("effects", {})
 
     def on_piece(self, stream: Stream[str] | None, piece: str) -> None:
         """Passes on a piece of a model's answer. A model that answers keeps the attempt from timing out."""
@@ -317,6 +383,10 @@ async def _checkpoint(key: str, value: str, marking: Marking) -> str:
 
     agent_call.__annotations__["return"] = _ANNOTATIONS[marking]
     return await task_context().checkpoint(key, agent_call)
+
+
+def _hash(*request: object) -> str:
+    return blake2b(repr(request).encode(errors="backslashreplace"), digest_size=16).hexdigest()
 
 
 def _cut(text: str) -> str:

@@ -7,64 +7,85 @@ A node is any function, and LangChain's callbacks cannot supply a result. This m
 import asyncio
 import functools
 import itertools
+import json
 import operator
 from base64 import b64decode, b64encode
 from collections import defaultdict
 from collections.abc import AsyncIterator, Callable, Generator, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import replace
 from typing import Any, cast
 
 from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.language_models import BaseChatModel
-from langchain_core.outputs import ChatGenerationChunk
+from langchain_core.messages import BaseMessage
+from langchain_core.outputs import ChatGenerationChunk, LLMResult
 from langchain_core.runnables import RunnableConfig, ensure_config
 from langchain_core.runnables.config import merge_configs
 from langchain_core.tools import BaseTool
-from langgraph._internal._constants import (  # pyright: ignore[reportMissingTypeStubs]
-    CONFIG_KEY_SCRATCHPAD,
-    CONFIG_KEY_SEND,
-    RESUME,
-)
+from langchain_core.tracers.context import register_configure_hook
 from langgraph.checkpoint.serde.base import SerializerProtocol
-from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 from langgraph.constants import TAG_NOSTREAM
 from langgraph.errors import GraphInterrupt
-from langgraph.types import _interrupt_id  # pyright: ignore[reportPrivateUsage]
+from langgraph.types import Send
 from pydantic_core import to_jsonable_python
 
+from konik.sdk.agents.exact_values import Inexact, decode, encode, inexact_result
 from konik.sdk.agents.journal import Call, Journal, Record, describe_answer, is_in_call, to_json, write
+from konik.sdk.agents.langgraph_internals import CONFIG_KEY_SCRATCHPAD, CONFIG_KEY_SEND, RESUME, interrupt_id
 from konik.sdk.agents.supervision import shielded
 from konik.sdk.language.pieces import Recording, copied_to, replay, sent_to
 from konik.sdk.language.streams import Stream
 
-_SERIALIZER = JsonPlusSerializer()
 _current: ContextVar["NodeCalls | None"] = ContextVar("node_calls", default=None)
 
 
-def dump(value: object, serializer: SerializerProtocol = _SERIALIZER) -> str:
+def dump(value: object, serializer: SerializerProtocol) -> str:
     """Returns a value in LangGraph's own format, as a string."""
     format, data = serializer.dumps_typed(value)
     return f"{format} {b64encode(data).decode()}"
 
 
-def load(text: str, serializer: SerializerProtocol = _SERIALIZER) -> Any:
+def dump_exact(value: object, serializer: SerializerProtocol, losses: list[str]) -> str:
+    """Like `dump`, but it keeps tuples and nested classes. If no format restores it, `losses` gets the reason."""
+    try:
+        return f"exact {to_json(encode(value, (Send, BaseMessage)))}"
+    except Inexact as reason:
+        text = dump(value, serializer)
+        with suppress(ValueError):  # Arrays have no single result of a comparison.
+            if load(text, serializer) != value:
+                losses.append(str(reason))
+        return text
+
+
+def load(text: str, serializer: SerializerProtocol) -> Any:
     format, _, data = text.partition(" ")
-    return serializer.loads_typed((format, b64decode(data)))
+    return decode(json.loads(data)) if format == "exact" else serializer.loads_typed((format, b64decode(data)))
 
 
 class NodeCalls:
     """The calls of the nodes that have not finished. LangGraph runs such a node again from its start."""
 
     def __init__(
-        self, journal: Journal, stream: Stream[str] | None, paused: dict[str, Any] | None, answers: dict[str, object]
+        self,
+        journal: Journal,
+        serializer: SerializerProtocol,
+        stream: Stream[str] | None,
+        paused: dict[str, Any] | None,
+        answers: dict[str, object],
     ) -> None:
         """`paused` is from `unfinished` in the previous turn, and `answers` are for that turn's interrupts."""
-        self.journal, self._stream = journal, stream
+        self.journal, self.serializer, self._stream = journal, serializer, stream
+        self.usage: list[int] = paused.get("usage", [0, 0, 0]) if paused else [0, 0, 0]
+        """The requests, input tokens and output tokens for the message."""
+        self._observed: dict[str, _Observed] = {}
+        """By the id of a running call."""
         self.interrupted_tools: dict[str, str] = {}
         """The tool's name, by the id of its interrupt."""
-        self._answers: dict[str, object] = load(paused["answers"]) | answers if paused else answers
+        self.paused_tools: set[str] = set()
+        """The tools inside other tools that an interrupt has stopped."""
+        self._answers: dict[str, object] = load(paused["answers"], serializer) | answers if paused else answers
         self._earlier: dict[str, Record] = {each["id"]: each for each in paused["records"]} if paused else {}
         self._records: dict[str, list[Record]] = {}
         self._streamed = defaultdict[str, Recording](Recording)
@@ -90,20 +111,43 @@ class NodeCalls:
 
     def unfinished(self) -> dict[str, Any]:
         """The next turn is another task, so it must not write this one's pieces again."""
-        records = [{**each, "streamed": ()} for each in itertools.chain(*self._records.values())]
-        return {"records": records, "answers": dump(self._answers)}
+        records = [{**each, "streamed": (), "changes": []} for each in itertools.chain(*self._records.values())]
+        return {"records": records, "answers": dump(self._answers, self.serializer), "usage": self.usage}
 
     def on_node_finished(self, node: str, writes: str) -> dict[str, Any]:
         """Returns what `on_node_replayed` needs in a later attempt, in which the node does not run."""
         streamed = self.journal.kept(self._streamed.pop(node, Recording()), writes)
-        return {"ids": [each["id"] for each in self._records.pop(node, ())], "text": "", "streamed": streamed}
+        ids = [each["id"] for each in self._records.pop(node, ())]
+        used = [0, 0, 0]
+        if isinstance(tool := _observer.get(), _Observed):  # The node is inside a tool, which may never store a result.
+            used, tool.usage = tool.usage, used
+            self._add(used)
+        return {"ids": ids, "text": "", "streamed": streamed, "usage": used}
 
     def on_node_replayed(self, finished: dict[str, Any] | None) -> None:
         if finished is not None:
             write(self._stream, finished["text"])  # Release 0.3.0 stores and requires it.
             replay(finished.get("streamed", ()))
+            self._add(finished.get("usage", [0, 0, 0]))
             for id in finished["ids"]:
-                self.journal.unmatched.pop(id, None)
+                if (record := self.journal.unmatched.pop(id, None)) is not None:
+                    self._count(record)
+
+    def _count(self, record: Record) -> None:
+        if record["id"] not in self._earlier and (used := record.get("effects", {}).get("usage")):
+            self._add(used)
+
+    def _add(self, used: list[int]) -> None:
+        self.usage = [total + added for total, added in zip(self.usage, used, strict=True)]
+
+    def replayed(self, call: Call, target: BaseChatModel | BaseTool, config: RunnableConfig) -> Any:
+        """Returns a stored result, after repeating what its tool has written to the graph's state directly."""
+        assert call.record is not None
+        if "inexact" in call.effects:
+            raise inexact_result(str(target.name), call.effects["inexact"])
+        if "sent" in call.effects:
+            config.get("configurable", {})[CONFIG_KEY_SEND](load(call.effects["sent"], self.serializer))
+        return load(call.record["data"], self.serializer)
 
     async def begin(self, target: BaseChatModel | BaseTool, method: str, input: Any, options: dict[str, Any]) -> Call:
         if self._is_over:  # The thread of a plain node outlives a cancelled graph.
@@ -122,15 +166,20 @@ class NodeCalls:
     def running(self, call: Call, target: BaseChatModel | BaseTool, options: dict[str, Any]) -> Generator[Any]:
         """Yields the options with which to make a call."""
         config = options["config"]
-        if isinstance(target, BaseChatModel):
-            pieces = _Pieces(functools.partial(call.on_piece, self._stream_of(target, config)))
-            yield options | {"config": merge_configs(config, {"callbacks": [pieces]})}
-            return
+        token = _observer.set(self._observed.setdefault(call.id, _Observed()))
         try:
-            yield options | {"config": self._with_own_interrupts(config, call)}
-        except GraphInterrupt as raised:
-            self.interrupted_tools |= {each.id: target.name for each in raised.args[0]}
+            if isinstance(target, BaseChatModel):
+                pieces = _Pieces(functools.partial(call.on_piece, self._stream_of(target, config)))
+                yield options | {"config": merge_configs(config, {"callbacks": [pieces]})}
+            else:
+                yield options | {"config": self._with_own_interrupts(config, call)}
+        except BaseException as raised:
+            self._add(self._observed.pop(call.id).usage)
+            if isinstance(raised, GraphInterrupt):
+                self.interrupted_tools |= {each.id: str(target.name) for each in raised.args[0]}
             raise
+        finally:
+            _observer.reset(token)
 
     def _with_own_interrupts(self, config: RunnableConfig, call: Call) -> RunnableConfig:
         """Gives a tool call its own namespace and answers.
@@ -142,11 +191,14 @@ class NodeCalls:
         if CONFIG_KEY_SCRATCHPAD not in shared:
             return config
 
+        observed = self._observed[call.id]
+
         def send(writes: list[tuple[str, Any]]) -> None:
-            shared[CONFIG_KEY_SEND]([each for each in writes if each[0] != RESUME])
+            shared[CONFIG_KEY_SEND](writes := [each for each in writes if each[0] != RESUME])
+            observed.sent += writes
 
         ns = f"{_namespace(config)}|tool:{call.id}"
-        ids = itertools.takewhile(self._answers.__contains__, (_interrupt_id(ns, n) for n in itertools.count()))
+        ids = itertools.takewhile(self._answers.__contains__, (interrupt_id(ns, n) for n in itertools.count()))
         counters = {"interrupt_counter": itertools.count().__next__, "subgraph_counter": itertools.count().__next__}
         own = {
             "checkpoint_ns": ns,
@@ -160,11 +212,21 @@ class NodeCalls:
     async def finish(
         self, call: Call, target: BaseChatModel | BaseTool, input: Any, config: RunnableConfig, result: Any
     ) -> None:
-        if call.record is None and isinstance(target, BaseTool):
-            await call.store(dump(result), str(getattr(result, "content", result)), _arguments(target, input))
-        elif call.record is None:
-            await call.store(dump(result), describe_answer(result.text, [each["name"] for each in result.tool_calls]))
+        if call.record is None:
+            observed, losses = self._observed.pop(call.id), list[str]()
+            effects = {
+                "usage": observed.usage,
+                "sent": observed.sent and dump_exact(observed.sent, self.serializer, losses),
+            }
+            if isinstance(target, BaseTool):
+                data = dump_exact(result, self.serializer, losses)
+                shown, arguments = str(getattr(result, "content", result)), _arguments(target, input)
+                await call.store(data, shown, arguments, **effects, inexact=", ".join(losses))
+            else:
+                shown = describe_answer(result.text, [each["name"] for each in result.tool_calls])
+                await call.store(dump_exact(result, self.serializer, []), shown, "", **effects)
         node, record = _execution(config), cast(Record, call.record)
+        self._count(record)
         self._records.setdefault(node, []).append(record)
         with sent_to(self._streamed[node]):
             replay(record.get("streamed", ()))
@@ -176,6 +238,26 @@ class NodeCalls:
 
     def _stream_of(self, model: BaseChatModel, config: RunnableConfig) -> Stream[str] | None:
         return None if TAG_NOSTREAM in (*config.get("tags", ()), *(model.tags or ())) else self._stream
+
+
+class _Observed(BaseCallbackHandler):
+    """What one call has used, including the models inside a tool, and what it has written to the graph's state."""
+
+    run_inline = True
+
+    def __init__(self) -> None:
+        self.usage = [0, 0, 0]
+        self.sent: list[tuple[str, Any]] = []
+
+    def on_llm_end(self, response: LLMResult, **kwargs: Any) -> None:
+        first = next(itertools.chain(*response.generations), None)
+        used: dict[str, int] = getattr(getattr(first, "message", None), "usage_metadata", None) or {}
+        for index, added in enumerate((1, used.get("input_tokens", 0), used.get("output_tokens", 0))):
+            self.usage[index] += added
+
+
+_observer: ContextVar[BaseCallbackHandler | None] = ContextVar("observer", default=None)
+register_configure_hook(_observer, inheritable=True)
 
 
 class _Pieces(BaseCallbackHandler):
@@ -210,18 +292,28 @@ def _active() -> NodeCalls | None:
     return None if is_in_call() else _current.get()
 
 
+@contextmanager
+def _noting_pause(tool: BaseTool) -> Generator[None]:
+    try:
+        yield
+    except GraphInterrupt:
+        if (calls := _current.get()) is not None:
+            calls.paused_tools.add(tool.name)
+        raise
+
+
 def _call(calls: NodeCalls, method: str, function: Any, target: Any, input: Any, options: dict[str, Any]) -> Any:
     options = options | {"config": ensure_config(options.get("config"))}
     with calls.journal.wait_for(calls.begin(target, method, input, options)) as call:
-        if call.record is not None:
-            result = load(call.record["data"])
-        else:
-            with calls.running(call, target, options) as changed:
-                try:
+        try:
+            if call.record is not None:
+                result = calls.replayed(call, target, options["config"])
+            else:
+                with calls.running(call, target, options) as changed:
                     result = function(target, input, **changed)
-                except Exception as error:
-                    calls.journal.wait_for(calls.journal.on_call_failed(call, error))
-                    raise
+        except Exception as error:
+            calls.journal.wait_for(calls.journal.on_call_failed(call, error))
+            raise
         calls.journal.wait_for(calls.finish(call, target, input, options["config"], result))
         return result
 
@@ -232,7 +324,7 @@ async def _acall(calls: NodeCalls, method: str, function: Any, target: Any, inpu
     async def make_call() -> Any:
         async with await calls.begin(target, method, input, options) as call:
             if call.record is not None:
-                result = load(call.record["data"])
+                result = calls.replayed(call, target, options["config"])
             else:
                 with calls.running(call, target, options) as changed:
                     result = await function(target, input, **changed)
@@ -282,12 +374,14 @@ def _wrap_methods() -> None:
 
     def run(self: Any, tool_input: Any, *args: Any, **options: Any) -> Any:
         if (calls := _active()) is None or args:
-            return tool["run"](self, tool_input, *args, **options)
+            with _noting_pause(self):
+                return tool["run"](self, tool_input, *args, **options)
         return _call(calls, "run", tool["run"], self, tool_input, options)
 
     async def arun(self: Any, tool_input: Any, *args: Any, **options: Any) -> Any:
         if (calls := _active()) is None or args:
-            return await tool["arun"](self, tool_input, *args, **options)
+            with _noting_pause(self):
+                return await tool["arun"](self, tool_input, *args, **options)
         return await _acall(calls, "run", tool["arun"], self, tool_input, options)
 
     wrappers: dict[type, list[Any]] = {BaseChatModel: [invoke, ainvoke, stream, astream], BaseTool: [run, arun]}

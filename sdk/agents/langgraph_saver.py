@@ -1,10 +1,17 @@
-"""A LangGraph checkpointer that stores each of its changes in the attempt's journal."""
+"""A LangGraph checkpointer that stores each of its changes in the attempt's journal.
+
+LangGraph treats a resumed graph as a new run: its step limit starts again, and its untracked values are empty. A retry
+must do neither, so this module wraps two methods of LangGraph's loop. They change only a loop that has a `Saver`.
+"""
 
 import asyncio
+import functools
 from collections.abc import Sequence
-from typing import Any, NoReturn
+from contextlib import suppress
+from typing import Any, cast
 
 from langchain_core.runnables import RunnableConfig
+from langgraph.channels import DeltaChannel, UntrackedValue
 from langgraph.checkpoint.base import (
     WRITES_IDX_MAP,
     BaseCheckpointSaver,
@@ -14,9 +21,13 @@ from langgraph.checkpoint.base import (
     CheckpointTuple,
 )
 from langgraph.checkpoint.serde.types import ERROR, INTERRUPT
+from langgraph.types import Command, Send
 
+from konik.sdk.agents.context_changes import Watcher, lost
+from konik.sdk.agents.exact_values import Inexact, decode, encode
 from konik.sdk.agents.journal import Journal, Record
-from konik.sdk.agents.langgraph_calls import NodeCalls, dump, load
+from konik.sdk.agents.langgraph_calls import NodeCalls, dump, dump_exact, load
+from konik.sdk.agents.langgraph_internals import CONFIG_KEY_RESUMING, PregelLoop
 from konik.sdk.errors import WorkerError
 
 Change = dict[str, Any]
@@ -26,9 +37,17 @@ Change = dict[str, Any]
 class Saver(BaseCheckpointSaver[int]):
     """Keeps the latest graph checkpoint of each namespace, starting from those of the previous turn."""
 
-    def __init__(self, journal: Journal, scope: str, calls: NodeCalls, earlier: list[Change]) -> None:
-        super().__init__()
-        self._journal, self._scope, self._calls = journal, scope, calls
+    def __init__(
+        self, journal: Journal, scope: str, calls: NodeCalls, watcher: Watcher, keep: bool | None, earlier: list[Change]
+    ) -> None:
+        super().__init__(serde=calls.serializer)
+        self._journal, self._scope, self._calls, self._watcher, self._keep = journal, scope, calls, watcher, keep
+        self.loops: dict[str, Any] = {}
+        """The latest loop of each namespace."""
+        self._replayed: list[Change] = []
+        """The changes of this turn's earlier attempts."""
+        self._untracked: dict[str, list[list[Any]]] = {}
+        """The untracked writes of each node that is about to be stored."""
         self._checkpoints: dict[str, Change] = {}
         self._writes: list[Change] = []
         self._saving = asyncio.Lock()
@@ -41,16 +60,86 @@ class Saver(BaseCheckpointSaver[int]):
         """Whether an earlier attempt has stored a graph checkpoint. A node's writes can be stored before that."""
         while (record := journal.unmatched.pop(self._ids[-1], None)) is not None:
             self._apply(record["data"])
+            self._replayed.append(record["data"])
             self.has_input |= "checkpoint" in record["data"]
             calls.on_node_replayed(record["data"].get("calls"))
             self._ids.append(journal.identify(scope))
+
+    @property
+    def has_progress(self) -> bool:
+        return bool(self._replayed)
+
+    def restore_context(self) -> None:
+        """Raises WorkerError if the earlier attempts have changed the context in a way that cannot be repeated."""
+        if (last := next((each for each in reversed(self._replayed) if each.get("context")), None)) is not None:
+            if self._watcher.keeps and not last["is_alone"]:
+                raise lost(
+                    last["context"][0]["path"], "concurrent nodes were running, so keep such values in the state"
+                )
+            self._watcher.apply(last["context"])
+
+    def on_loop_started(self, loop: Any) -> None:
+        """Continues the run of an earlier attempt, if there was one."""
+        self.loops[ns := _namespace(loop.config)] = loop
+        for channel in loop.channels.values():
+            if isinstance(channel, DeltaChannel):  # Only the latest graph checkpoint is kept, so it needs the value.
+                channel.snapshot_frequency = 1
+        replayed = [each for each in self._replayed if each["ns"] == ns]
+        if not replayed or (not loop.is_nested and loop.input is not None and not isinstance(loop.input, Command)):
+            return
+        if ":" not in ns and loop.is_nested and not loop.config["configurable"].get(CONFIG_KEY_RESUMING):
+            return  # A subgraph with its own memory starts another run.
+        loop.stop = replayed[-1].get("stop", loop.stop)
+        current = loop.checkpoint["id"]
+        needed = [each for each in replayed if "checkpoint" in each or each["id"] == current]
+        if reason := next((each["inexact"] for each in needed if each.get("inexact")), None):
+            raise WorkerError(
+                f"the graph's state has {reason}, which a retry cannot restore; keep only data, and records without "
+                "hidden fields, in the state. Then rewind the run to this step"
+            )
+        for change in sorted(
+            (each for each in replayed if "writes" in each), key=lambda each: (each["id"], each["path"])
+        ):
+            for name, *value in change.get("untracked", ()):
+                if not value:
+                    raise lost(
+                        [name], "pass keep_changes=True to run() to store untracked data, or False to go without"
+                    )
+                if change["id"] == current:
+                    loop.checkpoint_pending_writes.append((change["task"], name, decode(value[0])))
+                else:
+                    loop.channels[name].update([decode(value[0])])
+
+    def on_writes(self, loop: Any, task: str, writes: Sequence[tuple[str, Any]]) -> None:
+        """Notes the untracked writes, which LangGraph keeps from a checkpointer. Counters hold no secret."""
+        noted: list[list[Any]] = []
+        for name, value in writes if self._keep is not False else ():
+            if isinstance(value, Send) and isinstance(cast(Any, value).arg, dict):
+                noted += [[key] for key in value.arg if isinstance(loop.specs.get(key), UntrackedValue)]
+            elif isinstance(loop.specs.get(name), UntrackedValue):
+                noted.append([name])
+                with suppress(Inexact):
+                    if self._keep or _is_count(value):
+                        noted[-1].append(encode(value, object))
+        self._untracked[task] = noted
 
     def latest(self, *, is_paused: bool) -> list[Change]:
         """Returns the changes from which the next turn starts."""
         # A namespace with a colon belongs to one execution of a subgraph.
         kept = {ns: each for ns, each in self._checkpoints.items() if is_paused or ":" not in ns}
         writes = [each for checkpoint in kept.values() for each in self._writes_after(checkpoint)]
-        return [*kept.values(), *({**each, "calls": None} for each in writes)]
+        return [self._handed_over(each) for each in (*kept.values(), *writes)]
+
+    def _handed_over(self, change: Change) -> Change:
+        """The next turn gets what LangGraph's own checkpointers would give it, in their format."""
+
+        def own_format(text: str) -> str:
+            return dump(load(text, self.serde), self.serde) if text.startswith("exact ") else text
+
+        kept = {name: change[name] for name in ("ns", "id", "checkpoint", "channels", "task", "path") if name in change}
+        if "writes" in change:
+            return kept | {"writes": own_format(change["writes"]), "calls": None}
+        return kept | {"values": {name: own_format(each) for name, each in change["values"].items()}}
 
     def _writes_after(self, checkpoint: Change) -> list[Change]:
         return [each for each in self._writes if (each["ns"], each["id"]) == (checkpoint["ns"], checkpoint["id"])]
@@ -63,6 +152,13 @@ class Saver(BaseCheckpointSaver[int]):
         self._checkpoints[change["ns"]] = change | {"values": {name: values[name] for name in change["channels"]}}
 
     async def _save(self, change: Change) -> None:
+        loop = self.loops[change["ns"]]
+        change["stop"] = loop.stop
+        if context := self._watcher.total():
+            change |= {
+                "context": context,
+                "is_alone": not loop.is_nested and ("checkpoint" in change or len(loop.tasks) == 1),
+            }
         async with self._saving:
             await self._journal.save("", Record(id=self._ids[-1], kind="graph", arguments="", shown="", data=change))
             self._ids.append(self._journal.identify(self._scope))
@@ -93,12 +189,16 @@ class Saver(BaseCheckpointSaver[int]):
     ) -> RunnableConfig:
         ns, values = _namespace(config), checkpoint["channel_values"]
         known = self._checkpoints.get(ns, {}).get("values", {}).keys() - new_versions.keys()
+        losses = list[str]()
         change = {
             "ns": ns,
             "id": checkpoint["id"],
             "checkpoint": dump([{**checkpoint, "channel_values": {}}, metadata], self.serde),
-            "channels": list(values),
-            "values": {name: dump(value, self.serde) for name, value in values.items() if name not in known},
+            "channels": sorted({*values, *known}),  # A DeltaChannel's value comes only when it changes.
+            "values": {
+                name: dump_exact(value, self.serde, losses) for name, value in values.items() if name not in known
+            },
+            "inexact": ", ".join(losses),
         }
         await self._save(change)
         return _address(config, checkpoint["id"])
@@ -106,7 +206,7 @@ class Saver(BaseCheckpointSaver[int]):
     async def aput_writes(
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> None:
-        channels = {channel for channel, _ in writes}
+        channels, losses = {channel for channel, _ in writes}, list[str]()
         if ERROR in channels:  # The next attempt runs the node again.
             self._calls.has_failed_node |= any(isinstance(value, Exception) for _, value in writes)
             return
@@ -115,7 +215,9 @@ class Saver(BaseCheckpointSaver[int]):
             "id": config.get("configurable", {})["checkpoint_id"],
             "task": task_id,
             "path": task_path,
-            "writes": (dumped := dump(list(writes), self.serde)),
+            "writes": (dumped := dump_exact([list(each) for each in writes], self.serde, losses)),
+            "inexact": ", ".join(losses),
+            "untracked": self._untracked.pop(task_id, []),
             "calls": None if INTERRUPT in channels else self._calls.on_node_finished(task_id, dumped),
         }
         await self._save(change)
@@ -129,11 +231,10 @@ class Saver(BaseCheckpointSaver[int]):
     ) -> None:
         self._journal.wait_for(self.aput_writes(config, writes, task_id, task_path))
 
-    def get_delta_channel_history(self, *, config: RunnableConfig, channels: Sequence[str]) -> NoReturn:
-        raise WorkerError(f"the channel {channels[0]} needs the graph's whole history; use a reducer instead")
 
-    async def aget_delta_channel_history(self, *, config: RunnableConfig, channels: Sequence[str]) -> NoReturn:
-        self.get_delta_channel_history(config=config, channels=channels)
+def _is_count(value: object) -> bool:
+    values = cast("dict[object, object]", value).values() if isinstance(value, dict) else [value]
+    return all(each is None or isinstance(each, int | float) for each in values)
 
 
 def _namespace(config: RunnableConfig) -> str:
@@ -143,3 +244,24 @@ def _namespace(config: RunnableConfig) -> str:
 def _address(config: RunnableConfig, id: str) -> RunnableConfig:
     thread = config.get("configurable", {})["thread_id"]
     return {"configurable": {"thread_id": thread, "checkpoint_ns": _namespace(config), "checkpoint_id": id}}
+
+
+def _wrap_methods() -> None:
+    first, put_writes = PregelLoop._first, PregelLoop.put_writes
+
+    @functools.wraps(first)
+    def on_first(loop: Any, **options: Any) -> Any:
+        if isinstance(loop.checkpointer, Saver):
+            loop.checkpointer.on_loop_started(loop)
+        return first(loop, **options)
+
+    @functools.wraps(put_writes)
+    def on_put_writes(loop: Any, task_id: str, writes: Any, **options: Any) -> Any:
+        if isinstance(loop.checkpointer, Saver):
+            loop.checkpointer.on_writes(loop, task_id, writes)
+        return put_writes(loop, task_id, writes, **options)
+
+    PregelLoop._first, PregelLoop.put_writes = on_first, on_put_writes
+
+
+_wrap_methods()

@@ -5,8 +5,10 @@ The SDK's hooks cannot supply a result, so the runner gets shallow copies of the
 
 import copy
 import functools
+import sys
 import weakref
 from collections.abc import AsyncIterator
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import takewhile
 from typing import Any, cast
@@ -15,21 +17,40 @@ import agents
 from agents import Agent, FunctionTool, Handoff, ItemHelpers, Model, ModelProvider, ModelResponse, RunConfig, RunState
 from agents.agent_tool_state import drop_agent_tool_run_result, get_agent_tool_state_scope, peek_agent_tool_run_result
 from agents.items import TResponseInputItem, TResponseOutputItem, TResponseStreamEvent
-from agents.tool import invoke_function_tool
 from agents.tool_context import ToolContext
 from agents.usage import Usage, deserialize_usage, serialize_usage
-from agents.util._approvals import evaluate_function_tool_approval
 from openai.types.responses import Response, ResponseFunctionToolCall
 from pydantic_core import to_jsonable_python
 
+from konik.sdk.agents import private_names
+from konik.sdk.agents.context_changes import Watcher
+from konik.sdk.agents.exact_values import Inexact, decode, encode, inexact_result
 from konik.sdk.agents.journal import Call, Journal, describe_answer, is_in_call, to_json
 from konik.sdk.agents.supervision import CONTROL_ERRORS, shielded
-from konik.sdk.agents.turns import ToolCall, Turn, approvals_of, state_of
+from konik.sdk.agents.turns import ToolCall, Turn, TurnUsage, approvals_of, state_of, unknown_tool
 from konik.sdk.errors import WorkerError
 from konik.sdk.language.streams import Stream
 
 __all__ = ["run"]
 
+private_names.require(
+    {"openai-agents": "0.30.0"},
+    "agents:Handoff._agent_ref",
+    "agents:ItemHelpers._convert_tool_output_as_structured",
+    "agents:ModelResponse._from_provider_output",
+    "agents:ModelResponse._ordered_output",
+    "agents.items:_StreamResponseControl.checkpoint_reason",
+    "agents.tool:_DEFAULT_FAILURE_HANDLED_ATTR",
+    "agents.tool:_FailureHandlingFunctionToolInvoker._invoke_tool_impl",
+    "agents.tool:_invoke_function_tool_with_metadata",
+    "agents.tool_context:ToolContext._custom_data",
+    "agents.usage:_response_usage_to_usage",
+    "agents.usage:_usage_delta",
+    "agents.util._approvals:evaluate_function_tool_approval",
+)
+_tool, _usage, _approvals = (cast(Any, sys.modules[f"agents.{each}"]) for each in ("tool", "usage", "util._approvals"))
+
+_RESPONSE_FIELDS = ("response_id", "request_id", "raw_usage", "end_turn", "checkpoint_reason")
 _OTHER_LOCAL_TOOLS = (agents.ApplyPatchTool, agents.ComputerTool, agents.CustomTool, agents.LocalShellTool)
 
 
@@ -39,45 +60,115 @@ async def run(
     previous: Turn[Any, str] | None = None,
     *,
     stream: Stream[str] | None = None,
+    keep_changes: bool | None = None,
     **options: Any,
 ) -> Turn[Any, str]:
     """Runs the agent until it answers or needs approval. A retry of the task repeats no call whose result is stored.
 
     It continues the `previous` turn. The model's text is written to `stream`.
+    With `keep_changes`, the changes to `context` are stored, and False ignores them. Otherwise they fail a retry.
     The other options, such as `context`, go to `Runner.run`.
     """
     if options.get("session") is not None:
         raise WorkerError("every attempt would add its items to the session; pass the previous turn instead")
     state = previous and previous.state
     journal = await Journal.open()
-    copies = _Copies(journal, journal.identify(message, state), stream)
+    copies = _Copies(journal, journal.identify(message, state), stream, options.get("hooks"))
     agent, options["run_config"] = copies.agent(agent), copies.config(options.get("run_config"))
     saved = state_of(previous, "the OpenAI Agents SDK", "items", "paused")
+    context: Any = options.get("context")
+    context = cast(Any, context).context if isinstance(context, agents.RunContextWrapper) else context
+    watcher = Watcher({"context": context}, keep_changes)
+    watcher.apply(saved.get("changes", []))
     given: Any
     if "paused" in saved:
-        given = await RunState.from_json(agent, saved["paused"], context_override=options.get("context"))
-        waiting = given.get_interruptions()
-        approvals = approvals_of(message, previous, _pending(waiting))
-        for item, approval in zip(waiting, approvals, strict=True):
-            if approval.approved:
-                given.approve(item)
-            else:
-                given.reject(item, rejection_message=approval.comment or None)
+        given = await _decided(agent, saved, message, previous, context)
         options.pop("context", None)
+        at_server, chain = saved.get("at_server", []), saved.get("chain")
     else:
         approvals_of(message, previous, [])
-        given = [*saved.get("items", ()), *ItemHelpers.input_to_new_input_list(cast(Any, message))]
+        earlier, chain = saved.get("items", []), options.get("previous_response_id")
+        if chain is not None and chain == saved.get("chain"):  # The task passes the same id in every turn.
+            options["previous_response_id"] = saved["response_id"]
+        at_server = earlier if chain or options.get("conversation_id") else []
+        given = [*earlier[len(at_server) :], *ItemHelpers.input_to_new_input_list(cast(Any, message))]
     try:
-        result = await journal.supervise(agents.Runner.run(agent, given, **options))
+        result = await journal.supervise(_finished(agent, given, options), watcher)
     except agents.UserError as error:  # The runner wraps the errors of a tool's hooks and guardrails.
         if isinstance(error.__cause__, CONTROL_ERRORS):
             raise error.__cause__ from None
         raise
-    if not result.interruptions:
-        return Turn(result.final_output, [], to_json({"items": result.to_input_list(mode="normalized")}))
-    paused = result.to_state()
-    pending = _pending(paused.get_interruptions())
-    return Turn(None, pending, to_json({"paused": paused.to_json(context_serializer=lambda _: {})}))
+    used, pending = result.context_wrapper.usage, list[ToolCall]()
+    kept: dict[str, Any] = {"chain": chain, "response_id": result.last_response_id} if chain else {}
+    kept |= watcher.for_next_turn(is_paused=bool(result.interruptions))
+    if result.interruptions:
+        paused = result.to_state()
+        pending = _pending(paused.get_interruptions())
+        kept |= {"paused": _without_contexts(paused.to_json(context_serializer=lambda _: {})), "at_server": at_server}
+        kept |= {"has_context": context is not None, "tools": await _known_tools(result.interruptions, context)}
+    else:
+        kept["items"] = [*at_server, *result.to_input_list(mode="normalized")]
+    usage = TurnUsage(used.requests, used.input_tokens, used.output_tokens)
+    return Turn(None if pending else result.final_output, pending, to_json(kept), usage, result.last_agent.name)
+
+
+def messages_in(state: dict[str, Any]) -> list[TResponseInputItem]:
+    if "items" in state:
+        return list(state["items"])
+    paused = state["paused"]
+    generated = [each["raw_item"] for each in paused["generated_items"] if each["type"] != "tool_approval_item"]
+    return [*state.get("at_server", ()), *ItemHelpers.input_to_new_input_list(paused["original_input"]), *generated]
+
+
+async def _finished(agent: Agent[Any], given: Any, options: dict[str, Any]) -> agents.RunResult:
+    """Continues a model that has paused at a checkpoint of its own. Each of its requests counts for `max_turns`."""
+    result = await agents.Runner.run(agent, given, **options)
+    options = {name: each for name, each in options.items() if name != "context"}  # The state has it.
+    while result.checkpoint_reason is not None:
+        result = await agents.Runner.run(agent, result.to_state(), **options)
+    return result
+
+
+async def _decided(
+    agent: Agent[Any], saved: dict[str, Any], message: object, previous: Turn[Any, str] | None, context: object
+) -> RunState[Any]:
+    """Returns the paused run with the person's decisions."""
+    if saved.get("has_context") and context is None:
+        raise WorkerError(
+            "the agent had a context before it paused, and a context is not stored; pass it in every turn"
+        )
+    # Only the deserializer reaches the state of an agent that serves as a tool.
+    given: dict[str, Any] = (
+        {} if context is None else {"context_override": context, "context_deserializer": lambda _: context}
+    )
+    state = await RunState.from_json(agent, saved["paused"], **given)
+    waiting = state.get_interruptions()
+    if missing := set(saved.get("tools", ())) - set(await _known_tools(waiting, context)):
+        raise unknown_tool(min(missing))
+    for item, approval in zip(waiting, approvals_of(message, previous, _pending(waiting)), strict=True):
+        if approval.approved:
+            state.approve(item)
+        else:
+            state.reject(item, rejection_message=approval.comment or None)
+    return state
+
+
+async def _known_tools(waiting: list[agents.ToolApprovalItem], context: object) -> list[str]:
+    """Returns the names of the waiting calls for which their agents have a tool."""
+    wrapper = agents.RunContextWrapper(context)
+    known = [(each.name, await each.agent.get_all_tools(wrapper)) for each in waiting]
+    return [tool.name for name, tools in known for tool in tools if tool.name == name]
+
+
+def _without_contexts(state: Any) -> Any:
+    """Empties the context of a paused run and of the runs in its tools. The SDK copies a dict without asking."""
+    if isinstance(state, list):
+        return [_without_contexts(each) for each in cast(Any, state)]
+    if not isinstance(state, dict):
+        return state
+    parts = cast("dict[str, Any]", state)
+    emptied: dict[str, Any] = {"context": {}} if "context_meta" in parts and parts.get("context") else {}
+    return {name: _without_contexts(each) for name, each in (parts | emptied).items()}
 
 
 def _pending(waiting: list[agents.ToolApprovalItem]) -> list[ToolCall]:
@@ -92,8 +183,11 @@ class _Copies:
     scope: str
     """Identifies the message and the conversation."""
     stream: Stream[str] | None
+    hooks: object
     _agents: dict[int, tuple[Agent[Any], Agent[Any]]] = field(default_factory=dict)
     """Each agent and its copy, by the agent's `id`. Handoffs can form a cycle."""
+    _exact: set[str] = field(default_factory=set[str])
+    """The ids of the tool calls that a replay repeats exactly, although the text of a set, say, can differ."""
 
     def config(self, given: RunConfig | dict[str, Any] | None) -> RunConfig:
         config = given if isinstance(given, RunConfig) else RunConfig(**(given or {}))
@@ -130,7 +224,8 @@ class _Copies:
             if is_in_call():
                 return await model.get_response(*args, **kwargs)
             items = ItemHelpers.input_to_new_input_list(kwargs["input"])
-            results = list(takewhile(lambda each: each.get("type") == "function_call_output", reversed(items)))
+            outputs = takewhile(lambda each: each.get("type") == "function_call_output", reversed(items))
+            results = [id if (id := each.get("call_id")) in self._exact else each for each in outputs]
             name = str(getattr(model, "model", type(model).__name__))
             async with await self.journal.begin("model", name, self.scope, results) as call:
                 if call.record is not None:
@@ -152,19 +247,21 @@ class _Copies:
 
     async def _collect(self, events: AsyncIterator[TResponseStreamEvent], call: Call) -> ModelResponse:
         response, items, last = None, list[TResponseOutputItem](), "no event"
+        decision: dict[str, Any] = {}
         async for event in events:
             last = event.type
             call.on_piece(self.stream, event.delta if event.type == "response.output_text.delta" else "")
             if event.type == "response.output_item.done":
                 items.append(event.item)
-            elif event.type == "response.completed":
-                response = event.response
+            elif event.type == "response.completed" or event.type == "response.incomplete":
+                control = getattr(event, "_agents_control", None)
+                decision = {name: getattr(control, name, None) for name in ("end_turn", "checkpoint_reason")}
+                is_usable = event.type == "response.completed" or decision["checkpoint_reason"]
+                response = event.response if is_usable and not getattr(control, "rejected", False) else None
         if response is None:
             raise agents.ModelBehaviorError(f"the model's stream ended with {last} instead of a complete response")
-        usage = Usage(requests=1)
-        if (used := response.usage) is not None:
-            usage = deserialize_usage({**used.model_dump(), "requests": 1})
-        return ModelResponse(response.output or items, usage, response.id)
+        usage = Usage(requests=1) if response.usage is None else _usage._response_usage_to_usage(response.usage)
+        return _response(response.output or items, usage, response_id=response.id, **decision)
 
     def tool(self, tool: agents.Tool) -> agents.Tool:
         if isinstance(tool, _OTHER_LOCAL_TOOLS) or isinstance(tool, agents.ShellTool) and tool.executor is not None:
@@ -181,22 +278,65 @@ class _Copies:
             async with await self.journal.begin("tool", tool.name, *request) as call:
                 if call.record is not None:
                     drop_agent_tool_run_result(sent, scope_id=scope)
-                    return call.record["data"]
-                result = await _invoke(tool, context, arguments)
+                    return self._replayed(tool, context, call)
+                shared, before = context.usage, copy.deepcopy(context.usage)
+                context.usage = copy.deepcopy(
+                    shared
+                )  # What an agent in this tool uses is told apart from other tools'.
+                try:
+                    result, is_error = await _invoke(tool, context, arguments)
+                finally:
+                    used = _usage._usage_delta(before, context.usage)
+                    used.request_usage_entries = context.usage.request_usage_entries[
+                        len(before.request_usage_entries) :
+                    ]
+                    context.usage = shared
+                    shared.add(used)
                 # An agent that serves as a tool can pause for an approval. It has no result yet.
                 if not getattr(peek_agent_tool_run_result(sent, scope_id=scope), "interruptions", None):
-                    await call.store(_tool_output(tool, result), str(result), arguments)
+                    effects = {"usage": used.requests and serialize_usage(used), "is_error": is_error}
+                    with suppress(Inexact):
+                        effects["custom_data"] = encode(vars(context).get("_custom_data"))
+                    try:
+                        data, effects["is_exact"] = encode(result), True
+                        self._exact.add(context.tool_call_id)
+                    except Inexact as reason:
+                        data, effects["inexact"] = _tool_output(tool, result), str(reason)
+                    await call.store(data, str(result), arguments, **effects)
+                setattr(context, _tool._DEFAULT_FAILURE_HANDLED_ATTR, is_error)
                 return result
 
         async def needs_approval(context: Any, arguments: dict[str, Any], id: str) -> bool:
             """The runner also asks for approval if validation changes the arguments, but only of the original."""
-            return (await evaluate_function_tool_approval(tool, context, to_json(arguments), id)).outcome != "invoke"
+            decision = await _approvals.evaluate_function_tool_approval(tool, context, to_json(arguments), id)
+            return bool(decision.outcome != "invoke")
 
         copied = copy.copy(tool)
         copied.on_invoke_tool, copied.timeout_seconds = on_invoke_tool, None  # A timeout's message is a result, too.
         if callable(tool.needs_approval):
             copied.needs_approval = needs_approval
         return copied
+
+    def _replayed(self, tool: FunctionTool, context: ToolContext[Any], call: Call) -> object:
+        assert call.record is not None
+        effects = call.effects
+        if "usage" in effects:
+            context.usage.add(deserialize_usage(effects["usage"]))
+        vars(context)["_custom_data"] = decode(effects.get("custom_data"))
+        setattr(context, _tool._DEFAULT_FAILURE_HANDLED_ATTR, "is_error" in effects)  # It need not fit the schema.
+        if "is_exact" in effects:
+            self._exact.add(context.tool_call_id)
+            return decode(call.record["data"])
+        if "inexact" in effects and self._gets_results(tool, cast("Agent[Any]", context.agent)):
+            raise inexact_result(tool.name, effects["inexact"])
+        return call.record["data"]
+
+    def _gets_results(self, tool: FunctionTool, agent: Agent[Any]) -> bool:
+        """Whether anything gets the tool's object, and not only its text."""
+        behavior, hooks = agent.tool_use_behavior, [each for each in (self.hooks, agent.hooks) if each is not None]
+        is_output = behavior != "run_llm_again" and (callable(behavior) or agent.output_type not in (None, str))
+        has_hook = any(cast(Any, each).on_tool_end.__module__ != agents.lifecycle.__name__ for each in hooks)
+        return bool(is_output or has_hook or tool.tool_output_guardrails or tool.custom_data_extractor)
 
 
 @dataclass
@@ -208,8 +348,11 @@ class _Provider(ModelProvider):
         return cast(Model, self.copies.model(self.provider.get_model(model_name)))
 
 
-async def _invoke(tool: FunctionTool, context: ToolContext[Any], arguments: str) -> Any:
-    """Calls a tool. Raises the `CONTROL_ERRORS`, which the tool's `failure_error_function` turns into a result."""
+async def _invoke(tool: FunctionTool, context: ToolContext[Any], arguments: str) -> tuple[Any, bool]:
+    """Returns a tool's result, and whether that is the SDK's text for an error.
+
+    Raises the `CONTROL_ERRORS`, which the tool's `failure_error_function` turns into a result.
+    """
     raised: list[Exception] = []
     if function := getattr(tool.on_invoke_tool, "_invoke_tool_impl", None):
 
@@ -223,10 +366,10 @@ async def _invoke(tool: FunctionTool, context: ToolContext[Any], arguments: str)
 
         tool = copy.copy(tool)  # The copy has an invoker of its own.
         cast(Any, tool.on_invoke_tool)._invoke_tool_impl = observed
-    result = await invoke_function_tool(function_tool=tool, context=context, arguments=arguments)
+    result = await _tool._invoke_function_tool_with_metadata(function_tool=tool, context=context, arguments=arguments)
     if raised:
         raise raised[0]
-    return result
+    return result.output, result.is_sdk_generated_error
 
 
 def _tool_output(tool: FunctionTool, result: object) -> object:
@@ -237,16 +380,23 @@ def _tool_output(tool: FunctionTool, result: object) -> object:
     return to_jsonable_python(result, by_alias=True, exclude_none=tool.output_json_schema is None)
 
 
+def _response(output: Any, usage: Usage, **fields: Any) -> ModelResponse:
+    return ModelResponse._from_provider_output(output=output, usage=usage, **fields)  # pyright: ignore[reportPrivateUsage]
+
+
 def _dump(response: ModelResponse) -> object:
+    output: Any = response._ordered_output()  # pyright: ignore[reportPrivateUsage]
     return {
-        "output": [each.model_dump(mode="json", by_alias=True, exclude_unset=True) for each in response.output],
+        "output": [
+            each if isinstance(each, dict) else each.model_dump(mode="json", by_alias=True, exclude_unset=True)
+            for each in output
+        ],
         "usage": serialize_usage(response.usage),
-        "response_id": response.response_id,
-        "end_turn": response.end_turn,
+        **{name: getattr(response, name) for name in _RESPONSE_FIELDS},
     }
 
 
 def _load(data: dict[str, Any]) -> ModelResponse:
     """Like OpenAI's client, it does not validate, because compatible servers leave fields out."""
     output = Response.construct(output=data["output"]).output
-    return ModelResponse(output, deserialize_usage(data["usage"]), data["response_id"], end_turn=data["end_turn"])
+    return _response(output, deserialize_usage(data["usage"]), **{name: data.get(name) for name in _RESPONSE_FIELDS})

@@ -3,16 +3,17 @@
 import json
 from collections.abc import AsyncGenerator, Sequence
 from contextlib import asynccontextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, cast
 
 from pydantic import TypeAdapter
 from pydantic_ai import DeferredToolRequests, ModelRetry, RunContext, ToolDenied
 from pydantic_ai.agent import AbstractAgent
-from pydantic_ai.capabilities import AbstractCapability, CapabilityOrdering
+from pydantic_ai.capabilities import AbstractCapability, CapabilityOrdering, Hooks
 from pydantic_ai.conversation import Conversation
 from pydantic_ai.exceptions import ToolFailed
 from pydantic_ai.messages import (
+    MULTI_MODAL_CONTENT_TYPES,
     ModelMessage,
     ModelMessagesTypeAdapter,
     ModelRequest,
@@ -32,9 +33,12 @@ from pydantic_ai.settings import ModelSettings
 from pydantic_ai.toolsets import AbstractToolset, ToolsetTool, WrapperToolset
 from pydantic_core import to_jsonable_python
 
+from konik.sdk.agents.context_changes import Watcher
+from konik.sdk.agents.exact_values import Inexact, decode, encode, inexact_result
 from konik.sdk.agents.journal import Journal, describe_answer, to_json
+from konik.sdk.agents.pydantic_ai_effects import Effects, repeat
 from konik.sdk.agents.supervision import shielded
-from konik.sdk.agents.turns import ToolApproval, ToolCall, Turn, approvals_of, state_of
+from konik.sdk.agents.turns import ToolApproval, ToolCall, Turn, TurnUsage, approvals_of, state_of, unknown_tool
 from konik.sdk.errors import WorkerError
 from konik.sdk.language.streams import Stream
 
@@ -49,15 +53,17 @@ async def run(
     previous: Turn[Any, str] | None = None,
     *,
     stream: Stream[str] | None = None,
+    keep_changes: bool | None = None,
     **options: Any,
 ) -> Turn[Any, str]:
     """Runs the agent until it answers or needs approval. A retry of the task repeats no call whose result is stored.
 
     It continues the `previous` turn. The model's text is written to `stream`.
+    With `keep_changes`, the changes to `deps` are stored, and False ignores them. Otherwise they fail a retry.
     The other options, such as `deps`, go to `agent.run`.
     """
     state = previous and previous.state
-    state_of(previous, "pydantic-ai", "messages")
+    saved = state_of(previous, "pydantic-ai", "messages")
     conversation = _CONVERSATION.validate_json(state) if state else Conversation()
     requests = conversation.deferred_tool_requests or DeferredToolRequests()
     if approvals := approvals_of(message, previous, _pending(requests)):
@@ -67,16 +73,28 @@ async def run(
             approvals={call.tool_call_id: _decision(approval) for call, approval in decisions}
         )
     journal = await Journal.open()
-    durability = _Durability(journal, journal.identify(message, state), stream)
+    watcher = Watcher({"deps": options.get("deps")}, keep_changes)
+    watcher.apply(saved.get("changes", []))
+    decided = {each.tool_name for each in requests.approvals}
+    durability = _Durability(journal, journal.identify(message, state), stream, decided)
     options["capabilities"] = [*(options.get("capabilities") or ()), durability]
-    result = await journal.supervise(agent.run(message, message_history=conversation.messages, **options))
-    state = _CONVERSATION.dump_json(result.conversation).decode()
-    if not isinstance(waiting := result.output, DeferredToolRequests):
-        return Turn(result.output, [], state)
-    if waiting.calls:
+    result = await journal.supervise(agent.run(message, message_history=conversation.messages, **options), watcher)
+    waiting = result.output if isinstance(result.output, DeferredToolRequests) else None
+    if waiting is not None and waiting.calls:
         raise WorkerError(f"the tool {waiting.calls[0].tool_name} was deferred, but only approvals can pause an agent")
+    state = _CONVERSATION.dump_json(result.conversation, by_alias=True).decode()  # The model has got the aliases.
+    if changes := watcher.for_next_turn(is_paused=waiting is not None):
+        state = to_json(json.loads(state) | changes)
+    usage = TurnUsage(result.usage.requests, result.usage.input_tokens, result.usage.output_tokens)
+    if waiting is None:
+        return Turn(result.output, [], state, usage, agent.name)
     # The next turn compares the calls with those in the state, so both come from its JSON.
-    return Turn(None, _pending(_CONVERSATION.validate_json(state).deferred_tool_requests or waiting), state)
+    pending = _pending(_CONVERSATION.validate_json(state).deferred_tool_requests or waiting)
+    return Turn(None, pending, state, usage, agent.name)
+
+
+def messages_in(state: dict[str, Any]) -> list[ModelMessage]:
+    return _CONVERSATION.validate_json(to_json(state)).messages
 
 
 def _pending(waiting: DeferredToolRequests) -> list[ToolCall]:
@@ -96,6 +114,10 @@ class _Durability(AbstractCapability[Any]):
     scope: str
     """Identifies the message and the conversation."""
     stream: Stream[str] | None
+    decided: set[str]
+    """The names of the tools that have waited for approval, until they are known to exist."""
+    exact: set[str | None] = field(default_factory=set[str | None])
+    """The ids of the tool calls that a replay repeats exactly. A hook may add to their results, such as the time."""
 
     def get_ordering(self) -> CapabilityOrdering:
         return CapabilityOrdering(position="outermost")  # Other capabilities may add tools, or replace the request.
@@ -120,9 +142,12 @@ class _Model(WrapperModel):
         run_context: RunContext[Any] | None = None,
     ) -> ModelResponse:
         journal, scope, stream = self._durability.journal, self._durability.scope, self._durability.stream
+        exact = self._durability.exact
         request = (messages, model_settings, model_request_parameters)
         parts = [each for each in messages[-1].parts if isinstance(each, ToolReturnPart)]
-        results = [(each.tool_call_id, each.model_response_str()) for each in parts]
+        results = [
+            (each.tool_call_id, None if each.tool_call_id in exact else each.model_response_str()) for each in parts
+        ]
         async with await journal.begin("model", self.model_name, scope, results) as call:
             if call.record is not None:
                 response = cast(ModelResponse, _load(call.record["data"]))
@@ -164,6 +189,13 @@ def _piece(event: object) -> str:
 class _Toolset(WrapperToolset[Any]):
     durability: _Durability
 
+    async def get_tools(self, ctx: RunContext[Any]) -> dict[str, ToolsetTool[Any]]:
+        tools = await super().get_tools(ctx)
+        if missing := self.durability.decided - tools.keys():
+            raise unknown_tool(min(missing))
+        self.durability.decided.clear()
+        return tools
+
     async def call_tool(
         self, name: str, tool_args: dict[str, Any], ctx: RunContext[Any], tool: ToolsetTool[Any]
     ) -> Any:
@@ -176,25 +208,53 @@ class _Toolset(WrapperToolset[Any]):
         sent = [each.args for each in response.tool_calls if each.tool_call_id == ctx.tool_call_id]
         async with await journal.begin("tool", name, scope, ctx.tool_call_id, name, sent) as call:
             if call.record is not None:
-                return _outcome(call.record["data"])
+                data = call.record["data"]
+                if "inexact" in data and any(map(_gets_results, ctx.capabilities.values())):
+                    raise inexact_result(name, data["inexact"])
+                if "exact" in data:
+                    self.durability.exact.add(ctx.tool_call_id)
+                await repeat(call.effects, name, ctx)
+                return _outcome(data)
             arguments = to_json(to_jsonable_python(tool_args, serialize_unknown=True, bytes_mode="base64"))
+            effects = Effects(ctx)
             try:
-                result = await self.wrapped.call_tool(name, tool_args, ctx, tool)
+                with effects.observed() as observed:
+                    result = await self.wrapped.call_tool(name, tool_args, observed, tool)
             except (ModelRetry, ToolFailed) as error:  # The model gets these, like a result.
                 kind = "retry" if isinstance(error, ModelRetry) else "failed"
-                await call.store({kind: error.message}, error.message, arguments)
+                await call.store({kind: error.message}, error.message, arguments, **effects.stored)
                 raise
-            is_whole = isinstance(result, ToolReturn)
-            whole = cast("ToolReturn[Any]", result if is_whole else ToolReturn(result))
-            part = ToolReturnPart(name, whole.return_value, metadata=whole.metadata)
-            request = ModelRequest([part, *([UserPromptPart(whole.content)] if whole.content else [])])
-            data = {"result": _dump(request), "is_whole": is_whole, "tools": whole.tools}
-            await call.store(data, part.model_response_str(), arguments)
+            data, shown = _stored(name, result)
+            await call.store(data, shown, arguments, **effects.stored)
+            if "exact" in data:
+                self.durability.exact.add(ctx.tool_call_id)
             return result
 
 
+def _stored(name: str, result: object) -> tuple[dict[str, Any], str]:
+    """Returns the data for `_outcome`, and the text that the model gets."""
+    is_whole = isinstance(result, ToolReturn)
+    whole = cast("ToolReturn[Any]", result if is_whole else ToolReturn(result))
+    part = ToolReturnPart(name, whole.return_value, metadata=whole.metadata)
+    try:
+        return {"exact": encode(result, (ToolReturn, *MULTI_MODAL_CONTENT_TYPES))}, part.model_response_str()
+    except Inexact as reason:
+        request = ModelRequest([part, *([UserPromptPart(whole.content)] if whole.content else [])])
+        data = {"result": _dump(request), "is_whole": is_whole, "tools": whole.tools, "inexact": str(reason)}
+        return data, part.model_response_str()
+
+
+def _gets_results(capability: AbstractCapability[Any]) -> bool:
+    """Whether it has a hook that gets a tool's object. Those of pydantic-ai itself work on the serialised form."""
+    kind = type(capability)
+    hooks = (kind.after_tool_execute, kind.wrap_tool_execute)
+    return isinstance(capability, Hooks) or any(not each.__module__.startswith("pydantic_ai.") for each in hooks)
+
+
 def _outcome(data: dict[str, Any]) -> Any:
-    """Returns or raises what the tool did. A result comes back as it would from a saved conversation."""
+    """Returns or raises what the tool did. An inexact result comes back as it would from a saved conversation."""
+    if "exact" in data:
+        return decode(data["exact"])
     if "retry" in data:
         raise ModelRetry(data["retry"])
     if "failed" in data:
@@ -207,7 +267,7 @@ def _outcome(data: dict[str, Any]) -> Any:
 
 
 def _dump(message: ModelMessage) -> object:
-    return json.loads(ModelMessagesTypeAdapter.dump_json([message]))
+    return json.loads(ModelMessagesTypeAdapter.dump_json([message], by_alias=True))
 
 
 def _load(data: object) -> ModelMessage:

@@ -5,6 +5,7 @@ from collections.abc import Callable, Coroutine
 from contextvars import ContextVar, copy_context
 from typing import Any, Final, Generic, TypeVar
 
+from konik.sdk.agents.context_changes import Watcher
 from konik.sdk.errors import TaskException, WorkerError
 from konik.sdk.language.completion import CompleteLater
 from konik.sdk.language.retries import RetryAfter
@@ -20,7 +21,8 @@ _current: ContextVar["AgentLoop[Any]"] = ContextVar("agent_loop")
 class AgentLoop(Generic[T]):
     """The asyncio tasks of one `run`: the framework's loop, and the calls that it has started."""
 
-    def __init__(self, agent: Coroutine[Any, Any, T]) -> None:
+    def __init__(self, agent: Coroutine[Any, Any, T], watcher: Watcher) -> None:
+        self.watcher, self.changing = watcher, asyncio.Lock()
         self.control_error: BaseException | None = None
         """The first of the `CONTROL_ERRORS` that a call has raised."""
         self.is_cancelled = False

@@ -2,13 +2,22 @@
 
 import json
 from contextlib import suppress
-from dataclasses import dataclass, replace
-from typing import Any, Generic, TypeVar, cast
+from dataclasses import dataclass, field, replace
+from importlib import import_module
+from typing import Any, Final, Generic, TypeVar, cast
 
 from konik.sdk.errors import WorkerError
 
 Output = TypeVar("Output")
 State = TypeVar("State")
+
+_ADAPTERS: Final = {
+    "messages": "pydantic_ai",
+    "items": "openai_agents",
+    "paused": "openai_agents",
+    "checkpoints": "langgraph",
+}
+"""The module that can read a state, by a key of that state."""
 
 
 @dataclass
@@ -33,6 +42,15 @@ class ToolCall:
 
 
 @dataclass
+class TurnUsage:
+    """The model calls for one message so far. A turn after an approval includes those before it."""
+
+    requests: int = 0
+    input_tokens: int = 0
+    output_tokens: int = 0
+
+
+@dataclass
 class Turn(Generic[Output, State]):
     """The result of an agent's task: an answer, or tool calls that need approval. The next call continues from it.
 
@@ -45,6 +63,15 @@ class Turn(Generic[Output, State]):
     """Set the `approval` of each, and call the task again without a message."""
     state: State
     """The conversation, in the framework's own format."""
+    usage: TurnUsage = field(default_factory=TurnUsage)
+    last_agent: str | None = None
+    """The name of the agent that has answered or paused, which differs from the first one after a handoff."""
+
+    def messages(self) -> list[Any]:
+        """Returns the conversation as the framework's own messages. It reads `state`, so a workflow cannot call it."""
+        state = json.loads(cast(str, self.state) or "{}")
+        module = next((module for key, module in _ADAPTERS.items() if key in state), None)
+        return [] if module is None else list(import_module(f"konik.sdk.agents.{module}").messages_in(state))
 
 
 def state_of(previous: Turn[Any, str] | None, framework: str, *keys: str) -> dict[str, Any]:
@@ -76,3 +103,11 @@ def approvals_of(message: object, previous: Turn[Any, str] | None, waiting: list
     if message is not None:
         raise WorkerError("the agent must finish its pending calls before it gets a message; pass None as the message")
     return [call.approval for call in previous.pending if call.approval is not None]
+
+
+def unknown_tool(name: str) -> WorkerError:
+    """A framework would tell the model, which could then report a success that the person has been promised."""
+    return WorkerError(
+        f"the call of {name} has waited for approval, but the agent no longer has a tool of that name; "
+        "deploy the agent with that tool and retry the run, or rewind it to the step that got the message"
+    )

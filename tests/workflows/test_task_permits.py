@@ -8,7 +8,8 @@ from datetime import timedelta
 import pytest
 
 from konik.api.pb.limits_pb2 import OverrideLimitRequest
-from konik.sdk import Limit, Rate, RetryAfter, RunFailed, task, workflow
+from konik.sdk import Limit, Rate, RetryAfter, RunFailed, WorkerError, task, task_context, workflow
+from konik.sdk.language.limits import CallPermit
 from konik.sdk.language.named_limits import named_limits
 from konik.sdk.language.task_context import heartbeat_of
 from konik.statemachine import limits
@@ -268,3 +269,23 @@ def test_calls_that_wait_for_a_worker_leave_their_tokens_to_a_running_one():
         office.skip(15 * SECOND)
     assert is_granted(office.engine, ask(delivered[0], 1, "crm"))
     permits.check_at_rest(office.engine.view)
+
+
+@workflow
+def doubly_limited(name: str) -> None:
+    work.options(limit=[crm(name), lock])(name)
+
+
+def test_an_attempt_takes_its_calls_own_permits_again_by_number():
+    def requests(office, name):
+        assert task_context()._scheduled.call_permits == 2
+        for _ in range(3):
+            with CallPermit(1), CallPermit(2):
+                office.mark()
+        with pytest.raises(WorkerError, match="no permit number 3"), CallPermit(3):
+            pass
+
+    office = Office(doubly_limited, requests)
+    run = office.start(doubly_limited, "acme")
+    office.check_empty()
+    assert (run.status, office.minutes) == ("COMPLETED", [0, 1, 2])

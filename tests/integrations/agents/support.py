@@ -6,7 +6,7 @@ from functools import partial
 
 import pytest
 
-from konik.sdk import Limit, Rate, Stream, ask, task, workflow
+from konik.sdk import Limit, Rate, Stream, ask, task, task_context, workflow
 from konik.sdk.agents import ToolApproval, Turn
 from konik.testing import Cluster
 
@@ -124,7 +124,7 @@ def support_graph(shop):
     from langgraph.prebuilt import ToolNode, tools_condition
     from langgraph.types import interrupt
 
-    @tool
+    @tool(shop.refund.__name__)
     def refund(order: str) -> str:
         """Refunds an order."""
         return shop.refund(order) if interrupt({"order": order}) else "denied"
@@ -176,8 +176,15 @@ def agent_with(framework, functions, *, tells_model=True, output=None, **options
 
 
 def finished(adapter, message, **options):
-    """Runs a turn with a limit, so that each model call follows a replay of all earlier calls. It approves all."""
-    cluster = cluster_with(adapter, **options)
+    """Runs a turn with a limit, and approves all. Each task fails once before its report, so its calls are replayed."""
+
+    async def crashing(*given, **options):
+        turn = await adapter(*given, **options)
+        if not task_context().attempt_number:
+            raise ConnectionError("the worker has died")
+        return turn
+
+    cluster = cluster_with(crashing, **options)
     run = cluster.start(limited, message)
     cluster.skip(timedelta(hours=1))
     return run

@@ -11,6 +11,7 @@ import pytest
 from konik.api.pb.queries_pb2 import ListUserTaskRunRequest, UserTaskRunList
 from konik.sdk import RunFailed, WorkerError, task_context
 from konik.sdk.agents import ToolApproval
+from konik.statemachine.entry import Delivery
 from konik.testing import worker
 from tests.integrations.agents.model_server import THINKING
 from tests.integrations.agents.support import (
@@ -37,6 +38,13 @@ def framework(request, server):
 @pytest.fixture
 def shop():
     return Shop()
+
+
+@pytest.fixture
+def old_cluster(monkeypatch):
+    """Before version 4, a cluster grants no permit inside an attempt, and its deliveries say so."""
+    response = Delivery.response
+    monkeypatch.setattr(Delivery, "response", lambda self: response(self._replace(call_permits=0)))
 
 
 def notes(cluster, run):
@@ -127,17 +135,17 @@ def test_a_rate_counts_each_model_call_of_all_runs(framework, shop, server):
         assert cluster.incidents() == []
         cluster.skip(MINUTE)
     assert sorted(shop.calls) == [f"lookup {n}" for n in (11, 12, 13, 21, 22, 23)]
+    assert len(cluster.calls) == 2, "no attempt is repeated"
     assert ["".join(run.stream(tokens)) for run in runs] == [2 * THINKING + run.result for run in runs]
 
 
 @pytest.mark.thorough
-def test_the_model_call_after_an_approved_tool_gets_a_fresh_permit(framework, shop, server):
+def test_the_permit_of_a_turn_after_an_approval_serves_its_model_call(framework, shop, server):
     cluster = cluster_with(framework(shop))
     run = cluster.start(limited, "refund 1")
+    assert (shop.calls, len(server.requests)) == ([], 1)
     cluster.skip(MINUTE)
-    assert (shop.calls, len(server.requests)) == (["refund 1"], 1)
-    cluster.skip(MINUTE)
-    assert (shop.calls, run.result) == (["refund 1"], "refunded 1")
+    assert (shop.calls, run.result, len(cluster.calls)) == (["refund 1"], "refunded 1", 2)
 
 
 @pytest.mark.thorough
@@ -160,7 +168,7 @@ def test_concurrent_agents_in_one_task_share_its_permit(framework, shop, server)
 
 
 @pytest.mark.thorough
-def test_a_request_that_differs_in_every_attempt_does_not_call_the_model_for_ever(framework, shop, server):
+def test_a_request_that_differs_in_every_attempt_does_not_call_the_model_for_ever(framework, shop, server, old_cluster):
     adapter, numbers = framework(shop), itertools.count()
     cluster = cluster_with(lambda message, previous, **options: adapter(f"lookup {next(numbers)}", previous))
     run = cluster.start(limited, "")
@@ -168,6 +176,45 @@ def test_a_request_that_differs_in_every_attempt_does_not_call_the_model_for_eve
     with pytest.raises(RunFailed, match="match no request of this attempt"):
         _ = run.result
     assert len(server.requests) == 14
+
+
+@pytest.mark.thorough
+def test_on_an_old_cluster_each_model_call_is_an_attempt(framework, shop, server, old_cluster):
+    cluster = cluster_with(framework(shop))
+    run = cluster.start(limited, "lookup 1; lookup 2")
+    for minute in range(3):
+        assert len(server.requests) == minute + 1
+        cluster.skip(MINUTE)
+    assert (run.status, shop.calls, len(cluster.calls)) == ("COMPLETED", ["lookup 1", "lookup 2"], 3)
+
+
+@pytest.mark.thorough
+def test_a_paused_turn_has_its_messages_and_its_usage(framework, shop):
+    turn = asyncio.run(framework(shop)("lookup 1; refund 2"))
+    assert (turn.usage.requests, turn.usage.input_tokens, turn.usage.output_tokens) == (2, 6, 4)
+    assert all(each in str(turn.messages()) for each in ("lookup 1; refund 2", "found", THINKING))
+
+
+@pytest.mark.thorough
+def test_a_tool_that_was_renamed_during_its_approval_is_an_incident(framework, shop, server):
+    class Renamed(Shop):
+        def repay(self, order: str) -> str:
+            """Refunds an order."""
+            return super().refund(order)
+
+        refund = repay
+
+    deployed = [framework(shop)]
+    cluster = cluster_with(lambda *given, **options: deployed[-1](*given, **options))
+    run = cluster.start(support, ["refund 1"])
+    deployed.append(framework(Renamed()))
+    cluster.answer(ToolApproval(True), user="ada")
+    cluster.skip(60 * MINUTE)
+    assert "the call of refund has waited for approval" in cluster.incidents()[0].error
+    assert len(server.requests) == 1
+    deployed.pop()
+    cluster.sync_client().run(support, run.id).rescue()
+    assert (run.result, shop.calls) == (["refunded 1"], ["refund 1"])
 
 
 @pytest.mark.thorough

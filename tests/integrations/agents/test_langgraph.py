@@ -2,6 +2,9 @@
 
 import asyncio
 import operator
+import os
+import subprocess
+import sys
 import threading
 from datetime import timedelta
 from functools import partial
@@ -9,7 +12,7 @@ from typing import Annotated, TypedDict
 
 import pytest
 
-from konik.sdk import WorkerError
+from konik.sdk import RunFailed, WorkerError
 from konik.sdk.agents import ToolApproval
 from tests.integrations.agents.support import (
     Shop,
@@ -162,19 +165,79 @@ def test_models_and_tools_work_as_before_outside_the_adapter(server):
 
 
 def test_what_cannot_be_continued_is_refused(server):
-    from langgraph.channels import DeltaChannel
-
     with pytest.raises(WorkerError, match="breakpoint before n0"):
         asyncio.run(adapter(lambda state: None, interrupt_before=["n0"])("hello"))
-
-    class Deltas(TypedDict):
-        notes: Annotated[list[str], DeltaChannel(lambda notes, writes: sum(writes, notes))]
-
-    with pytest.raises(WorkerError, match="the channel notes needs the graph's whole history"):
-        asyncio.run(adapter(lambda state: {"notes": ["a"]}, state=Deltas)({"notes": []}))
 
     async def blocking(state):
         langchain_model().invoke("hello")
 
     with pytest.raises(WorkerError, match="await its async variant"):
         asyncio.run(adapter(blocking)("hello"))
+
+
+def test_a_request_that_varies_in_an_unfinished_node_repeats_no_tool(server):
+    from langchain_core.tools import tool
+
+    shop, times = Shop(), iter(range(100))
+
+    def refund(state):
+        (call,) = langchain_model().invoke([("system", f"It is {next(times)}."), ("user", "refund 1")]).tool_calls
+        tool(shop.refund).invoke(call)
+        raise ConnectionError("the worker has died")
+
+    with pytest.raises(RunFailed, match="the tool refund would run a second time"):
+        _ = finished(adapter(refund), "hello").result
+    assert shop.calls == ["refund 1"]
+
+
+def test_a_node_that_was_renamed_during_its_approval_is_an_error(server):
+    from langgraph.graph import START, MessagesState, StateGraph
+    from langgraph.types import interrupt
+
+    from konik.sdk.agents.langgraph import run
+
+    turn = asyncio.run(adapter(lambda state: interrupt("ok?") and None)("hello"))
+    turn.pending[0].approval = ToolApproval(True)
+    renamed = StateGraph(MessagesState).add_node("ask", lambda state: None).add_edge(START, "ask").compile()
+    with pytest.raises(WorkerError, match="no longer has its node"):
+        asyncio.run(run(renamed, None, turn))
+
+
+def test_a_subagents_tool_that_was_renamed_during_its_approval_is_an_error(server):
+    from langchain_core.tools import tool
+
+    class Renamed(Shop):
+        def repay(self, order: str) -> str: ...
+
+        refund = repay
+
+    def delegating(shop):
+        @tool
+        async def delegate() -> str:
+            """Asks the support agent."""
+            return str(await support_graph(shop).compile().ainvoke({"messages": ["refund 1"]}))
+
+        async def node(state):
+            await delegate.ainvoke({})
+
+        return adapter(node)
+
+    turn = asyncio.run(delegating(Shop())("hello"))
+    turn.pending[0].approval = ToolApproval(True)
+    with pytest.raises(WorkerError, match="the call of refund has waited"):
+        asyncio.run(delegating(Renamed())(None, turn))
+
+
+def test_strict_msgpack_allows_the_classes_of_the_state(server):
+    code = """if True:
+        import asyncio, typing, pydantic
+        from langgraph.graph import START, StateGraph
+        from konik.sdk.agents.langgraph import run
+        class Price(pydantic.BaseModel): cents: int
+        class State(typing.TypedDict): price: Price; seen: str
+        def node(state): return {"price": Price(cents=1), "seen": repr(state.get("price"))}
+        graph = StateGraph(State).add_node(node).add_edge(START, "node").compile()
+        print(asyncio.run(run(graph, {"seen": ""}, asyncio.run(run(graph, {"seen": ""})))).output["seen"])
+    """
+    environment = os.environ | {"LANGGRAPH_STRICT_MSGPACK": "true"}
+    assert subprocess.check_output([sys.executable, "-c", code], env=environment, text=True) == "Price(cents=1)\n"

@@ -2,12 +2,13 @@
 
 import asyncio
 from dataclasses import dataclass
+from datetime import timedelta
 from functools import partial
 
 import pytest
 
 from konik.sdk import WorkerError
-from tests.integrations.agents.support import Shop, chat_client, finished, openai_agent
+from tests.integrations.agents.support import Shop, chat_client, cluster_with, finished, limited, openai_agent
 
 pytestmark = pytest.mark.thorough
 
@@ -85,7 +86,9 @@ def test_an_agent_that_serves_as_a_tool_can_pause(server, model):
     delegate = openai_agent(shop, model).as_tool(
         "delegate", "Refunds.", parameters=Order, input_builder=lambda given: f"refund {given['params']['order']}"
     )
-    run = finished(adapter(Agent(name="triage", model=model, tools=[delegate])), "delegate 7")
+    cluster = cluster_with(adapter(Agent(name="triage", model=model, tools=[delegate])))
+    run = cluster.start(limited, "delegate 7")
+    cluster.skip(timedelta(hours=1))
     assert (run.result, shop.calls, len(server.requests)) == ("refunded 7", ["refund 7"], 4)
 
 
@@ -106,6 +109,8 @@ def test_the_context_is_passed_again_after_a_pause_and_is_not_stored(server, mod
     turn = asyncio.run(run("refund 2", context=Customer("acme")))
     assert "acme" not in turn.state
     turn.pending[0].approval = ToolApproval(True)
+    with pytest.raises(WorkerError, match="pass it in every turn"):
+        asyncio.run(run(None, turn))
     assert asyncio.run(run(None, turn, context=Customer("zenith"))).output == "2 for zenith"
 
 

@@ -1,0 +1,192 @@
+"""Finds what an agent changes in its `deps` or `context`, which a later attempt or turn gets anew.
+
+Only the changed parts are stored, and only with `keep_changes=True`. Otherwise a change is stored as its path and a
+hash, whose key never leaves the process. The hash shows whether a later attempt has got the same, changed object.
+"""
+
+import secrets
+import sys
+import sysconfig
+from collections import deque
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from functools import cache
+from hashlib import blake2b
+from types import SimpleNamespace
+from typing import Any, Final, NamedTuple, NotRequired, TypedDict, cast
+
+from konik.sdk.agents.exact_values import Inexact, attributes_of, decode, encode, is_record
+from konik.sdk.errors import WorkerError
+from konik.sdk.logs import logger
+
+log = logger(__name__)
+
+DEPTH_MAX: Final = 30
+
+_HASH_KEY: Final = secrets.token_bytes(32)
+_LIBRARIES: Final = tuple(sysconfig.get_path(name) for name in ("stdlib", "purelib", "platlib"))
+_MISSING: Final = object()
+
+Path = tuple[str, ...]
+
+
+class Change(TypedDict):
+    path: list[str]
+    hash: str
+    value: NotRequired[list[Any]]
+    """The new value as the only item, or no item if it was removed. It is absent if it is not kept."""
+
+
+class Snapshot(NamedTuple):
+    text: str
+    parts: "dict[str, Snapshot] | None" = None
+    """By attribute or key, if they can be set one by one."""
+
+
+def snapshot_of(value: Any, seen: set[int] | None = None, depth: int = 0) -> Snapshot:
+    """Looks into data and the application's own objects. A library's object, such as a client, changes by itself."""
+    seen, kind = set() if seen is None else seen, cast(type, type(value))
+    if value is None or isinstance(value, str | bytes | bytearray | int | float):
+        return Snapshot(repr(value))
+    if id(value) in seen or depth > DEPTH_MAX:
+        return Snapshot(kind.__qualname__)
+    seen.add(id(value))
+    if (parts := _parts(value, is_root=depth <= 1)) is not None:
+        return Snapshot(kind.__qualname__, {name: snapshot_of(each, seen, depth + 1) for name, each in parts.items()})
+    if isinstance(value, dict | list | tuple | set | frozenset | deque):
+        items = cast(Any, value)
+        items = [part for pair in list(items.items()) for part in pair] if isinstance(value, dict) else list(items)
+        return Snapshot(_hash([snapshot_of(each, seen, depth + 2) for each in items]))
+    seen.discard(id(value))
+    with suppress(Inexact):
+        return Snapshot(repr(encode(value)))
+    return Snapshot(f"{kind.__qualname__} {id(value)}")
+
+
+def _parts(value: Any, *, is_root: bool) -> dict[str, Any] | None:
+    if isinstance(value, dict):
+        items = cast(Any, value).copy()
+        return items if all(type(key) is str for key in items) else None
+    if callable(value) or isinstance(value, list | tuple | set | frozenset | deque):
+        return None
+    if isinstance(value, SimpleNamespace) or not _is_library(type(value).__module__):
+        return attributes_of(value)
+    if is_record(value) or (is_root and hasattr(value, "__dict__") and not _is_foreign(value)):
+        return {name: each for name, each in attributes_of(value).items() if not name.startswith("_")}
+    return None
+
+
+def _is_foreign(value: object) -> bool:
+    """An installed application is among the libraries. A client or a pool, unlike its context, can be closed."""
+    return hasattr(value, "close") or hasattr(value, "aclose") or type(value).__module__.startswith("unittest")
+
+
+@cache
+def _is_library(module: str) -> bool:
+    file = getattr(sys.modules.get(module), "__file__", None)
+    return module.partition(".")[0] in sys.stdlib_module_names or (file or "").startswith(_LIBRARIES)
+
+
+def _hash(value: object) -> str:
+    return blake2b(repr(value).encode(errors="backslashreplace"), digest_size=16, key=_HASH_KEY).hexdigest()
+
+
+def _differences(before: Snapshot | None, after: Snapshot | None, path: Path = ()) -> list[Path]:
+    if before == after:
+        return []
+    if before is None or after is None or before.parts is None or after.parts is None or before.text != after.text:
+        return [path]
+    names = before.parts | after.parts
+    return [
+        each for name in names for each in _differences(before.parts.get(name), after.parts.get(name), (*path, name))
+    ]
+
+
+class Watcher:
+    """Watches the objects of one `run`, by the names of their options. `keep` is its `keep_changes`."""
+
+    def __init__(self, objects: Mapping[str, object], keep: bool | None) -> None:
+        self.keeps = bool(keep)
+        self._objects = {name: each for name, each in objects.items() if each is not None and keep is not False}
+        self._start = self.snapshot()
+        self._applied: list[Path] = []
+        self._has_warned = False
+
+    @property
+    def is_active(self) -> bool:
+        return bool(self._objects)
+
+    def snapshot(self) -> Snapshot:
+        return snapshot_of(self._objects)
+
+    def since(self, before: Snapshot) -> list[Change]:
+        return self._described(_differences(before, self.snapshot()))
+
+    def total(self) -> list[Change]:
+        """Returns all changes, including those of earlier attempts and turns."""
+        return self._described([*self._applied, *_differences(self._start, self.snapshot())])
+
+    def for_next_turn(self, *, is_paused: bool) -> dict[str, list[Change]]:
+        """Returns a part of a turn's state. A new message needs no earlier change, unless that is to be kept."""
+        return {"changes": changes} if (is_paused or self.keeps) and (changes := self.total()) else {}
+
+    def _described(self, paths: Iterable[Path]) -> list[Change]:
+        changes, found = list[Change](), dict.fromkeys(paths)
+        for path in (each for each in found if not any(each[:end] in found for end in range(len(each)))):
+            change, value = Change(path=list(path), hash=self._hash_at(path)), self._at(path)
+            if self.keeps:
+                with suppress(Inexact):
+                    change["value"] = [] if value is _MISSING else [encode(value, object)]
+            if "value" not in change and not self._has_warned:
+                self._has_warned = True
+                log.warning(
+                    "The agent has changed %s. A retry or an approval will fail: %s", ".".join(path), self._advice
+                )
+            changes.append(change)
+        return changes
+
+    @property
+    def _advice(self) -> str:
+        if self.keeps:
+            return "keep_changes=True stores only data, so keep objects such as connections elsewhere"
+        return "pass keep_changes=True to run() to store such changes, or False if the agent does not depend on them"
+
+    def apply(self, changes: Iterable[Change], latest: Iterable[Change] = ()) -> None:
+        """Repeats changes. `latest` has all stored ones in order. Raises WorkerError for one that is lost."""
+        hashes = {tuple(each["path"]): each["hash"] for each in (*changes, *latest)}
+        for change in changes if self.is_active else ():
+            self._applied.append(path := tuple(change["path"]))
+            if "value" in change and self._at(path[:-1]) is not _MISSING:
+                self._set(path, decode(change["value"]))
+            elif self._hash_at(path) != hashes[path]:
+                raise lost(path, self._advice)
+
+    def _hash_at(self, path: Path) -> str:
+        return "" if (value := self._at(path)) is _MISSING else _hash(snapshot_of(value, depth=len(path)))
+
+    def _at(self, path: Path) -> Any:
+        value: Any = self._objects
+        for name in path:
+            value = cast(Any, value).get(name, _MISSING) if isinstance(value, dict) else getattr(value, name, _MISSING)
+        return value
+
+    def _set(self, path: Path, values: list[Any]) -> None:
+        owner, name, old = self._at(path[:-1]), path[-1], self._at(path)
+        if values and type(old) is type(values[0]) and isinstance(old, list | set | dict | deque):
+            container = cast(Any, old)  # The task may have another reference to it.
+            container.clear()
+            (container.update if isinstance(old, set | dict) else container.extend)(values[0])
+        elif not values:
+            if old is not _MISSING:
+                cast(Any, owner).pop(name) if isinstance(owner, dict) else delattr(owner, name)
+        elif isinstance(owner, dict):
+            owner[name] = values[0]
+        else:
+            setattr(owner, name, values[0])
+
+
+def lost(path: Iterable[str], advice: str) -> WorkerError:
+    return WorkerError(
+        f"the agent has changed {'.'.join(path)} in an earlier attempt or turn, and would continue without that; "
+        f"{advice}. Then rewind the run to the step that got the message"
+    )
