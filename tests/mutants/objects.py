@@ -12,14 +12,14 @@ MUTANTS = (
         "konik.sdk.values.codec.enclosure",
         "or name.lasts_for(owner):",
         "or True:",
-        HISTORIES,
+        HISTORIES + "[2]",
     ),
     Mutant(
         "objects: what a workflow sends is held for its receiver",
         COLLECTOR,
         "self._records.note_hold(owner, hour_s, holder)",
         "pass",
-        OWNERSHIP + "an_untyped_envelope_outlasts_the_run_that_it_comes_from",
+        OWNERSHIP + "an_untyped_envelope_outlasts_the_run_that_it_comes_from[by_workflows_send-make]",
     ),
     Mutant(
         "objects: only a cluster that uses the location removes anything",
