@@ -70,10 +70,8 @@ STOP_S: Final = 3.0
 """How long a relay that is being stopped may take to finish its batch."""
 
 _REFUSALS: Final = (AlreadyExists, FailedPrecondition, InternalError, InvalidArgument, NotFound)
-_NOT_ADMITTED: Final = (PermissionDenied, Throttled, Unauthenticated)
-"""These say nothing about the row, or about what an earlier attempt has done."""
-_NOT_PASSED_ON: Final = re.compile("no (leader|replica of partition).* be reached|the leader cannot write its log")
-"""The same holds for these answers of a node. UNAVAILABLE alone may also be gRPC's status for a lost answer."""
+_NOT_ADMITTED: Final = (PermissionDenied, Throttled, Unauthenticated, Unavailable)
+"""The command has had no effect. These say nothing about the row, or about what an earlier attempt has done."""
 _SINCE: Final = re.compile(r" \[since attempt (\d+)]$")
 """Ends the error of a row that is being refused. The table has no column for it, and an upgrade must add none."""
 
@@ -233,7 +231,7 @@ def _postponed(row: Row, outage: RequestError) -> dict[str, Any]:
 def _after_error(row: Row, error: Exception, *, may_have_run: bool) -> dict[str, Any]:
     """Returns the new values of a row whose command has failed. `may_have_run` is about earlier attempts."""
     text, is_final = _text(error), False
-    if isinstance(error, _NOT_ADMITTED) or (isinstance(error, Unavailable) and _NOT_PASSED_ON.search(error.message)):
+    if isinstance(error, _NOT_ADMITTED):
         keeps_id = may_have_run
     elif isinstance(error, ResourceExhausted):
         # Sizes were checked at the application's call. So an event's queue is full, which the cluster would repeat to

@@ -15,6 +15,8 @@ from konik.sdk.errors import SettingError
 Bind = sa.Engine | sa.Connection
 
 _PROBE: Final = "konik_once"
+_FAILED_TRANSACTION: Final = "25P02"
+"""PostgreSQL's SQLSTATE for each statement after an error in the transaction."""
 _FILES: Final = set[str]()
 """The SQLite databases that have an outbox."""
 
@@ -112,7 +114,8 @@ def require_transaction(connection: sa.Connection) -> None:
         connection.dialect.do_savepoint(connection, _PROBE)
         connection.dialect.do_release_savepoint(connection, _PROBE)
     except DBAPIError as refusal:
-        if refusal.connection_invalidated or "aborted" in str(refusal.orig):  # PostgreSQL's, after an earlier error.
+        state = getattr(refusal.orig, "sqlstate", None) or getattr(refusal.orig, "pgcode", None)
+        if refusal.connection_invalidated or state == _FAILED_TRANSACTION:
             raise
         raise error from refusal
 

@@ -185,6 +185,7 @@ class Connection:
         """Sends a command, or gets the first answer to it again. Raises OutcomeUnknown once the id has expired.
 
         It does not try again after an outage, so that its error never hides an earlier try that may have taken effect.
+        Unavailable is a node's answer that this try has had no effect. A lost answer raises DeadlineExceeded.
         """
         identity = tuple(zip((REQUEST_ID, REQUEST_TIME), request_id.split(), strict=True))
         return await self._send(name, request, answer, identity, self._timeout_s, repeatable=False)
@@ -233,6 +234,11 @@ class Connection:
             if isinstance(outcome, FailedTry):
                 if outcome.code is grpc.StatusCode.RESOURCE_EXHAUSTED and len(payload) > sizes.RECEIVED_BYTES_MAX:
                     outcome = replace(outcome, message=sizes.too_large(request.DESCRIPTOR.name, len(payload)))
+                # Only `_call_once` has an id and no repetition. A node gives an unknown outcome this status too.
+                is_lost = outcome.code is grpc.StatusCode.UNAVAILABLE and not outcome.is_answer
+                if is_lost and identity and not repeatable:
+                    message = f"no node has answered: {outcome.message}"
+                    outcome = replace(outcome, code=grpc.StatusCode.DEADLINE_EXCEEDED, message=message)
                 step = policy.send(outcome)
                 continue
             self._servers.answered(step.server)

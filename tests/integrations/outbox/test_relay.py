@@ -7,11 +7,11 @@ from datetime import timedelta
 import grpc
 import pytest
 
-from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
-from konik.cluster.callers.proposer import NO_LEADER
-from konik.cluster.links.failover import Failover
-from konik.sdk import DeadlineExceeded, PermissionDenied, ResourceExhausted, SettingError, Unavailable
+from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest, RunWfRequest
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.sdk import Client, DeadlineExceeded, PermissionDenied, ResourceExhausted, SettingError, Unavailable
 from konik.sdk.outbox import relay
+from konik.sdk.transport.connection import CLUSTER_TIME, SERVICE
 from konik.testing import Cluster
 from tests.integrations.outbox.flows import (
     ORDER,
@@ -28,6 +28,8 @@ from tests.integrations.outbox.flows import (
 pytestmark = pytest.mark.parametrize("library", ["sqlalchemy", pytest.param("django", marks=pytest.mark.thorough)])
 
 SOON, LATE = timedelta(minutes=9), timedelta(minutes=11)
+DOWN = Unavailable("RunWf", grpc.StatusCode.UNAVAILABLE, "no replica of partition 1 can be reached")
+LOST = DeadlineExceeded("RunWf", grpc.StatusCode.DEADLINE_EXCEEDED, "no node has answered")
 
 
 class Killed(BaseException): ...
@@ -121,17 +123,9 @@ def test_an_outage_uses_up_none_of_the_tries_for_a_workflow_that_is_not_deployed
     assert app.rows() == [("bill", True)]
 
 
-NO_REPLICA = Failover(1, lambda: None, list)._unreachable
-
-
-def unavailable(refusal):
-    return Unavailable("RunWf", grpc.StatusCode.UNAVAILABLE, refusal.message)
-
-
-@pytest.mark.parametrize("refusal", [NO_REPLICA, NO_LEADER], ids=["no-replica", "no-leader"])
-def test_a_start_that_no_node_could_pass_on_outlasts_a_long_outage(app, cluster, flush, refusal):
+def test_a_start_that_no_node_could_pass_on_outlasts_a_long_outage(app, cluster, flush):
     app.start(bill.options(id="ada", if_exists="replace"), ORDER)
-    interrupt(app, cluster, unavailable(refusal), is_sent=False)
+    interrupt(app, cluster, DOWN, is_sent=False)
     cluster.skip(LATE)
     app.end_waits()
     assert flush() == 1 and cluster.run(bill, "ada").result == 500
@@ -139,7 +133,7 @@ def test_a_start_that_no_node_could_pass_on_outlasts_a_long_outage(app, cluster,
 
 @pytest.mark.parametrize(
     "error",
-    [unavailable(NO_REPLICA), ResourceExhausted("RunWf", grpc.StatusCode.RESOURCE_EXHAUSTED, "the disk is full")],
+    [DOWN, ResourceExhausted("RunWf", grpc.StatusCode.RESOURCE_EXHAUSTED, "the disk is full")],
     ids=["down", "full"],
 )
 def test_a_later_refusal_does_not_hide_a_start_whose_answer_was_lost(app, cluster, flush, error):
@@ -172,6 +166,31 @@ def test_a_start_is_not_sent_to_a_partition_that_does_not_answer(app, cluster, f
     assert flush() == 1
 
 
+@pytest.mark.parametrize(("trailers", "error"), [(((CLUSTER_TIME, "1"),), Unavailable), ((), DeadlineExceeded)])
+def test_a_command_is_tried_once_and_is_unavailable_only_if_a_node_says_so(library, trailers, error):
+    """A proxy or a broken connection gives the same status, without the node's trailer."""
+    tries = []
+
+    async def refuse(request, context):
+        tries.append(request)
+        await context.abort(grpc.StatusCode.UNAVAILABLE, "down", trailers)
+
+    async def main():
+        server, methods = grpc.aio.server(), {"RunWf": grpc.unary_unary_rpc_method_handler(refuse)}
+        server.add_generic_rpc_handlers([grpc.method_handlers_generic_handler(SERVICE.strip("/"), methods)])
+        port = server.add_insecure_port("127.0.0.1:0")
+        await server.start()
+        try:
+            async with Client(f"127.0.0.1:{port}") as client:
+                await client._call_once("RunWf", RunWfRequest(), WfRun, "id 1")
+        finally:
+            await server.stop(None)
+
+    with pytest.raises(error):
+        asyncio.run(main())
+    assert len(tries) == 1
+
+
 def test_a_damaged_row_is_refused(app, flush):
     app.start(bill, ORDER)
     app.sql("UPDATE konik_outbox SET request = substr(request, 1, 3)")
@@ -179,9 +198,7 @@ def test_a_damaged_row_is_refused(app, flush):
     assert flush() == 1 and app.rows() == [("bill", True)]
 
 
-@pytest.mark.parametrize(
-    "error", [Killed(), Unavailable("RunWf", grpc.StatusCode.UNAVAILABLE, "")], ids=["killed", "lost"]
-)
+@pytest.mark.parametrize("error", [Killed(), LOST], ids=["killed", "lost"])
 def test_a_run_that_was_deleted_after_an_unrecorded_start_does_not_start_again(app, cluster, flush, error):
     app.start(fleeting)
     interrupt(app, cluster, error)
@@ -198,7 +215,7 @@ def test_after_ten_minutes_a_start_is_done_if_its_run_exists_and_is_refused_if_n
     app.start(bill, ORDER)
     app.start(bill.options(id="replaced", if_exists="replace"), ORDER)
     with_event = app.start(cart.options().with_event(added, 1), "ada", 2)
-    interrupt(app, cluster, Unavailable("RunWf", grpc.StatusCode.UNAVAILABLE, ""))
+    interrupt(app, cluster, LOST)
     cluster.skip(LATE)
     app.end_waits()
     assert flush() == 2 and app.rows() == [("fleeting", True), ("bill", True)] and app.error() == relay.UNKNOWN_START
