@@ -45,6 +45,7 @@ from konik.sdk.values.narrowing import class_of, is_subclass
 from konik.sdk.values.object_names import DEFAULT_TENANT, Owner
 from konik.sdk.values.records import is_record, record_of
 from konik.sdk.values.schema import holds_envelope
+from konik.sdk.values.sealing import has_secret
 
 T = TypeVar("T")
 
@@ -85,7 +86,8 @@ async def converted_in(scheduled: ScheduledTask, checkpoints: Checkpoints | None
         tenant = DEFAULT_TENANT if checkpoints is None else checkpoints.tenant
         return transfers.run_owner(tenant, scheduled.task_run_id.wf_run_id)
 
-    return await transfers.converted(convert, owner)
+    with transfers.in_task(scheduled):
+        return await transfers.converted(convert, owner)
 
 
 @dataclass(slots=True)
@@ -310,7 +312,7 @@ class Parts:
         }
         label = {"name": part.name} | {field: given for field, given in known.items() if given is not None}
         scheduled, sent_label, sent_value = self._scheduled, label, value
-        if self._is_sealed:
+        if is_sealed := self._is_sealed or has_secret():
             sent_label, sent_value = sealed_checkpoints.sealed(_shown_name(part), label, value)
         answer = await self._checkpoints.put(
             PutCheckpointRequest(
@@ -322,7 +324,7 @@ class Parts:
         )
         if answer.flow_control_continue_type == PutCheckpointResponse.STOP_TASK:
             raise WorkerError("the attempt is over: it timed out, or its run has finished")
-        is_echoed = answer.created_checkpoint.HasField("value") and not self._is_sealed
+        is_echoed = answer.created_checkpoint.HasField("value") and not is_sealed
         return _Saved(label, answer.created_checkpoint.value if is_echoed else value)
 
 
