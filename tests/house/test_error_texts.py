@@ -18,12 +18,15 @@ ALLOWED = {
     "json_messages._without_values",
     "runtime._on_unhandled_exception",
     "json_text._problem",
+    "stand_ins._blank",
     # gRPC and released nodes say only in their text that they do not know a method. The text is merely replaced.
     "statuses.from_status",
     # The text is itself the data: it is formatted, or compared with the last one that was logged.
     "errors._refuse",
     "members.admit",
     "supervisor._reporting",
+    # It compares two stored copies of one message, to find the attempt that an incident quotes.
+    "incidents._latest_error",
     # Release 6bd31b8 stored these texts, and its data cannot change.
     "commands.complete_failure_message",
 }
