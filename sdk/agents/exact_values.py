@@ -88,6 +88,8 @@ def _encode(value: Any, opened: Opened) -> Any:
     kind: Any = type(value)
     if value is None or kind in (str, int, float, bool):
         return value
+    if isinstance(value, str) and isinstance(value, opened) and not isinstance(value, Enum):
+        return str(value)
     if kind is list:
         return [_encode(each, opened) for each in value]
     if kind is dict and "$" not in value and all(type(key) is str for key in value):

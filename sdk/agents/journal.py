@@ -59,7 +59,7 @@ _ANNOTATIONS: Final[dict[Marking, Any]] = {
     Marking.STORED | Marking.SEALED: Annotated[str, Stored(), Sealed()],
 }
 
-_is_in_call: ContextVar[bool] = ContextVar("is_in_call", default=False)
+_enclosing: ContextVar["Call | None"] = ContextVar("enclosing_call", default=None)
 
 
 class Record(TypedDict):
@@ -89,7 +89,7 @@ class NextPermit(RetryAfter):
 
 def is_in_call() -> bool:
     """Whether the caller runs inside a model or tool call. Its own calls are then part of that one."""
-    return _is_in_call.get()
+    return _enclosing.get() is not None
 
 
 def to_json(value: object) -> str:
@@ -168,7 +168,7 @@ class Journal:
                 return call
             await (self._admit_model(call) if kind == "model" else self._admit_tool(call, name, scope))
             if self._stop_reason is not None:
-                await self._stop(self._stop_reason)
+                await self.stop(self._stop_reason)
             if (error := current_loop().control_error) is not None:
                 raise error
         except BaseException as error:
@@ -187,7 +187,7 @@ class Journal:
             # A call that fails passes the permit on. Otherwise no attempt would reach a fallback model.
             await self._until(lambda: all(each.kind != "model" for each in self._running))
             if self._has_stored_call:  # Even a tool: after slow ones, old permits would be used in a burst.
-                await self._stop(NextPermit(0))
+                await self.stop(NextPermit(0))
 
     async def _admit_tool(self, call: "Call", name: str, scope: str) -> None:
         skipped = {each.get("series") for each in self.unmatched.values()}
@@ -202,15 +202,19 @@ class Journal:
 
     async def save(self, name: str, record: Record) -> None:
         """Stores a record. A failure ends the attempt, so that no framework takes it for the error of a tool."""
+        try:
+            await self.put(name, record)
+        except Exception as error:
+            self._running = {each for each in self._running if each.id != record["id"]}
+            await self.stop(error)
+
+    async def put(self, name: str, record: Record) -> None:
+        """Stores a record. The caller must pass an error to `stop`."""
         self._number += 1
         value = to_json(record)
         marking = self._marking if len(value) > INLINE_CHARACTERS_MAX else self._marking & Marking.SEALED
         key = f"{record['kind']} {self._number} {marking.value} {name[:NAME_CHARACTERS_MAX]}"
-        try:
-            await _checkpoint(key, value, marking)
-        except Exception as error:
-            self._running = {each for each in self._running if each.id != record["id"]}
-            await self._stop(error)
+        await _checkpoint(key, value, marking)
         self._has_stored_call |= record["kind"] != "graph"
 
     def kept(self, streamed: pieces.Recording, beside: object) -> list[pieces.Written]:
@@ -283,9 +287,10 @@ class Journal:
             )
         return self._stop_reason
 
-    async def _stop(self, reason: BaseException) -> NoReturn:
+    async def stop(self, reason: BaseException) -> NoReturn:
         """Raises `reason` from `supervise`. Raised here, it could be caught by the framework."""
         self._stop_reason = self._stop_reason or reason
+        self._running -= {_enclosing.get()}  # A tool that runs a graph would never finish.
         self._changed.set()
         await self._until(lambda: self._is_over)
         raise asyncio.CancelledError
@@ -312,7 +317,7 @@ class Call:
 
     def __enter__(self) -> Self:
         self._started = time.monotonic()
-        self._exits.callback(_is_in_call.reset, _is_in_call.set(True))
+        self._exits.callback(_enclosing.reset, _enclosing.set(self))
         if self.record is not None:
             pieces.replay(self.record.get("streamed", ()))
         elif self.kind == "tool":  # A model's text is part of its result.

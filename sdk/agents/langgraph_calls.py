@@ -20,6 +20,7 @@ from typing import Any, cast
 from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.language_models import BaseChatModel
 from langchain_core.messages import BaseMessage
+from langchain_core.messages.base import TextAccessor
 from langchain_core.outputs import ChatGenerationChunk, LLMResult
 from langchain_core.runnables import RunnableConfig, ensure_config
 from langchain_core.runnables.config import merge_configs
@@ -50,7 +51,7 @@ def dump(value: object, serializer: SerializerProtocol) -> str:
 def dump_exact(value: object, serializer: SerializerProtocol, losses: list[str]) -> str:
     """Like `dump`, but it keeps tuples and nested classes. If no format restores it, `losses` gets the reason."""
     try:
-        return f"exact {to_json(encode(value, (Send, BaseMessage)))}"
+        return f"exact {to_json(encode(value, (Send, BaseMessage, TextAccessor)))}"
     except Inexact as reason:
         text = dump(value, serializer)
         with suppress(ValueError):  # Arrays have no single result of a comparison.

@@ -52,6 +52,7 @@ class Saver(BaseCheckpointSaver[int]):
         self._writes: list[Change] = []
         self._saving = asyncio.Lock()
         """Changes are stored one at a time, so that a crash leaves no gap between them."""
+        self._failures: list[Exception] = []
         for change in earlier:
             self._apply(change)
         self._ids = [journal.identify(scope)]
@@ -160,9 +161,18 @@ class Saver(BaseCheckpointSaver[int]):
                 "is_alone": not loop.is_nested and ("checkpoint" in change or len(loop.tasks) == 1),
             }
         async with self._saving:
-            await self._journal.save("", Record(id=self._ids[-1], kind="graph", arguments="", shown="", data=change))
-            self._ids.append(self._journal.identify(self._scope))
-            self._apply(change)
+            if not self._failures:
+                try:
+                    await self._journal.put(
+                        "", Record(id=self._ids[-1], kind="graph", arguments="", shown="", data=change)
+                    )
+                except Exception as error:
+                    self._failures.append(error)
+                else:
+                    self._ids.append(self._journal.identify(self._scope))
+                    self._apply(change)
+        if self._failures:  # It never returns, and a running tool may be waiting for the lock.
+            await self._journal.stop(self._failures[0])
 
     def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         if (saved := self._checkpoints.get(_namespace(config))) is None:

@@ -22,6 +22,7 @@ from typing import NamedTuple
 import pytest
 
 from tests.mutants import (
+    agents,
     calls,
     core,
     deploys,
@@ -106,6 +107,7 @@ MUTANTS = (
     *jobs.MUTANTS,
     *open_steps.MUTANTS,
     *switches.MUTANTS,
+    *agents.MUTANTS,
     *permits.MUTANTS,
     *locks.MUTANTS,
     *feed.MUTANTS,
