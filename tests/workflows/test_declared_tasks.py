@@ -112,9 +112,9 @@ def test_any_other_difference_from_a_foreign_task_is_refused_even_by_force(their
     assert revisions(cluster) == 1
 
 
-def test_a_declaration_with_a_further_parameter_waits_for_a_worker_that_has_it():
+def test_a_declaration_with_a_further_parameter_may_precede_its_python_worker():
     @task
-    def salute(name: str, title: str = "") -> str: ...
+    def salute(whom: str, title: str = "") -> str: ...
 
     @task(name="salute")
     def newer(whom: str, title: str = "") -> str:
@@ -124,12 +124,14 @@ def test_a_declaration_with_a_further_parameter_waits_for_a_worker_that_has_it()
     def greet() -> str:
         return salute("Ada")
 
-    cluster = with_python_task(implemented(str, str))
     with pytest.raises(DeployError, match="'title' is missing in the cluster"):
-        cluster.sync_client().deploy(greet)
+        with_foreign_task(implemented(str, str)).sync_client().deploy(greet)
+
+    cluster = with_python_task(implemented(str, str))
+    cluster.sync_client().deploy(greet)
+    assert revisions(cluster) == 2
 
     finish(register_task(cluster.client(), newer))
-    cluster.sync_client().deploy(greet)
     assert revisions(cluster) == 2
 
 

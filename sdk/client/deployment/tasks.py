@@ -112,8 +112,8 @@ async def register_call(client: MetadataClient, task: Task[Any], *, force: bool,
     """Registers a task that a workflow calls. Returns the revision to call, or 0 for the first that fits.
 
     A stub declares a task that another program serves, perhaps with other classes or in another language. It calls a
-    revision that fits, and otherwise raises AlreadyExists, because no worker would have a revision of its own. `force`
-    adds one all the same if Python code has registered the task, so that a worker can follow.
+    revision that fits. If none does, it adds one for a Python worker that is to follow. For any other worker, which
+    serves only the first revision, it raises AlreadyExists.
     """
     if not is_stub(task):
         return await register_task(client, task, force=force, replaced=replaced)
@@ -123,8 +123,8 @@ async def register_call(client: MetadataClient, task: Task[Any], *, force: bool,
         return 0
     if (revision := _served_revision(task, stored)) is not None:
         return revision
-    if force and any(each.fingerprint for each in stored.revisions):
-        return await register_task(client, task, force=True)
+    if _has_python_worker(stored):
+        return await register_task(client, task, force=force, replaced=replaced)
     raise AlreadyExists("PutTaskDef", grpc.StatusCode.ALREADY_EXISTS, _unserved(task, stored).refusal)
 
 
@@ -134,7 +134,10 @@ async def task_change(client: ApiClient, task: Task[Any], replaced: Iterable[WfS
     calls = (call for spec in replaced for node in nodes_of(spec) for call in task_calls(node))
     called = min((call.task_def_revision for call in calls if call.task_def_id.name == task.name), default=0)
     if stored is not None and is_stub(task) and not _revision_of(stored, signature):
-        return _unserved(task, stored) if _served_revision(task, stored) is None else None
+        if _served_revision(task, stored) is not None:
+            return None
+        if not _has_python_worker(stored):
+            return _unserved(task, stored)
     if stored is not None and 0 < called < _revision_of(stored, signature):
         earlier = TaskDef(revisions=stored.revisions[:called])
         return replace(await _change(client, task, signature, earlier), is_registered=True)
@@ -223,6 +226,10 @@ def _type_differences(local: PutTaskDefRequest, revision: TaskDefRevision) -> li
     return task_def_differences(
         ignoring_masks, TaskDef(input_vars=revision.input_vars, return_type=revision.return_type)
     )
+
+
+def _has_python_worker(stored: TaskDef) -> bool:
+    return any(each.fingerprint for each in stored.revisions)
 
 
 def _served_revision(task: Task[Any], stored: TaskDef) -> int | None:
