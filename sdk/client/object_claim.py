@@ -46,10 +46,10 @@ class Claim:
         name = self._name or await asyncio.to_thread(self._records.subscription) or await self._subscribe()
         if (found := await self._status(name)) is None and await self._may_take_over(name):
             found = await self._status(name := await self._subscribe())
-        if found is None or not set(_FIRST_KINDS) <= set(found.kinds):
+        if found is None or not set(_FIRST_KINDS) <= set(found.kinds) or found.workflows or found.statuses:
             raise SettingError(
                 f"the objects in {self._store} belong to a cluster with the subscription {name}, and this cluster "
-                "has no such subscription, or has changed its kinds. Check the address and the tenant. If they are "
+                "has no such subscription, or it lacks some changes. Check the address and the tenant. If they are "
                 f"right, delete {self._records.own_folder} in that location"
             )
         if not set(_KINDS) <= set(found.kinds):

@@ -313,6 +313,16 @@ async def test_an_event_that_was_taken_before_the_first_collector_keeps_its_obje
     assert await world.after(MONTH) == [b"scan"]
 
 
+@pytest.mark.parametrize("filter", [{"workflows": [returns]}, {"statuses": ["completed"]}], ids=min)
+async def test_a_collector_refuses_a_subscription_with_a_filter(world, filter):
+    world = await world()
+    (found,) = await world.client.subscriptions()
+    await world.client.subscribe(found.name, found.kinds, **filter)
+
+    with pytest.raises(SettingError, match="it lacks some changes"):
+        await collect_objects(world.client, follow=False)
+
+
 async def test_a_collector_refuses_the_objects_of_another_cluster(world, objects):
     world = await world(waits)
     world.cluster.start(waits, b"scan", "key")
