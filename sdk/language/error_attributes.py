@@ -10,6 +10,7 @@ from typing import Final
 
 from konik.sdk.errors import TaskException
 from konik.sdk.values.codec.secrecy import annotations_of, declares_sealed, evaluated
+from konik.sdk.values.narrowing import class_of
 
 STRING_CHARACTERS_MAX: Final = 500
 TEXT_BYTES_MAX: Final = 2_000
@@ -49,7 +50,7 @@ def sealed_names(kind: type) -> frozenset[str]:
 
 def _sealed_among(values: dict[str, object], error: BaseException) -> list[str]:
     """An attribute cannot be sealed, so it is lost. So is another name for the same string."""
-    marked = sealed_names(type(error))
+    marked = sealed_names(class_of(error))
     texts = {each for name in marked if type(each := vars(error).get(name)) is str}
     return [name for name, value in values.items() if name in marked or (type(value) is str and value in texts)]
 

@@ -20,6 +20,7 @@ from konik.sdk.values import losses
 from konik.sdk.values.codec.secrecy import UNREADABLE, annotations_of
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.envelopes import envelopes_in
+from konik.sdk.values.narrowing import class_of
 from konik.sdk.values.schema import holds_envelope, is_masked
 from konik.sdk.values.typedefs import masks_whole_value
 
@@ -86,7 +87,7 @@ def has_sealed_part(error: BaseException) -> bool:
     """Whether the class of the error, or of an error that its traceback shows, declares a `Sealed` part."""
     pending: list[BaseException] = [error]
     for each in pending:
-        if sealed_names(type(each)):
+        if sealed_names(class_of(each)):
             return True
         members = cast(Any, each).exceptions if isinstance(each, BaseExceptionGroup) else ()
         linked = (each.__cause__, each.__context__, *members)
