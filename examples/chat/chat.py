@@ -7,7 +7,20 @@ from typing import Annotated, Literal
 
 from pydantic_ai import Agent, DeferredToolRequests
 
-from konik.sdk import Event, Limit, Rate, Stored, Stream, WorkflowEvent, ask, restart, task, task_context, workflow
+from konik.sdk import (
+    Event,
+    Limit,
+    Rate,
+    Stored,
+    Stream,
+    WorkflowEvent,
+    ask,
+    first,
+    restart,
+    task,
+    task_context,
+    workflow,
+)
 from konik.sdk.agents import ToolApproval, Turn
 from konik.sdk.agents.pydantic_ai import run
 
@@ -37,13 +50,16 @@ def refund(order: str) -> str:
 class Entry:
     """One line of the chat."""
 
-    kind: Literal["user", "agent", "approval", "decision"]
+    kind: Literal["user", "agent", "approval", "decision", "stopped"]
     text: str
+    turn: int = 0
+    """The number of the user's message to which it belongs."""
 
 
 Conversation = Turn[str, Annotated[str, Stored()]]
 
 said = Event("said", str, queue=100)
+stop = Event("stop", bool, queue=10, expires=timedelta(minutes=1))
 entries = WorkflowEvent("chat-entry", Entry)
 tokens = Stream("tokens", str)
 model_calls = Limit("model-calls", rate=Rate(60, per=timedelta(minutes=1), strict=True))
@@ -54,17 +70,30 @@ async def think(message: str | None, previous: Conversation | None) -> Conversat
     return await run(agent, message, previous, stream=tokens)
 
 
-@workflow(keep_steps=100)
-async def chat(user: str, previous: Conversation | None = None) -> None:
-    message = said.wait(user)
-    entries.throw(Entry("user", message))
+async def answer(user: str, message: str, previous: Conversation | None, number: int) -> Conversation | None:
     turn = await think(message, previous)
     while turn.pending:
         for call in turn.pending:
             question = f"{call.name} {call.arguments}"
-            entries.throw(Entry("approval", question))
+            entries.throw(Entry("approval", question, number))
             call.approval = ask(ToolApproval, user=user, notes=question)
-            entries.throw(Entry("decision", "Approved" if call.approval.approved else "Denied"))
+            entries.throw(Entry("decision", "Approved" if call.approval.approved else "Denied", number))
         turn = await think(None, turn)
-    entries.throw(Entry("agent", turn.output or ""))
-    restart(user, turn)  # Each turn takes the current version of this code.
+    return turn
+
+
+def stopped(user: str, number: int) -> Conversation | None:
+    stop.wait(f"{user}/{number}")  # With the number in its key, a late click cannot stop the next answer.
+    return None
+
+
+@workflow(keep_steps=100)
+async def chat(user: str, previous: Conversation | None = None, number: int = 0) -> None:
+    message = said.wait(user)
+    entries.throw(Entry("user", message, number))
+    turn = first(lambda: answer(user, message, previous, number), lambda: stopped(user, number))
+    if turn is None:
+        entries.throw(Entry("stopped", "Stopped", number))
+    else:
+        entries.throw(Entry("agent", turn.output or "", number))
+    restart(user, previous if turn is None else turn, number + 1)  # Each turn takes the current version of this code.

@@ -106,3 +106,9 @@ def test_an_answer_survives_the_death_of_its_worker_and_of_the_leader(page, clus
     say("<b>thanks</b>")
     expect(log).to_have_text([*lines, "<b>thanks</b>", "You said: <b>thanks</b>"], **SLOW)
     assert ("user", lines[0]) in server.requests[-1]
+
+    say("refund 3")
+    expect(log.last).to_have_text('refund {"order":"3"}', **SLOW)
+    page.get_by_role("button", name="Stop").click()
+    expect(log.last).to_have_text("Stopped", **SLOW)
+    expect(page.get_by_role("button", name="Approve")).to_be_hidden()

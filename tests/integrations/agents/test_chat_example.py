@@ -1,5 +1,6 @@
 """examples/chat in the test kit. tests/console has it in a browser."""
 
+import asyncio
 import importlib
 import sys
 from datetime import timedelta
@@ -22,6 +23,36 @@ def example(server, objects, monkeypatch):
     example.agent.model = pydantic_model()  # With a model's name, each turn would make a new client.
     yield example
     del sys.modules["chat"]
+    sys.modules.pop("web", None)
+
+
+def test_stop_ends_one_answer_and_the_history_outlasts_the_runs_entries(example, server):
+    cluster, web = Cluster(example.chat), importlib.import_module("web")
+    run = cluster.start(example.chat, "ada")
+    for day in range(30):
+        cluster.send(example.said, "ada", f"Day {day}.")
+        cluster.send(example.stop, f"ada/{day}", True)  # It is too late.
+        cluster.skip(timedelta(seconds=10))
+    cluster.send(example.said, "ada", "refund 1")
+    cluster.send(example.stop, "ada/30", True)
+    assert cluster.forms(run) == []
+    cluster.send(example.said, "ada", "Bye")
+
+    async def read():
+        web.conversation = cluster.client().run(example.chat, run.id)
+        return (await web.history())[0], [each async for each in web.conversation.events(example.entries, follow=False)]
+
+    lines, published = asyncio.run(read())
+    days = [text for day in range(30) for text in (f"Day {day}.", f"You said: Day {day}.")]
+    assert [each.text for each in lines] == [
+        *days,
+        "refund 1",
+        'refund {"order":"1"}',
+        "Stopped",
+        "Bye",
+        "You said: Bye",
+    ]
+    assert len(published) < len(lines)
 
 
 def test_a_conversation_lasts_a_year_at_20_kb_a_turn(example, server, objects):
