@@ -196,7 +196,8 @@ class Journal:
                 f"the agent's request to the model differs from that of an earlier attempt, so the tool {name} would "
                 "run a second time; compute values that vary, such as the time, in the workflow. Then rewind the run"
             )
-        if (loop := current_loop()).watcher.keeps:  # A stored change must not have a part of an unfinished tool's.
+        # A stored change must not have a part of an unfinished tool's. A tool that calls another already has the turn.
+        if (loop := current_loop()).watcher.keeps and not is_in_call():
             await loop.changing.acquire()
             call.held.callback(loop.changing.release)
 
