@@ -91,6 +91,7 @@ def test_each_call_is_shown_in_order_and_as_text(page, cluster, framework):
     expect(rows).to_have_count(5)
     expected = [*rounds, f"model local {HOSTILE} 1 | {HOSTILE} 2"]
     assert ["".join(each.split()) for each in rows.all_inner_texts()] == ["".join(each.split()) for each in expected]
+    expect(page.locator(".timeline .call button")).to_have_text([*["model local", "tool lookup"] * 2, "model local"])
     assert serious(page) == []
 
 

@@ -1,5 +1,6 @@
-/** A timeline of the run's steps, with a bar for each attempt, and a row for each repair, restart and switch. */
+/** A timeline of the run's steps, with a bar for each attempt, and a row for each repair, restart, switch and agent's call. */
 
+import { useLoaded } from "../../api/hooks";
 import { Icon } from "../../components/icons";
 import { Panel } from "../../components/layout";
 import { mood } from "../../components/status";
@@ -8,17 +9,22 @@ import type { NodeRun, Repair, TaskRun, WfRun, WfSpec } from "../../contract";
 import { described, titled, variableName, what } from "../../graph/labels";
 import { KIND_ICONS } from "../../graph/picture";
 import { versionOf } from "../workflows/versions";
+import { type CheckpointRow, useCheckpoints } from "./checkpoints";
 import { type History, itemOf, nodeOf, positionOf, STEPS_MAX, stepStatus, taskOf, threadNumberOf } from "./history";
 import { attemptsOf } from "./retries";
 
 const TICKS = [0, 0.25, 0.5, 0.75, 1];
 const BAR_PERCENT_MIN = 0.5;
+/** Each is a request, so only the latest are loaded. */
+const CHECKPOINTS_MAX = 200;
 
 /** A step, or with `text` something that has happened at it. */
 interface Row {
   step: NodeRun;
   time: string;
   text?: string;
+  /** A model or tool call of the step's agent. */
+  call?: CheckpointRow;
 }
 
 export function Timeline(props: { run: WfRun; spec: WfSpec; history: History; select: (step: NodeRun) => void }) {
@@ -27,6 +33,7 @@ export function Timeline(props: { run: WfRun; spec: WfSpec; history: History; se
     .filter((step) => !step.entrypoint && !step.exit && !(step.runChildWf && isAwaited(step, history)))
     .toSorted((one, other) => Date.parse(one.arrivalTime!) - Date.parse(other.arrivalTime!))
     .slice(-STEPS_MAX);
+  const calls = useAgentCalls(steps, history);
   const isWhole = history.hasAllSteps && !run.restarts;
   const from = Date.parse(isWhole ? run.startTime! : (steps[0]?.arrivalTime ?? run.startTime!));
   const events = history.steps
@@ -41,6 +48,10 @@ export function Timeline(props: { run: WfRun; spec: WfSpec; history: History; se
   );
   const to = Math.max(run.endTime ? Date.parse(run.endTime) : Date.now(), from + 1);
   const percent = (time: string) => ((Date.parse(time) - from) / (to - from)) * 100;
+  const withCalls = (row: Row): Row[] => {
+    const own = row.text ? [] : (calls.get(taskOf(row.step, history)?.id?.taskGuid) ?? []);
+    return [row, ...own.map((call) => ({ step: row.step, time: call.time!, call }))];
+  };
   return (
     <Panel title="Timeline" note={!history.hasAllSteps && "of the latest steps in the picture"}>
       <div class="axis" aria-hidden="true">
@@ -51,7 +62,23 @@ export function Timeline(props: { run: WfRun; spec: WfSpec; history: History; se
         </div>
       </div>
       <ol class="timeline">
-        {rows.map(({ step, time, text }, index) => {
+        {rows.flatMap(withCalls).map(({ step, time, text, call }, index) => {
+          if (call) {
+            const start = Math.max(0, percent(time) - ((call.ms ?? 0) / (to - from)) * 100);
+            const left = Math.min(start, 100 - BAR_PERCENT_MIN);
+            const width = Math.max(BAR_PERCENT_MIN, Math.min(percent(time), 100) - left);
+            return (
+              <li key={index} class="call">
+                <button onClick={() => props.select(step)} title={call.arguments}>
+                  <span class="faint">{call.kind}</span> <span>{call.name}</span>
+                </button>
+                <div class="track">
+                  <span class="neutral" style={{ left: `${left}%`, width: `${width}%` }} />
+                </div>
+                <span class="number">{call.ms && duration(call.ms)}</span>
+              </li>
+            );
+          }
           if (text)
             return (
               <li key={index} class="repair">
@@ -93,6 +120,31 @@ export function Timeline(props: { run: WfRun; spec: WfSpec; history: History; se
       </ol>
     </Panel>
   );
+}
+
+/** The model and tool calls by the guid of their task. */
+function useAgentCalls(steps: NodeRun[], history: History): Map<string | undefined, CheckpointRow[]> {
+  const load = useCheckpoints();
+  const tasks = steps.map((step) => taskOf(step, history)).filter((task) => task?.totalCheckpoints) as TaskRun[];
+  const loadLatest = async () => {
+    const calls = new Map<string | undefined, CheckpointRow[]>();
+    let left = CHECKPOINTS_MAX;
+    for (const task of tasks.toReversed()) {
+      const total = task.totalCheckpoints!;
+      if (left-- <= 0) break;
+      const [last] = await load(task, total - 1, total);
+      if (!last?.kind) continue; // It is no agent's.
+      const rows = await load(task, Math.max(0, total - left - 1), total);
+      left -= rows.length - 1;
+      calls.set(
+        task.id!.taskGuid,
+        rows.filter(({ kind, time }) => time && (kind === "model" || kind === "tool")),
+      );
+    }
+    return calls;
+  };
+  const changes = tasks.map((task) => `${task.id!.taskGuid}/${task.totalCheckpoints}`).join();
+  return useLoaded(loadLatest, [changes]).answer ?? new Map();
 }
 
 function nameOf(step: NodeRun, spec: WfSpec): string {
