@@ -107,6 +107,8 @@ def _encode(value: Any, opened: Opened) -> Any:
         return {"$": path, "member": _encode(value.value, opened)}
     if isinstance(value, tuple) and hasattr(kind, "_fields"):
         return {"$": path, "tuple": _encode(list(cast(Any, value)), opened)}
+    if isinstance(value, Exception) and isinstance(value, opened):
+        return {"$": path, "error": _encode(value.args, opened), "attributes": _encode(attributes_of(value), opened)}
     if not _can_be_created(kind) or not (isinstance(value, opened) or (is_record(value) and not _hides(value))):
         raise Inexact(f"a {kind.__qualname__}")
     given = {"set": sorted(value.model_fields_set)} if isinstance(value, BaseModel) else {}
@@ -150,6 +152,12 @@ def decode(data: Any) -> Any:
             return _class(path, lambda kind: issubclass(kind, Enum))(decode(value))
         case {"$": path, "tuple": items}:
             return tuple.__new__(_class(path, lambda kind: issubclass(kind, tuple)), decode(items))
+        case {"$": path, "error": args, "attributes": attributes}:
+            kind = _class(path, lambda kind: issubclass(kind, Exception))
+            built_in = next(each for each in kind.__mro__ if each.__module__ == "builtins")
+            built_in.__init__(error := built_in.__new__(kind, *decode(args)), *decode(args))
+            vars(error).update(decode(attributes))
+            return error
         case {"$": path, "attributes": attributes, **rest}:
             return _instance(_class(path, _can_be_created), decode(attributes), rest.get("set", []))
         case plain:

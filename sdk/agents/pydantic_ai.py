@@ -1,9 +1,10 @@
 """Runs an agent of pydantic-ai in a task. It needs the extra `pydantic-ai`."""
 
 import json
-from collections.abc import AsyncGenerator, Sequence
-from contextlib import asynccontextmanager
+from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any, cast
 
 from pydantic import TypeAdapter
@@ -35,7 +36,7 @@ from pydantic_core import to_jsonable_python
 
 from konik.sdk.agents.context_changes import Watcher
 from konik.sdk.agents.exact_values import Inexact, decode, encode, inexact_result
-from konik.sdk.agents.journal import Journal, describe_answer, to_json
+from konik.sdk.agents.journal import Journal, describe_answer, is_in_call, to_json
 from konik.sdk.agents.pydantic_ai_effects import Effects, repeat
 from konik.sdk.agents.supervision import shielded
 from konik.sdk.agents.turns import ToolApproval, ToolCall, Turn, TurnUsage, approvals_of, state_of, unknown_tool
@@ -118,6 +119,8 @@ class _Durability(AbstractCapability[Any]):
     """The names of the tools that have waited for approval, until they are known to exist."""
     exact: set[str | None] = field(default_factory=set[str | None])
     """The ids of the tool calls that a replay repeats exactly. A hook may add to their results, such as the time."""
+    failures: dict[str, Callable[[], Awaitable[None]]] = field(default_factory=dict[str, Any])
+    """Stores the exception of a tool, by the id of its call. Only a further model call shows that a hook handled it."""
 
     def get_ordering(self) -> CapabilityOrdering:
         return CapabilityOrdering(position="outermost")  # Other capabilities may add tools, or replace the request.
@@ -142,7 +145,9 @@ class _Model(WrapperModel):
         run_context: RunContext[Any] | None = None,
     ) -> ModelResponse:
         journal, scope, stream = self._durability.journal, self._durability.scope, self._durability.stream
-        exact = self._durability.exact
+        exact, failures = self._durability.exact, self._durability.failures
+        while failures and not is_in_call():
+            await failures.popitem()[1]()
         request = (messages, model_settings, model_request_parameters)
         parts = [each for each in messages[-1].parts if isinstance(each, ToolReturnPart)]
         results = [
@@ -217,12 +222,21 @@ class _Toolset(WrapperToolset[Any]):
                 return _outcome(data)
             arguments = to_json(to_jsonable_python(tool_args, serialize_unknown=True, bytes_mode="base64"))
             effects = Effects(ctx)
+            self.durability.failures.pop(call.id, None)  # A hook is retrying it.
             try:
                 with effects.observed() as observed:
                     result = await self.wrapped.call_tool(name, tool_args, observed, tool)
             except (ModelRetry, ToolFailed) as error:  # The model gets these, like a result.
                 kind = "retry" if isinstance(error, ModelRetry) else "failed"
                 await call.store({kind: error.message}, error.message, arguments, **effects.stored)
+                raise
+            except Exception as error:
+                with suppress(Inexact):
+                    if not type(error).__module__.startswith(
+                        "pydantic_ai."
+                    ):  # Those, such as an approval, are signals.
+                        stored = ({"raised": encode(error, Exception)}, repr(error), arguments)
+                        self.durability.failures[call.id] = partial(call.store, *stored, **effects.stored)
                 raise
             data, shown = _stored(name, result)
             await call.store(data, shown, arguments, **effects.stored)
@@ -255,6 +269,8 @@ def _outcome(data: dict[str, Any]) -> Any:
     """Returns or raises what the tool did. An inexact result comes back as it would from a saved conversation."""
     if "exact" in data:
         return decode(data["exact"])
+    if "raised" in data:
+        raise decode(data["raised"])
     if "retry" in data:
         raise ModelRetry(data["retry"])
     if "failed" in data:

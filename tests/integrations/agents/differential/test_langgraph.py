@@ -30,6 +30,7 @@ from tests.integrations.agents.differential.harness import (
     Session,
     approval_of,
     compare,
+    tokens,
 )
 
 pytestmark = pytest.mark.thorough
@@ -180,6 +181,17 @@ def remaining_steps(world):
     graph = StateGraph(State).add_node("work", lambda state: {"notes": [world.do(f"{state['left']} left")]})
     graph.add_edge(START, "work").add_conditional_edges("work", lambda state: END if state["left"] <= 2 else "work")
     return Case(graph.compile(), EMPTY, {"config": {"recursion_limit": 5}})
+
+
+def summarization(world):
+    summarizer = middleware.SummarizationMiddleware(
+        Model(world=world, script=["a summary"]), trigger=("messages", 4), keep=("messages", 2)
+    )
+    return Case(agent(world, paying(2), middleware=[summarizer]))
+
+
+def streamed_answer(world):
+    return Case(agent(world, [["pay"]]), konik={"stream": tokens})
 
 
 def structured_response(world):
@@ -339,6 +351,8 @@ CASES = {
         recursion_limit,
         recursion_limit_in_a_subgraph,
         remaining_steps,
+        summarization,
+        streamed_answer,
         structured_response,
         todo_list,
         artifact_and_command,

@@ -169,6 +169,14 @@ def retries_and_failures(world):
     return Case(agent(world, [["find"], ["find"], [("pay", {"amount": 3})], ["unknown"]], find, retries=3))
 
 
+def exception_that_a_hook_handles(world):
+    def find() -> str:
+        raise ConnectionError(111, world.do("find"))
+
+    hooks = Hooks(tool_execute_error=lambda ctx, *, call, tool_def, args, error: f"{error!r} {error.errno}")
+    return Case(agent(world, [["find"], ["pay"]], find, capabilities=[hooks]))
+
+
 def exhausted_retries(world):
     def find(ctx: RunContext[None]) -> str:
         raise ModelRetry(world.do(f"find {ctx.retry}"))
@@ -287,6 +295,7 @@ CASES = {
         concurrent_tools_and_denial,
         approval_from_the_tool,
         retries_and_failures,
+        exception_that_a_hook_handles,
         exhausted_retries,
         delegation,
         delegation_under_a_usage_limit,
