@@ -37,6 +37,7 @@ from konik.api.pb.user_task_pb2 import ASSIGNED, UNASSIGNED, CompleteUserTaskRun
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import WorkflowError, from_value, to_value
 from konik.sdk.client.deployment import registration
+from konik.sdk.client.machine_version import STRICT_RATES
 from konik.sdk.language.workflows import with_children
 from konik.sdk.worker import attempts
 from konik.sdk.worker.executors import run_blocking
@@ -161,6 +162,7 @@ class Cluster:
         needed += [
             FAILURE_HOLDS.version for each in workflows if each.request.retention_policy.seconds_holding_failures
         ]
+        needed += [STRICT_RATES for each in workflows for limit in each.limits if limit.settings.rate.strict]
         if self.engine.machine.version < max(needed, default=0):
             raise WorkflowError("the workflow needs a later version")  # The SDK would wait for the upgrade first.
         with patch.object(registration.log, "disabled", True):

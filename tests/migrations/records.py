@@ -108,6 +108,8 @@ _TYPES = {_NAMES[True, part]: table.message for part, table in tables.PARTS.item
 """The rows of any other table are compared as bytes."""
 _PLACES = re.compile(rb'flows\.py:\d+|"b0a[0-9a-f]+"')
 """What quotes a line in a cell: the place of an exception, and the copy of its Failure."""
+_PACKED = re.compile(rb'\|\["packed",null,(".*?\]"),0,(".*")]')
+"""The cell of a short value that is still JSON, with its form and its text."""
 
 
 def step_of(record):
@@ -304,12 +306,20 @@ class Records:
                 if (cells := objects[run, address]) and cells[0][2].startswith(b'|["scalar"'):
                     content = content.replace(b"[%s]" % address, cells[0][2])  # Equal ones may share a cell.
                     continue
+                if cells and (packed := _PACKED.fullmatch(cells[0][2])) and self._holders(run, address) == 1:
+                    # It has a cell of its own only if a temporary has held it too at an earlier commit.
+                    content = content.replace(b"[%s]" % address, b"{%s:%s}" % packed.groups())
+                    continue
                 if (run, address) not in numbers:
                     numbers[run, address] = len(numbers)
                     reached += objects[run, address]
                 content = content.replace(b"[%s]" % address, b"<%d>" % numbers[run, address])
             rows.append((run, (name, _PLACES.sub(b"", content))))
         return rows
+
+    def _holders(self, run, address):
+        cells = (cell.partition(b"|") for key, cell in self["PART_HEAP"] if key.startswith(run))
+        return sum(content.count(b"[%s]" % address) for addresses, _, content in cells if address in addresses.split())
 
     def _repeats_input(self, run, name, cell):
         """An input gets its cell when code first reads it, which a move can do earlier or later than a live run."""

@@ -23,3 +23,9 @@ def test_many_runs_move_rightly(capsys):
     found.require_no_failure()
     moved = {label for label, _, moves in found.shares if moves}
     assert [each for each in sized(["any"], STATES) if f"state: {each}" not in moved] == []
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("seed", [367746, 367774], ids=["packed value with a cell", "strict rate before an upgrade"])
+def test_the_oracle_judges_a_rare_case_rightly(seed):
+    campaigns.check_seed(seed).require_no_failure()
