@@ -45,7 +45,7 @@ class Snapshot(NamedTuple):
 
 def snapshot_of(value: Any, seen: set[int] | None = None, depth: int = 0) -> Snapshot:
     """Looks into data and the application's own objects. A library's object, such as a client, changes by itself."""
-    seen, kind = set() if seen is None else seen, cast(type, type(value))
+    seen, kind = set[int]() if seen is None else seen, value.__class__
     if value is None or isinstance(value, str | bytes | bytearray | int | float):
         return Snapshot(repr(value))
     if id(value) in seen or depth > DEPTH_MAX:

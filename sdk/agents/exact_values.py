@@ -54,7 +54,7 @@ _SCALARS: Final[dict[type, tuple[Callable[[Any], object], Callable[[Any], object
 _COLLECTIONS: Final = (tuple, set, frozenset, deque)
 _MAPPINGS: Final = (dict, OrderedDict, Counter)
 _FACTORIES: Final = (int, float, str, list, set, dict)
-_BUILT_IN: Final = {kind.__name__: kind for kind in (*_SCALARS, *_COLLECTIONS, *_MAPPINGS, *_FACTORIES)}
+_BUILT_IN: Final[dict[str, Any]] = {kind.__name__: kind for kind in (*_SCALARS, *_COLLECTIONS, *_MAPPINGS, *_FACTORIES)}
 
 
 def attributes_of(value: object) -> dict[str, Any]:
@@ -85,10 +85,11 @@ def encode(value: object, opened: Opened = ()) -> Any:
 
 
 def _encode(value: Any, opened: Opened) -> Any:
-    kind: Any = type(value)
+    kind = cast(Any, type(value))
     if value is None or kind in (str, int, float, bool):
         return value
-    if isinstance(value, str) and isinstance(value, opened) and not isinstance(value, Enum):
+    is_opened = isinstance(value, opened)
+    if is_opened and issubclass(kind, str) and not issubclass(kind, Enum):
         return str(value)
     if kind is list:
         return [_encode(each, opened) for each in value]
@@ -103,13 +104,13 @@ def _encode(value: Any, opened: Opened) -> Any:
         pairs = _encode([list(each) for each in value.items()], opened)
         return {"$": name, "pairs" if kind in _MAPPINGS else "defaults": pairs}
     path = f"{kind.__module__}:{kind.__qualname__}"
-    if isinstance(value, Enum):
+    if issubclass(kind, Enum):
         return {"$": path, "member": _encode(value.value, opened)}
-    if isinstance(value, tuple) and hasattr(kind, "_fields"):
-        return {"$": path, "tuple": _encode(list(cast(Any, value)), opened)}
-    if isinstance(value, Exception) and isinstance(value, opened):
+    if hasattr(kind, "_fields") and issubclass(kind, tuple):
+        return {"$": path, "tuple": _encode(list(value), opened)}
+    if is_opened and issubclass(kind, Exception):
         return {"$": path, "error": _encode(value.args, opened), "attributes": _encode(attributes_of(value), opened)}
-    if not _can_be_created(kind) or not (isinstance(value, opened) or (is_record(value) and not _hides(value))):
+    if not _can_be_created(kind) or not (is_opened or (is_record(value) and not _hides(value))):
         raise Inexact(f"a {kind.__qualname__}")
     given = {"set": sorted(value.model_fields_set)} if isinstance(value, BaseModel) else {}
     return {"$": path, "attributes": _encode(attributes_of(value), opened), **given}
@@ -151,12 +152,12 @@ def decode(data: Any) -> Any:
         case {"$": path, "member": value}:
             return _class(path, lambda kind: issubclass(kind, Enum))(decode(value))
         case {"$": path, "tuple": items}:
-            return tuple.__new__(_class(path, lambda kind: issubclass(kind, tuple)), decode(items))
+            return cast(Any, tuple).__new__(_class(path, lambda kind: issubclass(kind, tuple)), decode(items))
         case {"$": path, "error": args, "attributes": attributes}:
             kind = _class(path, lambda kind: issubclass(kind, Exception))
             built_in = next(each for each in kind.__mro__ if each.__module__ == "builtins")
             built_in.__init__(error := built_in.__new__(kind, *decode(args)), *decode(args))
-            vars(error).update(decode(attributes))
+            error.__dict__.update(decode(attributes))
             return error
         case {"$": path, "attributes": attributes, **rest}:
             return _instance(_class(path, _can_be_created), decode(attributes), rest.get("set", []))

@@ -6,7 +6,7 @@ from typing import Any, cast
 from langchain_core.messages import AIMessage, BaseMessage
 from langchain_core.runnables import RunnableConfig
 from langchain_core.runnables.config import merge_configs
-from langgraph.channels import UntrackedValue
+from langgraph.channels import UntrackedValue  # pyright: ignore[reportMissingTypeStubs]
 from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
@@ -92,7 +92,7 @@ async def run(
     if snapshot.next and not is_paused:
         raise WorkerError(f"the graph stopped at a breakpoint before {snapshot.next[0]}; call interrupt() instead")
     kept = {"checkpoints": saver.latest(is_paused=is_paused), **watcher.for_next_turn(is_paused=is_paused)}
-    messages = cast("list[Any]", values.get("messages") or []) if isinstance(values, dict) else []
+    messages = cast("list[Any]", cast(Any, values).get("messages") or []) if isinstance(values, dict) else []
     last = next((each for each in reversed(messages) if isinstance(each, AIMessage)), None)
     usage, name = TurnUsage(*calls.usage), last.name if last else None
     if not is_paused:
@@ -120,10 +120,8 @@ async def run(
 
 def messages_in(state: dict[str, Any]) -> list[Any]:
     values = next(each["values"] for each in state["checkpoints"] if "values" in each and not each["ns"])
-    messages = load(values["messages"], JsonPlusSerializer()) if "messages" in values else []
-    return list(
-        cast(Any, messages).value if isinstance(messages, tuple) else messages
-    )  # A DeltaChannel wraps its value.
+    messages: Any = load(values["messages"], JsonPlusSerializer()) if "messages" in values else []
+    return list(getattr(messages, "value", messages))  # A DeltaChannel wraps its value.
 
 
 def _serializer(graph: Any) -> SerializerProtocol:

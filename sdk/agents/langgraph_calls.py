@@ -112,7 +112,9 @@ class NodeCalls:
 
     def unfinished(self) -> dict[str, Any]:
         """The next turn is another task, so it must not write this one's pieces again."""
-        records = [{**each, "streamed": (), "changes": []} for each in itertools.chain(*self._records.values())]
+        records: list[object] = [
+            {**each, "streamed": (), "changes": []} for each in itertools.chain(*self._records.values())
+        ]
         return {"records": records, "answers": dump(self._answers, self.serializer), "usage": self.usage}
 
     def on_node_finished(self, node: str, writes: str) -> dict[str, Any]:

@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import Any, cast
 
 from langchain_core.runnables import RunnableConfig
-from langgraph.channels import DeltaChannel, UntrackedValue
+from langgraph.channels import DeltaChannel, UntrackedValue  # pyright: ignore[reportMissingTypeStubs]
 from langgraph.checkpoint.base import (
     WRITES_IDX_MAP,
     BaseCheckpointSaver,

@@ -81,6 +81,7 @@ async def run(
     watcher = Watcher({"context": context}, keep_changes)
     watcher.apply(saved.get("changes", []))
     given: Any
+    at_server: list[Any]  # The earlier items that are not sent, because the provider has them.
     if "paused" in saved:
         given = await _decided(agent, saved, message, previous, context)
         options.pop("context", None)
@@ -137,10 +138,12 @@ async def _decided(
         raise WorkerError(
             "the agent had a context before it paused, and a context is not stored; pass it in every turn"
         )
-    # Only the deserializer reaches the state of an agent that serves as a tool.
-    given: dict[str, Any] = (
-        {} if context is None else {"context_override": context, "context_deserializer": lambda _: context}
-    )
+
+    def restore(stored: object) -> object:
+        """Unlike the override, it also reaches the state of an agent that serves as a tool."""
+        return context
+
+    given: dict[str, Any] = {} if context is None else {"context_override": context, "context_deserializer": restore}
     state = await RunState.from_json(agent, saved["paused"], **given)
     waiting = state.get_interruptions()
     if missing := set(saved.get("tools", ())) - set(await _known_tools(waiting, context)):
@@ -388,7 +391,7 @@ def _dump(response: ModelResponse) -> object:
     output: Any = response._ordered_output()  # pyright: ignore[reportPrivateUsage]
     return {
         "output": [
-            each if isinstance(each, dict) else each.model_dump(mode="json", by_alias=True, exclude_unset=True)
+            each if not hasattr(each, "model_dump") else each.model_dump(mode="json", by_alias=True, exclude_unset=True)
             for each in output
         ],
         "usage": serialize_usage(response.usage),
