@@ -106,7 +106,7 @@ def _encode(value: Any, opened: Opened) -> Any:
     path = f"{kind.__module__}:{kind.__qualname__}"
     if issubclass(kind, Enum):
         return {"$": path, "member": _encode(value.value, opened)}
-    if tuple in kind.__mro__ and hasattr(kind, "_fields"):
+    if tuple in kind.__mro__ and hasattr(value, "_fields"):
         return {"$": path, "tuple": _encode(list(value), opened)}
     if is_opened and issubclass(kind, Exception):
         return {"$": path, "error": _encode(value.args, opened), "attributes": _encode(attributes_of(value), opened)}
