@@ -74,6 +74,9 @@ def raised(error: BaseException, *, is_sealed: bool = False) -> ReportTaskRun:
     if is_sealed and public_text(error) == HIDDEN_TEXT:
         report = failure(FUNCTION, f"{type(error).__name__}: {HIDDEN_TEXT}")
         report.error.text, report.error.attributes = HIDDEN_TEXT, attributes_with(_text(error))
+    elif is_sealed:  # Konik has written its text, but the task may have added notes and attributes.
+        report = failure(FUNCTION, summary(type(error)(_text(error))))
+        report.error.text, report.error.attributes = _text(error), ALL_LOST
     else:
         report = failure(FUNCTION, summary(error))
         report.error.text, report.error.attributes = _text(error), attributes_of(error)

@@ -30,13 +30,22 @@ class StandIn:
         """Keeps the original's class from registering this one."""
 
     def __getattribute__(self, name: str) -> Any:
+        if name == "__notes__" and name not in vars(self):  # The class may compute them from the real attributes.
+            raise AttributeError(name)
         if name.startswith("__") or name in _OWN:
             return object.__getattribute__(self, name)
         value = getattr(vars(self)[_ORIGINAL](), name)
         return HIDDEN_TEXT if name in _TEXTS and value else value
 
+    def __getattr__(self, name: str) -> Any:
+        """The class's own fallback would supply what `__getattribute__` has withheld."""
+        raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
+
     def __str__(self) -> str:
         return public_text(vars(self)[_ORIGINAL]())
+
+    def __format__(self, spec: str) -> str:
+        return str(self)
 
     def __repr__(self) -> str:
         return f"{type(self).__name__}({str(self)!r})"
