@@ -5,14 +5,19 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import Any, cast, get_type_hints
 
+from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.node_run_pb2 import Failure as RecordedFailure
+from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.task_run_pb2 import LHTaskError
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.errors import (
     Cause,
     FailedCompensation,
     HandlerFailed,
+    NotFound,
+    PermissionDenied,
     RunFailed,
+    SettingError,
     TaskException,
     TaskFailed,
     ValueAccessError,
@@ -20,9 +25,11 @@ from konik.sdk.errors import (
 )
 from konik.sdk.language.class_paths import class_path
 from konik.sdk.language.primitives import Failure
-from konik.sdk.language.sealed_errors import opened
+from konik.sdk.language.sealed_errors import HIDDEN_TEXT, opened
 from konik.sdk.language.stand_ins import StandIn
+from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.conversion import from_value
+from konik.sdk.values.settings import keyring
 
 Namespace = Mapping[str, object]
 """The globals of the workflow's module."""
@@ -41,6 +48,19 @@ def cause_of(failure: RecordedFailure) -> Cause:
 def message_of(failure: RecordedFailure | LHTaskError) -> str:
     """The message of a failure or of a task's error. A sealed one is opened if this process has the key."""
     return opened(failure.message, failure.attributes)
+
+
+async def read_sealed_compensations(client: ApiClient, run: WfRun) -> None:
+    """Adds the envelopes of their texts to the run's failed compensations. Only their steps have those."""
+    for each in run.compensations:
+        with suppress(NotFound, PermissionDenied, SettingError):
+            if each.failure.message.endswith(HIDDEN_TEXT) and not keyring().is_empty:
+                at = NodeRunId(
+                    wf_run_id=run.id, thread_run_number=each.thread_run_number, position=each.node_run_position
+                )
+                for failure in (await client.call("GetNodeRun", at, NodeRun)).failures[-1:]:
+                    if failure.message == each.failure.message:
+                        each.failure.attributes = failure.attributes
 
 
 def run_failed(id: str, run: WfRun, namespace: Namespace | None = None) -> RunFailed:

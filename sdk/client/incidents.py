@@ -12,6 +12,7 @@ from konik.api.pb.enums_pb2 import TASK_SUCCESS
 from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.queries_pb2 import ListTaskRunsRequest, TaskRunList
 from konik.api.pb.repairs_pb2 import RepairAction
+from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client import jobs, lock_waiters, migrations, repairs
 from konik.sdk.client.deployment.specs import latest_version, version_text, versions
@@ -113,7 +114,7 @@ async def list_incidents(client: ApiClient, workflow: "WorkflowFunction[..., Any
     request, found, is_incomplete = pb.ListIncidentsRequest(wf_spec_name=name), list[Incident](), False
     with _requiring_incidents():
         async for page in pages(client, "ListIncidents", request, pb.IncidentList):
-            found += [_incident(each, await _latest_error(client, each)) for each in page.results]
+            found += [_incident(each, await error_of(client, each.latest, each.step.label)) for each in page.results]
             is_incomplete |= page.incomplete
     if name and not found and await latest_version(client, name) is None:
         raise _unknown(name)
@@ -131,18 +132,18 @@ async def _with_blocked_runs(client: ApiClient, incident: Incident, limits: set[
     return replace(incident, blocked_runs=tuple(dict.fromkeys(blocked)))
 
 
-async def _latest_error(client: ApiClient, incident: pb.Incident) -> str:
-    """Opens a sealed message if this process has the key. Only the task has its envelope."""
-    shown = incident.latest.error
+async def error_of(client: ApiClient, member: pb.IncidentRun, step: str) -> str:
+    """Opens a sealed message if this process has the key. The task has its envelope, or else the run's failure."""
+    shown = member.error
     with suppress(NotFound, PermissionDenied, SettingError):
         if not shown.endswith(HIDDEN_TEXT) or keyring().is_empty:
             return shown
-        request = ListTaskRunsRequest(wf_run_id=incident.latest.wf_run_id, limit=_TASKS_READ)
+        request = ListTaskRunsRequest(wf_run_id=member.wf_run_id, limit=_TASKS_READ)
         tasks = (await client.call("ListTaskRuns", request, TaskRunList)).results
         attempts = [
             each
             for task in tasks
-            if task.status != TASK_SUCCESS and task.task_def_id.name in incident.step.label.split()
+            if task.status != TASK_SUCCESS and task.task_def_id.name in step.split()
             for each in task.attempts
             if each.error.attributes and shown.endswith(each.error.message)
         ]
@@ -150,6 +151,9 @@ async def _latest_error(client: ApiClient, incident: pb.Incident) -> str:
             return opened(
                 shown, max(reversed(attempts), key=lambda each: each.end_time.ToNanoseconds()).error.attributes
             )
+        failure = (await client.call("GetWfRun", member.wf_run_id, WfRun)).failure  # The task may be a child's.
+        if failure.message and shown.endswith(failure.message):
+            return opened(shown, failure.attributes)
     return shown
 
 

@@ -20,7 +20,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent as ThrownEvent
 from konik.sdk.client import masked_values, migrations, owners, repairs
-from konik.sdk.client.failures import Namespace, message_of, run_failed
+from konik.sdk.client.failures import Namespace, message_of, read_sealed_compensations, run_failed
 from konik.sdk.client.inspection import main_variables, values_of
 from konik.sdk.client.long_polls import (
     Published,
@@ -386,6 +386,7 @@ class Run(Generic[R]):
 
     async def _failed(self, run: WfRun) -> RunFailed:
         if run.HasField("failure"):
+            await read_sealed_compensations(self._client, run)
             return await self._converted(partial(run_failed, self.id, run, namespace_of(self._workflow)))
         thread = run.thread_runs[0]
         at = NodeRunId(wf_run_id=self._id, thread_run_number=0, position=thread.current_node_position)

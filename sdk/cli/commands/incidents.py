@@ -84,8 +84,9 @@ def runs(
     """List the runs of an incident with their errors, oldest first."""
 
     async def read(client: Client) -> list[IncidentRun]:
-        found = list[IncidentRun]()
-        async for member in incidents.members(client, await _find(client, id, workflow)):
+        found, incident = list[IncidentRun](), await _find(client, id, workflow)
+        async for member in incidents.members(client, incident):
+            member.error = await incidents.error_of(client, member, incident.step)
             found.append(member)
             if len(found) == limit:
                 break

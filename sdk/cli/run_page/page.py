@@ -36,6 +36,7 @@ from konik.sdk.cli.run_page.history import (
 from konik.sdk.cli.values import shortened
 from konik.sdk.client import repairs
 from konik.sdk.client.async_client import Client
+from konik.sdk.client.failures import read_sealed_compensations
 from konik.sdk.client.searches import every_page
 from konik.sdk.errors import FailedPrecondition, NotFound, PermissionDenied
 from konik.sdk.names import is_generated_variable, step_label
@@ -118,6 +119,7 @@ class Page:
 
 
 async def read_page(client: Client, run: WfRun) -> Page:
+    await read_sealed_compensations(client, run)
     history = await read_history(client, run)
     reader = _Reader(client, run)
     await reader.read_events()

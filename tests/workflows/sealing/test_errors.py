@@ -20,9 +20,11 @@ from konik.sdk import (
     RunFailed,
     Sealed,
     Stream,
+    ValueAccessError,
     configure_values,
     task,
     task_context,
+    undo,
     workflow,
 )
 from konik.testing import Cluster
@@ -44,6 +46,24 @@ class Unavailable(ConnectionError):
 @dataclasses.dataclass(frozen=True)
 class Frozen(Exception):
     secret: str
+
+
+class Formatted(Unavailable):
+    def __format__(self, spec):
+        return self.key
+
+
+class ComputedNotes(Unavailable):
+    @property
+    def __notes__(self):
+        return [self.key]
+
+
+class Delegating(Unavailable):
+    def __getattr__(self, name):
+        if name == "__notes__":
+            return [self.key]
+        raise AttributeError(name)
 
 
 class Marked(Exception):
@@ -92,8 +112,13 @@ def during(secret):
         raise LookupError("unknown")  # noqa: B904
 
 
-def noted(secret):
-    error = ValueError("unknown")
+def annotated(error, secret):
+    error.subject = secret
+    raise error
+
+
+def noted(secret, kind=ValueError):
+    error = kind("unknown")
     error.add_note(secret)
     raise error
 
@@ -115,6 +140,12 @@ FAULTS = {
     "cause": lambda secret: caused(LookupError("unknown"), secret),
     "context": during,
     "note": noted,
+    "computed note": lambda secret: throw(ComputedNotes(secret)),
+    "delegated note": lambda secret: throw(Delegating(secret)),
+    "format": lambda secret: throw(Formatted(secret)),
+    "access with a note": lambda secret: noted(secret, ValueAccessError),
+    "access with an attribute": lambda secret: annotated(ValueAccessError("missing"), secret),
+    "access with a cause": lambda secret: caused(ValueAccessError("missing"), secret),
     "cycle": cyclic,
     "group": lambda secret: throw(ExceptionGroup(secret, [ExceptionGroup("inner", [ValueError(secret)])])),
     "file name": lambda secret: open(f"/missing/{secret}"),  # noqa: SIM115
@@ -267,6 +298,46 @@ def test_clients_and_konik_show_read_the_error_only_with_the_key(monkeypatch):
     for keys in ({}, {"one": OTHER_KEY}):
         configure_values(keys=keys)
         assert all("*****" in each and not has_marker(each) for each in readings(cluster, run))
+
+
+def test_each_failed_compensation_and_each_run_of_an_incident_is_read_only_with_the_key(monkeypatch):
+    @task
+    def release(key: Secret) -> None:
+        raise Unavailable(key)
+
+    @workflow
+    def booking(first: Secret, second: Secret) -> None:
+        undo(release, first)
+        undo(release, second)
+        call(first, "text and attributes")
+
+    def texts(run):
+        with pytest.raises(RunFailed) as failed:
+            run.result  # noqa: B018
+        return [cause.text for _, cause in failed.value.failed_compensations]
+
+    def listed():
+        (incident,) = (each for each in cluster.incidents() if each.step == "call")
+        return konik("incidents", "runs", incident.id).stdout
+
+    cluster = connect(monkeypatch, Cluster(booking))
+    runs = [cluster.start(booking.options(id=id), f"{id}1", f"{id}2") for id in "ab"]
+    assert [texts(each) for each in runs] == [["503 for a2", "503 for a1"], ["503 for b2", "503 for b1"]]
+    assert "release failed: Unavailable: 503 for a2" in konik("show", "a").stdout
+    assert "503 for a1" in listed() and "503 for b1" in listed()
+
+    configure_values(keys={})
+    assert texts(runs[0]) == ["*****"] * 2 and "503" not in listed() + konik("show", "a").stdout
+
+
+def test_the_incident_of_a_parent_has_the_error_of_its_child():
+    @workflow
+    async def parent(key: Secret) -> None:
+        await flow(key, "text and attributes")
+
+    cluster = Cluster(parent)
+    cluster.start(parent, MARKER)
+    assert [each.error.endswith(f"503 for {MARKER}") for each in cluster.incidents()] == [True, True]
 
 
 @pytest.mark.parametrize(("fault", "text"), [("cause", "caused by ValueError: invalid literal"), ("long", "…")])
