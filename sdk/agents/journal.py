@@ -32,11 +32,14 @@ from konik.sdk.language.limits import CallPermit
 from konik.sdk.language.retries import RetryAfter
 from konik.sdk.language.streams import Stream
 from konik.sdk.language.task_context import TaskContext, stored_keys, task_context
+from konik.sdk.logs import logger
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.enveloped import Enveloped
 from konik.sdk.values.codec.shape import Dialect, walk
 from konik.sdk.values.envelopes import envelopes_in
 from konik.sdk.values.markers import Marking, Sealed, Stored
+
+log = logger(__name__)
 
 T = TypeVar("T")
 
@@ -92,6 +95,15 @@ def is_in_call() -> bool:
     return _enclosing.get() is not None
 
 
+def on_model_in_tool() -> None:
+    """Warns once in each attempt about a tool that calls a model."""
+    if (call := _enclosing.get()) is not None and call.kind == "tool":
+        call.journal.warn(
+            f"The tool {call.name} calls a model. Those calls are not limited, and a crash inside the tool repeats "
+            "them and their tools. To store and limit each, run that agent in a task of its own"
+        )
+
+
 def to_json(value: object) -> str:
     """Returns compact JSON that UTF-8 can encode."""
     return json.dumps(value, ensure_ascii=False, separators=(",", ":")).encode(errors="backslashreplace").decode()
@@ -123,6 +135,9 @@ class Journal:
         self._running: set[Call] = set()
         self._changes: list[Change] = []
         """Those of all stored records, in order."""
+        self._loaded: set[str] = set()
+        """The ids of the earlier attempts' records."""
+        self._warnings: set[str] = set()
         self._has_stored_call = False
         self._changed = asyncio.Event()
         self._stop_reason: BaseException | None = None
@@ -141,12 +156,23 @@ class Journal:
         return journal
 
     async def _load(self) -> None:
+        records: list[tuple[int, Record]] = []
         for key in await stored_keys(task_context()):
             if match := _KEY.fullmatch(key):
                 record: Record = json.loads(await _checkpoint(key, "", Marking(int(match[2]))))
-                self.unmatched[record["id"]] = record
+                records.append((int(match[1]), record))
                 self._changes += record.get("changes", ())
                 self._number = max(self._number, int(match[1]))
+        latest = {record["id"]: record for _, record in sorted(records, key=lambda each: each[0])}
+        self.unmatched |= {
+            id: record for id, record in latest.items() if "is_withdrawn" not in record.get("effects", {})
+        }
+        self._loaded = set(self.unmatched)
+
+    def warn(self, text: str) -> None:
+        if text not in self._warnings:
+            self._warnings.add(text)
+            log.warning("%s", text)
 
     def identify(self, *request: object) -> str:
         """Returns the hash of a request, and how often this attempt has made it before."""
@@ -180,6 +206,12 @@ class Journal:
 
     async def _admit_model(self, call: "Call") -> None:
         self._asked.add(call.series)
+        # It is no error, because the records may be those of an agent that the task runs later, or has skipped.
+        if self._loaded and self._loaded <= self.unmatched.keys():
+            self.warn(
+                "The agent's request matches no call of an earlier attempt. If its message has changed, its tools "
+                "run again. Compute values that vary, such as the time, in the workflow"
+            )
         for number in range(1, self._permits + 1):
             await (permit := CallPermit(number)).__aenter__()
             call.held.push(permit)
@@ -248,6 +280,11 @@ class Journal:
         elif not self._loop.is_closed():
             self._loop.call_soon_threadsafe(forget)
 
+    def reserve(self, call: "Call") -> None:
+        """Keeps the id of a failed call whose exception is stored after all, so that a retry gets the next id."""
+        digest, _, repeat = call.id.partition(".")
+        self._repeats[digest] = max(self._repeats[digest], int(repeat))
+
     def wait_for(self, coroutine: Coroutine[Any, Any, T]) -> T:
         """Runs a coroutine in the attempt's event loop, and blocks the calling thread until it completes."""
         if asyncio._get_running_loop() is self._loop:
@@ -307,7 +344,7 @@ class Call:
 
     def __init__(self, journal: Journal, kind: Kind, name: str, id: str, series: str) -> None:
         self.kind: Kind = kind
-        self.id, self.series, self._journal, self._name = id, series, journal, name
+        self.id, self.series, self.journal, self.name = id, series, journal, name
         self.held = ExitStack()
         """Its permits, or its turn to change the context."""
         self._watcher, self._started = current_loop().watcher, 0.0
@@ -328,14 +365,14 @@ class Call:
 
     def __exit__(self, *error: object) -> None:
         self._exits.close()
-        self._journal.on_call_ended(self)
+        self.journal.on_call_ended(self)
 
     async def __aenter__(self) -> Self:
         return self.__enter__()
 
     async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
         try:
-            await self._journal.on_call_failed(self, error)
+            await self.journal.on_call_failed(self, error)
         finally:
             self.__exit__()
 
@@ -347,9 +384,9 @@ class Call:
             record["effects"] = effects
         if self._before is not None and (changes := self._watcher.since(self._before)):
             record["changes"] = changes
-        if streamed := self._journal.kept(self._streamed, record):
+        if streamed := self.journal.kept(self._streamed, record):
             record["streamed"] = streamed
-        await self._journal.save(self._name, record)
+        await self.journal.save(self.name, record)
         self.record = record
 
     @property

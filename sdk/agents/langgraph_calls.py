@@ -11,7 +11,7 @@ import json
 import operator
 from base64 import b64decode, b64encode
 from collections import defaultdict
-from collections.abc import AsyncIterator, Callable, Generator, Iterator
+from collections.abc import AsyncIterator, Callable, Generator, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import replace
@@ -28,14 +28,23 @@ from langchain_core.tools import BaseTool
 from langchain_core.tracers.context import register_configure_hook
 from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.constants import TAG_NOSTREAM
-from langgraph.errors import GraphInterrupt
+from langgraph.errors import GraphBubbleUp, GraphInterrupt
 from langgraph.types import Send
 from pydantic_core import to_jsonable_python
 
 from konik.sdk.agents.exact_values import Inexact, decode, encode, inexact_result
-from konik.sdk.agents.journal import Call, Journal, Record, describe_answer, is_in_call, to_json, write
+from konik.sdk.agents.journal import (
+    Call,
+    Journal,
+    Record,
+    describe_answer,
+    is_in_call,
+    on_model_in_tool,
+    to_json,
+    write,
+)
 from konik.sdk.agents.langgraph_internals import CONFIG_KEY_SCRATCHPAD, CONFIG_KEY_SEND, RESUME, interrupt_id
-from konik.sdk.agents.supervision import shielded
+from konik.sdk.agents.supervision import CONTROL_ERRORS, shielded
 from konik.sdk.language.pieces import Recording, copied_to, replay, sent_to
 from konik.sdk.language.streams import Stream
 
@@ -48,10 +57,11 @@ def dump(value: object, serializer: SerializerProtocol) -> str:
     return f"{format} {b64encode(data).decode()}"
 
 
-def dump_exact(value: object, serializer: SerializerProtocol, losses: list[str]) -> str:
+def dump_exact(value: object, serializer: SerializerProtocol, losses: list[str], *, has_error: bool = False) -> str:
     """Like `dump`, but it keeps tuples and nested classes. If no format restores it, `losses` gets the reason."""
     try:
-        return f"exact {to_json(encode(value, (Send, BaseMessage, TextAccessor)))}"
+        opened = (Send, BaseMessage, TextAccessor, *([Exception] if has_error else []))
+        return f"exact {to_json(encode(value, opened))}"
     except Inexact as reason:
         text = dump(value, serializer)
         with suppress(ValueError):  # Arrays have no single result of a comparison.
@@ -91,6 +101,11 @@ class NodeCalls:
         self._records: dict[str, list[Record]] = {}
         self._streamed = defaultdict[str, Recording](Recording)
         """Both by the id of the node's execution."""
+        self._failures: dict[str, dict[str, tuple[Call, Exception]]] = {}
+        """The failed tool calls by node and id. Only a further call of the node shows that it has caught the error."""
+        self._caught: list[tuple[Call, Exception]] = []
+        """Those that are stored."""
+        self._raised: list[BaseException] = []
         self.has_failed_node = False
         self.failed_calls = 0
         self._is_over = False
@@ -136,6 +151,28 @@ class NodeCalls:
                 if (record := self.journal.unmatched.pop(id, None)) is not None:
                     self._count(record)
 
+    async def on_node_failed(self, errors: Iterable[BaseException | None]) -> None:
+        """Withdraws a stored exception that the node has raised again after all, so that a retry calls its tool."""
+        for error in errors:
+            while error is not None and not any(error is each for each in self._raised):
+                error = error.__cause__ or error.__context__
+            for call in [call for call, caught in self._caught if caught is error]:
+                await call.store("", "The node has failed, so the tool runs again", is_withdrawn=True)
+
+    async def store_caught(self, config: RunnableConfig, following: Call) -> None:
+        """Stores the exceptions that a node has caught before the `following` call, inside which this must run."""
+        for call, error in self._failures.pop(_namespace(config), {}).values():
+            if call.id == following.id:  # The node is retrying it.
+                continue
+            try:
+                raised = encode(error, Exception)
+            except Inexact as reason:
+                self.journal.warn(f"The exception of {call.name} has {reason}, so a retry would run that tool again")
+                continue
+            self.journal.reserve(call)
+            await call.store("", repr(error), raised=raised)
+            self._caught.append((call, error))
+
     def _count(self, record: Record) -> None:
         if record["id"] not in self._earlier and (used := record.get("effects", {}).get("usage")):
             self._add(used)
@@ -146,6 +183,10 @@ class NodeCalls:
     def replayed(self, call: Call, target: BaseChatModel | BaseTool, config: RunnableConfig) -> Any:
         """Returns a stored result, after repeating what its tool has written to the graph's state directly."""
         assert call.record is not None
+        if "raised" in call.effects:
+            self._raised.append(error := decode(call.effects["raised"]))
+            self._caught.append((call, error))
+            raise error
         if "inexact" in call.effects:
             raise inexact_result(str(target.name), call.effects["inexact"])
         if "sent" in call.effects:
@@ -178,6 +219,10 @@ class NodeCalls:
                 yield options | {"config": self._with_own_interrupts(config, call)}
         except BaseException as raised:
             self._add(self._observed.pop(call.id).usage)
+            self._raised.append(raised)
+            is_signal = isinstance(raised, (GraphBubbleUp, *CONTROL_ERRORS))
+            if isinstance(target, BaseTool) and isinstance(raised, Exception) and not is_signal:
+                self._failures.setdefault(_namespace(config), {})[call.id] = (call, raised)
             if isinstance(raised, GraphInterrupt):
                 self.interrupted_tools |= {each.id: str(target.name) for each in raised.args[0]}
             raise
@@ -253,6 +298,7 @@ class _Observed(BaseCallbackHandler):
         self.sent: list[tuple[str, Any]] = []
 
     def on_llm_end(self, response: LLMResult, **kwargs: Any) -> None:
+        on_model_in_tool()
         first = next(itertools.chain(*response.generations), None)
         used: dict[str, int] = getattr(getattr(first, "message", None), "usage_metadata", None) or {}
         for index, added in enumerate((1, used.get("input_tokens", 0), used.get("output_tokens", 0))):
@@ -283,7 +329,13 @@ def _execution(config: RunnableConfig) -> str:
 
 
 def _json(value: object) -> str:
-    return to_json(to_jsonable_python(value, fallback=lambda each: getattr(each, "__name__", type(each).__name__)))
+    def name_of(each: object) -> str:
+        return getattr(each, "__name__", type(each).__name__)
+
+    try:
+        return to_json(to_jsonable_python(value, fallback=name_of))
+    except UnicodeDecodeError:  # Stored calls are recognised by the first form.
+        return to_json(to_jsonable_python(value, fallback=name_of, bytes_mode="base64"))
 
 
 def _arguments(tool: BaseTool, input: Any) -> str:
@@ -308,6 +360,7 @@ def _noting_pause(tool: BaseTool) -> Generator[None]:
 def _call(calls: NodeCalls, method: str, function: Any, target: Any, input: Any, options: dict[str, Any]) -> Any:
     options = options | {"config": ensure_config(options.get("config"))}
     with calls.journal.wait_for(calls.begin(target, method, input, options)) as call:
+        calls.journal.wait_for(calls.store_caught(options["config"], call))
         try:
             if call.record is not None:
                 result = calls.replayed(call, target, options["config"])
@@ -326,6 +379,7 @@ async def _acall(calls: NodeCalls, method: str, function: Any, target: Any, inpu
 
     async def make_call() -> Any:
         async with await calls.begin(target, method, input, options) as call:
+            await calls.store_caught(options["config"], call)
             if call.record is not None:
                 result = calls.replayed(call, target, options["config"])
             else:

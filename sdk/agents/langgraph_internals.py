@@ -10,7 +10,7 @@ private_names.require(
     "langchain_core.language_models:BaseChatModel._convert_input",
     *(
         f"langgraph._internal._constants:{each}"
-        for each in ("CONFIG_KEY_RESUMING", "CONFIG_KEY_SCRATCHPAD", "CONFIG_KEY_SEND", "RESUME")
+        for each in ("CONFIG_KEY_RESUMING", "CONFIG_KEY_SCRATCHPAD", "CONFIG_KEY_SEND", "ERROR_SOURCE_NODE", "RESUME")
     ),
     *(
         f"langgraph._internal._scratchpad:PregelScratchpad.{each}"
@@ -20,12 +20,16 @@ private_names.require(
         f"langgraph.pregel._loop:PregelLoop.{each}"
         for each in (
             "_first",
+            "_reapply_writes_to_succeeded_nodes",
+            "_resume_error_handlers_if_applicable",
             "put_writes",
             "stop",
             "channels",
             "specs",
             "tasks",
             "is_nested",
+            "durability",
+            "checkpoint_metadata",
             "checkpoint_pending_writes",
         )
     ),
@@ -39,6 +43,7 @@ _constants = sys.modules["langgraph._internal._constants"]
 CONFIG_KEY_RESUMING: str = _constants.CONFIG_KEY_RESUMING
 CONFIG_KEY_SCRATCHPAD: str = _constants.CONFIG_KEY_SCRATCHPAD
 CONFIG_KEY_SEND: str = _constants.CONFIG_KEY_SEND
+ERROR_SOURCE_NODE: str = _constants.ERROR_SOURCE_NODE
 RESUME: str = _constants.RESUME
 PregelLoop: Any = sys.modules["langgraph.pregel._loop"].PregelLoop
 ToolNode: Any = sys.modules["langgraph.prebuilt"].ToolNode

@@ -1,7 +1,7 @@
 """A LangGraph checkpointer that stores each of its changes in the attempt's journal.
 
 LangGraph treats a resumed graph as a new run: its step limit starts again, and its untracked values are empty. A retry
-must do neither, so this module wraps two methods of LangGraph's loop. They change only a loop that has a `Saver`.
+must do neither, so this module wraps three methods of LangGraph's loop. They change only a loop under Konik.
 """
 
 import asyncio
@@ -27,7 +27,8 @@ from konik.sdk.agents.context_changes import Watcher, lost
 from konik.sdk.agents.exact_values import Inexact, decode, encode
 from konik.sdk.agents.journal import Journal, Record
 from konik.sdk.agents.langgraph_calls import NodeCalls, dump, dump_exact, load
-from konik.sdk.agents.langgraph_internals import CONFIG_KEY_RESUMING, PregelLoop
+from konik.sdk.agents.langgraph_internals import CONFIG_KEY_RESUMING, ERROR_SOURCE_NODE, PregelLoop
+from konik.sdk.agents.supervision import current_loop
 from konik.sdk.errors import WorkerError
 
 Change = dict[str, Any]
@@ -85,6 +86,9 @@ class Saver(BaseCheckpointSaver[int]):
         for channel in loop.channels.values():
             if isinstance(channel, DeltaChannel):  # Only the latest graph checkpoint is kept, so it needs the value.
                 channel.snapshot_frequency = 1
+        if self._replayed and loop.is_nested and ":" not in ns and _is_from_an_earlier_step(loop, ns):
+            # A retry resumes the parent. This subgraph would then ignore its input, and return its previous result.
+            loop.config = {**loop.config, "configurable": loop.config["configurable"] | {CONFIG_KEY_RESUMING: False}}
         replayed = [each for each in self._replayed if each["ns"] == ns]
         if not replayed or (not loop.is_nested and loop.input is not None and not isinstance(loop.input, Command)):
             return
@@ -217,15 +221,19 @@ class Saver(BaseCheckpointSaver[int]):
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> None:
         channels, losses = {channel for channel, _ in writes}, list[str]()
-        if ERROR in channels:  # The next attempt runs the node again.
+        # The next attempt runs a failed node again, unless its error handler has taken over.
+        if ERROR in channels and ERROR_SOURCE_NODE not in channels:
             self._calls.has_failed_node |= any(isinstance(value, Exception) for _, value in writes)
+            await self._calls.on_node_failed(value for channel, value in writes if channel == ERROR)
             return
         change = {
             "ns": _namespace(config),
             "id": config.get("configurable", {})["checkpoint_id"],
             "task": task_id,
             "path": task_path,
-            "writes": (dumped := dump_exact([list(each) for each in writes], self.serde, losses)),
+            "writes": (
+                dumped := dump_exact([list(each) for each in writes], self.serde, losses, has_error=ERROR in channels)
+            ),
             "inexact": ", ".join(losses),
             "untracked": self._untracked.pop(task_id, []),
             "calls": None if INTERRUPT in channels else self._calls.on_node_finished(task_id, dumped),
@@ -240,6 +248,14 @@ class Saver(BaseCheckpointSaver[int]):
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> None:
         self._journal.wait_for(self.aput_writes(config, writes, task_id, task_path))
+
+
+def _is_from_an_earlier_step(loop: Any, ns: str) -> bool:
+    """Whether a subgraph's own memory was last written in another step of its parents."""
+    parents = loop.config["configurable"].get("checkpoint_map", {})
+    return any(
+        parents.get(name) != id for name, id in loop.checkpoint_metadata.get("parents", {}).items() if name != ns
+    )
 
 
 def _is_count(value: object) -> bool:
@@ -258,11 +274,18 @@ def _address(config: RunnableConfig, id: str) -> RunnableConfig:
 
 def _wrap_methods() -> None:
     first, put_writes = PregelLoop._first, PregelLoop.put_writes
+    resume_handlers = PregelLoop._resume_error_handlers_if_applicable
 
     @functools.wraps(first)
     def on_first(loop: Any, **options: Any) -> Any:
         if isinstance(loop.checkpointer, Saver):
             loop.checkpointer.on_loop_started(loop)
+        elif loop.is_nested and loop.checkpointer is None and loop.durability == "sync":
+            with suppress(LookupError):  # The graph runs without Konik.
+                current_loop().control_error = error = WorkerError(
+                    "a subgraph has checkpointer=False, so a retry would repeat its calls; remove that option"
+                )
+                raise error
         return first(loop, **options)
 
     @functools.wraps(put_writes)
@@ -271,7 +294,16 @@ def _wrap_methods() -> None:
             loop.checkpointer.on_writes(loop, task_id, writes)
         return put_writes(loop, task_id, writes, **options)
 
+    @functools.wraps(resume_handlers)
+    def on_resume_handlers(loop: Any) -> None:
+        """LangGraph would run an error handler again although it has finished."""
+        known = set(loop.tasks)
+        resume_handlers(loop)
+        if isinstance(loop.checkpointer, Saver):
+            loop._reapply_writes_to_succeeded_nodes({id: each for id, each in loop.tasks.items() if id not in known})
+
     PregelLoop._first, PregelLoop.put_writes = on_first, on_put_writes
+    PregelLoop._resume_error_handlers_if_applicable = on_resume_handlers
 
 
 _wrap_methods()

@@ -17,6 +17,7 @@ import agents
 from agents import Agent, FunctionTool, Handoff, ItemHelpers, Model, ModelProvider, ModelResponse, RunConfig, RunState
 from agents.agent_tool_state import drop_agent_tool_run_result, get_agent_tool_state_scope, peek_agent_tool_run_result
 from agents.items import TResponseInputItem, TResponseOutputItem, TResponseStreamEvent
+from agents.sandbox import SandboxAgent
 from agents.tool_context import ToolContext
 from agents.usage import Usage, deserialize_usage, serialize_usage
 from openai.types.responses import Response, ResponseFunctionToolCall
@@ -25,7 +26,7 @@ from pydantic_core import to_jsonable_python
 from konik.sdk.agents import private_names
 from konik.sdk.agents.context_changes import Watcher
 from konik.sdk.agents.exact_values import Inexact, decode, encode, inexact_result
-from konik.sdk.agents.journal import Call, Journal, describe_answer, is_in_call, to_json
+from konik.sdk.agents.journal import Call, Journal, describe_answer, is_in_call, on_model_in_tool, to_json
 from konik.sdk.agents.supervision import CONTROL_ERRORS, shielded
 from konik.sdk.agents.turns import ToolCall, Turn, TurnUsage, approvals_of, state_of, unknown_tool
 from konik.sdk.errors import WorkerError
@@ -199,6 +200,11 @@ class _Copies:
     def agent(self, agent: Agent[Any]) -> Agent[Any]:
         if id(agent) in self._agents:
             return self._agents[id(agent)][1]
+        if isinstance(agent, SandboxAgent):  # The runner makes its own copy, whose tools would not be stored.
+            raise WorkerError(
+                f"a retry cannot restore the workspace of the SandboxAgent {agent.name}; "
+                "run it inside a tool of another agent, or with the SDK's own Runner"
+            )
         copied: Any = copy.copy(agent)
         self._agents[id(agent)] = self._agents[id(copied)] = (agent, copied)
 
@@ -295,6 +301,8 @@ class _Copies:
                     ]
                     context.usage = shared
                     shared.add(used)
+                if used.requests:
+                    on_model_in_tool()
                 # An agent that serves as a tool can pause for an approval. It has no result yet.
                 if not getattr(peek_agent_tool_run_result(sent, scope_id=scope), "interruptions", None):
                     effects = {"usage": used.requests and serialize_usage(used), "is_error": is_error}

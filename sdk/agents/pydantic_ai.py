@@ -36,7 +36,7 @@ from pydantic_core import to_jsonable_python
 
 from konik.sdk.agents.context_changes import Watcher
 from konik.sdk.agents.exact_values import Inexact, decode, encode, inexact_result
-from konik.sdk.agents.journal import Journal, describe_answer, is_in_call, to_json
+from konik.sdk.agents.journal import Journal, describe_answer, is_in_call, on_model_in_tool, to_json
 from konik.sdk.agents.pydantic_ai_effects import Effects, repeat
 from konik.sdk.agents.supervision import shielded
 from konik.sdk.agents.turns import ToolApproval, ToolCall, Turn, TurnUsage, approvals_of, state_of, unknown_tool
@@ -238,6 +238,8 @@ class _Toolset(WrapperToolset[Any]):
                         stored = ({"raised": encode(error, Exception)}, repr(error), arguments)
                         self.durability.failures[call.id] = partial(call.store, *stored, **effects.stored)
                 raise
+            if effects.stored.get("usage", {}).get("requests"):
+                on_model_in_tool()
             data, shown = _stored(name, result)
             await call.store(data, shown, arguments, **effects.stored)
             if "exact" in data:

@@ -6,11 +6,15 @@ Each attempt builds its agent and its context anew, as another worker process wo
 import asyncio
 import itertools
 import re
+import sys
 from collections.abc import Callable
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from enum import Enum
+from pathlib import Path
+from tempfile import NamedTemporaryFile
 from typing import Any, NamedTuple
 from unittest.mock import patch
 
@@ -96,6 +100,15 @@ class World:
         calls = [(each, {}) if isinstance(each, str) else each for each in planned]
         return [(name, arguments, f"c{step}-{at}") for at, (name, arguments) in enumerate(calls)]
 
+    @contextmanager
+    def mcp_server(self):
+        """Yields the command of a server whose calls count as effects."""
+        with NamedTemporaryFile("r") as calls:
+            try:
+                yield {"command": sys.executable, "args": [str(Path(__file__).with_name("mcp_server.py")), calls.name]}
+            finally:
+                self.effects += calls.read().splitlines()
+
 
 @dataclass
 class Case:
@@ -111,6 +124,8 @@ class Case:
     """The exception with which the framework's guard ends the agent."""
     pauses_in_a_tool: bool = False
     """Such a tool has no result yet, so a crash before the report repeats the requests of the agent inside it."""
+    connected: Callable[[], Any] = nullcontext
+    """Returns the asynchronous context manager in which the agent runs."""
 
 
 def approval_of(arguments):
@@ -156,8 +171,9 @@ def without_konik(framework, build):
 
     async def collect():
         try:
-            async for output, messages, *rest in framework.alone(case):
-                turns.append((repr(output), framework.shown(messages), *rest, _context(case)))
+            async with case.connected():
+                async for output, messages, *rest in framework.alone(case):
+                    turns.append((repr(output), framework.shown(messages), *rest, _context(case)))
         except Exception as error:
             if type(error).__name__ != case.stops:
                 raise
@@ -188,7 +204,8 @@ def with_konik(framework, build, *, is_limited=False, crash_at=None):
             call.approval = approval_of(call.arguments)
         try:
             message = None if pending else case.messages[number]
-            turn = await framework.run(case.agent, message, previous, **case.options, **case.konik)
+            async with case.connected():
+                turn = await framework.run(case.agent, message, previous, **case.options, **case.konik)
         except Exception as error:
             if type(error).__name__ != case.stops:
                 raise

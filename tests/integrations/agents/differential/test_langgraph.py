@@ -9,7 +9,7 @@ import pytest
 from langchain.agents import create_agent, middleware
 from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.language_models import BaseChatModel
-from langchain_core.messages import AIMessage, ToolMessage
+from langchain_core.messages import AIMessage, RemoveMessage, ToolMessage
 from langchain_core.outputs import ChatGeneration, ChatResult
 from langchain_core.tools import tool
 from langgraph.channels import DeltaChannel, UntrackedValue
@@ -18,7 +18,7 @@ from langgraph.func import entrypoint, task
 from langgraph.graph import END, START, MessagesState, StateGraph
 from langgraph.managed import RemainingSteps
 from langgraph.prebuilt import ToolRuntime
-from langgraph.types import Command, RetryPolicy, Send, interrupt
+from langgraph.types import Command, Overwrite, RetryPolicy, Send, interrupt
 
 from konik.sdk.agents.langgraph import run
 from tests.integrations.agents.differential.harness import (
@@ -342,6 +342,147 @@ def deep_agent_with_a_subagent(world):
     return Case(_deep(world, script, subagents=[expert], interrupt_on={"pay": True}))
 
 
+def failing(world):
+    @tool
+    def charge() -> str:
+        """Fails."""
+        raise ConnectionError(111, world.do(f"charge {sum('charge' in each for each in world.effects)}"))
+
+    return charge
+
+
+def exception_that_a_node_handles(world):
+    def node(state):
+        notes = []
+        for number in range(2):
+            try:
+                failing(world).invoke({})
+            except ConnectionError as error:
+                notes += [repr(error), payments(world)[0].invoke(str(number))]
+        return {"notes": notes}
+
+    return Case(chain(Box, node), EMPTY)
+
+
+def exception_that_a_middleware_handles(world):
+    handler = middleware.ToolErrorMiddleware(lambda error, request: repr(error))
+    return Case(agent(world, [["charge"], ["pay"]], failing(world), middleware=[handler]))
+
+
+def error_handler_of_a_node(world):
+    def book(state):
+        raise ConnectionError(world.do("book"))
+
+    def compensate(state):
+        return Command(update={"notes": [payments(world)[0].invoke("1")]}, goto="after")
+
+    graph = StateGraph(Box).add_node(book, error_handler=compensate).add_node("after", lambda state: {"notes": ["end"]})
+    return Case(graph.add_edge(START, "book").compile(), EMPTY)
+
+
+def two_interrupts_in_a_node(world):
+    return Case(chain(Box, lambda state: {"notes": [str(interrupt("first")), str(interrupt("deny"))]}), EMPTY)
+
+
+def two_interrupts_in_a_tool(world):
+    @tool
+    def wire() -> str:
+        """Asks twice."""
+        return world.do(f"wire {interrupt('first')} {interrupt('deny')}")
+
+    return Case(agent(world, [["wire"]], wire))
+
+
+def task_before_an_interrupt_in_a_subgraph(world):
+    @task
+    async def prepare():
+        return world.do("prepare")
+
+    async def node(state):
+        return {"notes": [await prepare(), str(interrupt("ok?"))]}
+
+    return Case(chain(Box, chain(Box, node)), EMPTY)
+
+
+def subgraph_with_its_own_memory(world):
+    inner = StateGraph(Box).add_node("ask", lambda state: {"notes": [str(interrupt(f"{len(state['notes'])}"))]})
+    inner = inner.add_edge(START, "ask").compile(checkpointer=True)
+
+    async def node(state):
+        return {"notes": [repr(await inner.ainvoke({"notes": ["in"]}))]}
+
+    return Case(chain(Box, node), EMPTY * 2)
+
+
+def subgraph_without_a_checkpointer(world):
+    inner = agent(world, [["pay"]], checkpointer=False)
+    return Case(chain(MessagesState, inner), refusal="checkpointer=False")
+
+
+def subgraphs_in_a_loop(world):
+    inner = chain(Box, lambda state: {"notes": [world.do(f"inner {state['value']}")]})
+
+    async def node(state):
+        return {"notes": [repr(await inner.ainvoke({"value": number})) for number in range(2)]}
+
+    return Case(chain(Box, node), EMPTY)
+
+
+def deferred_node(world):
+    graph = StateGraph(Box)
+    for name in ("a", "b", "c", "last"):
+        graph.add_node(name, lambda state, name=name: {"notes": [f"{name} {state['notes']}"]}, defer=name == "last")
+    for edge in ((START, "a"), (START, "b"), ("b", "c"), ("a", "last"), ("c", "last")):
+        graph.add_edge(*edge)
+    return Case(graph.compile(), EMPTY)
+
+
+def overwritten_channel(world):
+    return Case(chain(Box, lambda state: {"notes": ["a"]}, lambda state: {"notes": Overwrite(["b"])}), EMPTY)
+
+
+def removed_message(world):
+    def forget(state):
+        return {"messages": [RemoveMessage(state["messages"][0].id)]}
+
+    return Case(chain(MessagesState, agent(world, []), forget), ("hello", "again"))
+
+
+def binary_argument(world):
+    @tool
+    def upload(data: bytes) -> str:
+        """Uploads."""
+        return world.do(f"upload {data}")
+
+    return Case(chain(Box, lambda state: {"notes": [upload.invoke({"data": b"\xff"})]}), EMPTY)
+
+
+def batch_of_requests(world):
+    async def node(state):
+        return {"notes": [each.text for each in await Model(world=world).abatch(["a", "b"])]}
+
+    return Case(chain(Box, node), EMPTY)
+
+
+def direct_return_and_redaction(world):
+    find = tool("find", return_direct=True, description="Finds.")(lambda: world.do("find"))
+    return Case(agent(world, [["find"]], find, middleware=[middleware.PIIMiddleware("email")]), ("I am a@example.com",))
+
+
+def agent_in_a_tool(world):
+    @tool
+    async def ask() -> str:
+        """Asks an expert."""
+        return (await agent(world, ["an opinion"]).ainvoke({"messages": ["why"]}))["messages"][-1].text
+
+    return Case(agent(world, [["ask"]], ask))
+
+
+def emulated_tool(world):
+    emulator = middleware.LLMToolEmulator(tools=["pay"], model=Model(world=world, script=["paid"]))
+    return Case(agent(world, [["pay"]], middleware=[emulator]))
+
+
 CASES = {
     each.__name__: each
     for each in (
@@ -369,6 +510,23 @@ CASES = {
         functional_api,
         deep_agent_with_files,
         deep_agent_with_a_subagent,
+        exception_that_a_node_handles,
+        exception_that_a_middleware_handles,
+        error_handler_of_a_node,
+        two_interrupts_in_a_node,
+        two_interrupts_in_a_tool,
+        task_before_an_interrupt_in_a_subgraph,
+        subgraph_with_its_own_memory,
+        subgraph_without_a_checkpointer,
+        subgraphs_in_a_loop,
+        deferred_node,
+        overwritten_channel,
+        removed_message,
+        binary_argument,
+        batch_of_requests,
+        direct_return_and_redaction,
+        agent_in_a_tool,
+        emulated_tool,
     )
 }
 CASES |= {f"result_in_the_state-{name}": partial(result_in_the_state, VALUES[name]) for name in VALUES}

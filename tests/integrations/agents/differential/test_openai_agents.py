@@ -1,5 +1,7 @@
 """Agents after the features of the OpenAI Agents SDK give the same with Konik as without it."""
 
+import asyncio
+from contextlib import asynccontextmanager
 from functools import partial
 
 import agents
@@ -234,6 +236,49 @@ def _at_the_server(options, world):
     return Case(agent(world, [["pay"], "paid", ["refund"]]), ("hello", "again", "thanks"), options)
 
 
+def mcp_on_stdio(world):
+    @asynccontextmanager
+    async def connected():
+        from agents.mcp import MCPServerStdio
+
+        with world.mcp_server() as command:
+            options = {"require_approval": {"order": "always"}, "client_session_timeout_seconds": 60}
+            async with MCPServerStdio(command, **options) as server:
+                support.mcp_servers = [server]
+                yield
+
+    support = agent(world, [[("stock", {"item": "pen"}), "photo", "broken", "order"]])
+    return Case(support, connected=connected)
+
+
+def tool_timeout(world):
+    async def slow() -> str:
+        world.do("slow")
+        await asyncio.Event().wait()
+
+    return Case(agent(world, [["slow"], ["pay"]], function_tool(slow, timeout=0.01)))
+
+
+def model_of_the_run_config(world):
+    return Case(agent(world, []), options={"run_config": agents.RunConfig(model=model(world, "other", [["pay"]]))})
+
+
+def handoff_with_nested_history(world):
+    billing = agent(world, [["refund"]], name="billing")
+    config = agents.RunConfig(nest_handoff_history=True)
+    return Case(agent(world, [["pay"], ["transfer_to_billing"]], handoffs=[billing]), options={"run_config": config})
+
+
+def handler_of_max_turns(world):
+    options = {"max_turns": 1, "error_handlers": {"max_turns": lambda data: "I give up"}}
+    return Case(agent(world, [["pay"], ["pay"]]), ("hello",), options)
+
+
+def rejecting_tool_guardrail(world):
+    check = agents.tool_input_guardrail(lambda data: agents.ToolGuardrailFunctionOutput.reject_content("not now"))
+    return Case(agent(world, [["find"], ["pay"]], returning(world, str, tool_input_guardrails=[check])))
+
+
 CASES = {
     each.__name__: each
     for each in (
@@ -254,6 +299,12 @@ CASES = {
         output_guardrail,
         tool_guardrail,
         structured_output,
+        mcp_on_stdio,
+        tool_timeout,
+        model_of_the_run_config,
+        handoff_with_nested_history,
+        handler_of_max_turns,
+        rejecting_tool_guardrail,
     )
 }
 CASES |= {

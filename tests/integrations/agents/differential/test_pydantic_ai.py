@@ -1,5 +1,7 @@
 """Agents after the features of pydantic-ai give the same with Konik as without it."""
 
+import asyncio
+from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from functools import partial
 from typing import ClassVar
@@ -22,6 +24,7 @@ from pydantic_ai.capabilities import (
     AbstractCapability,
     Capability,
     CapabilityState,
+    HandleDeferredToolCalls,
     Hooks,
     ModelFallback,
     ProcessHistory,
@@ -283,6 +286,73 @@ def fallback_model(world):
     return Case(Agent(FunctionModel(down), name="support", tools=[returning(world, str)], capabilities=[fallback]))
 
 
+def mcp_on_stdio(world):
+    @asynccontextmanager
+    async def connected():
+        from fastmcp.client.transports import StdioTransport
+        from pydantic_ai.mcp import MCPToolset
+
+        with world.mcp_server() as command:
+            case.options["toolsets"] = [MCPToolset(StdioTransport(**command, keep_alive=False))]
+            yield
+
+    case = Case(agent(world, [[("stock", {"item": "pen"}), "photo", "broken"]]), connected=connected)
+    return case
+
+
+def dynamic_toolset_with_invalid_arguments(world):
+    def count(number: int) -> str:
+        return world.do(f"count {number}")
+
+    script = [[("count", {"number": "many"})], [("count", {"number": 2})]]
+    return Case(agent(world, script, toolsets=[lambda ctx: FunctionToolset([count])]))
+
+
+def identical_calls(world):
+    def draw() -> str:
+        return world.do(f"draw {len(world.effects)}")
+
+    return Case(agent(world, [["draw"], ["draw"]], draw))
+
+
+def approval_by_a_handler(world):
+    def decide(ctx, requests):
+        return requests.build_results(approve_all=True)
+
+    return Case(agent(world, [["refund", "pay"]], capabilities=[HandleDeferredToolCalls(decide)]))
+
+
+def two_approvals_in_sequence(world):
+    return Case(agent(world, [["refund"], [("refund", {"amount": "deny"})]]))
+
+
+def tool_timeout(world):
+    async def slow() -> str:
+        world.do("slow")
+        await asyncio.Event().wait()
+
+    return Case(agent(world, [["slow"], ["pay"]], Tool(slow, timeout=0.01)))
+
+
+def output_function(world):
+    def close(ctx: RunContext[None], ticket: int) -> str:
+        if not ticket:
+            raise ModelRetry("no such ticket")
+        return f"closed {ticket}"
+
+    return Case(agent(world, [["pay"], *([("final_result", {"ticket": n})] for n in (0, 5))], output_type=close))
+
+
+def tool_search(world):
+    find = Tool(lambda: world.do("find"), name="find", description="Finds orders.", defer_loading=True)
+    return Case(agent(world, [[("search_tools", {"queries": ["orders"]})], ["find"]], find))
+
+
+def prepared_tool(world):
+    find = Tool(lambda: world.do("find"), name="find", prepare=lambda ctx, tool: tool if ctx.run_step > 1 else None)
+    return Case(agent(world, [["find"], ["find"]], find))
+
+
 CASES = {
     each.__name__: each
     for each in (
@@ -308,6 +378,15 @@ CASES = {
         toolsets,
         trimmed_history,
         fallback_model,
+        mcp_on_stdio,
+        dynamic_toolset_with_invalid_arguments,
+        identical_calls,
+        approval_by_a_handler,
+        two_approvals_in_sequence,
+        tool_timeout,
+        output_function,
+        tool_search,
+        prepared_tool,
     )
 }
 CASES |= {

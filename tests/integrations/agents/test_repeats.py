@@ -1,0 +1,74 @@
+"""Where a retry cannot avoid repeating a call, the adapter warns or refuses."""
+
+import asyncio
+from importlib import import_module
+from unittest.mock import patch
+
+import pytest
+
+from konik.sdk import WorkerError, task_context
+from konik.sdk.agents import journal
+from tests.integrations.agents.differential.harness import World
+from tests.integrations.agents.support import FRAMEWORKS, Shop, finished
+
+pytestmark = [pytest.mark.thorough, pytest.mark.usefixtures("server")]
+
+
+@pytest.fixture
+def warnings():
+    with patch.object(journal, "log") as log:
+        yield lambda: [each.args[1] for each in log.warning.call_args_list]
+
+
+@pytest.mark.parametrize("framework", FRAMEWORKS)
+def test_a_changed_message_is_reported(framework, warnings):
+    adapter = FRAMEWORKS[framework](Shop())
+    assert finished(adapter, "lookup 1").result
+    assert not warnings()
+    assert finished(lambda _, turn, **options: adapter(f"lookup {task_context().attempt_number}", turn), "").result
+    assert ["matches no call" in each for each in warnings()] == [True]
+
+
+@pytest.mark.parametrize("framework", ["pydantic_ai", "openai_agents", "langgraph"])
+def test_an_agent_inside_a_tool_is_reported(framework, warnings):
+    cases = import_module(f"tests.integrations.agents.differential.test_{framework}")
+    name = {"pydantic_ai": "delegation", "openai_agents": "agent_as_a_tool", "langgraph": "agent_in_a_tool"}[framework]
+    asyncio.run(cases.run(cases.CASES[name](World()).agent, "hello"))
+    assert ["calls a model" in each for each in warnings()] == [True]
+
+
+def test_a_sandbox_agent_is_refused():
+    from agents.sandbox import SandboxAgent
+
+    from konik.sdk.agents.openai_agents import run
+
+    with pytest.raises(WorkerError, match="SandboxAgent coder"):
+        asyncio.run(run(SandboxAgent(name="coder"), "hello"))
+
+
+def test_a_tool_runs_again_if_its_node_has_raised_its_exception_again():
+    from tests.integrations.agents.differential.test_langgraph import Box, chain, payments, run, tool
+
+    world = World()
+
+    @tool
+    def charge() -> str:
+        """Fails in the first attempt."""
+        if not task_context().attempt_number:
+            raise ConnectionError
+        return "charged"
+
+    async def node(state):
+        try:
+            return {"value": await charge.ainvoke({})}
+        except ConnectionError:
+            await payments(world)[0].ainvoke("back")
+            raise
+
+    async def adapter(message, previous, **options):
+        turn = await run(chain(Box, node), {"notes": []})
+        turn.output = turn.output["value"]
+        return turn
+
+    assert finished(adapter, "").result == "charged"
+    assert world.effects == ["pay back"]
