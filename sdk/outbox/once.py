@@ -4,16 +4,23 @@ import hashlib
 import multiprocessing
 from datetime import UTC, datetime, timedelta
 from typing import Final
+from weakref import WeakKeyDictionary
 
 from konik.sdk.errors import SettingError, WorkerError
 from konik.sdk.language.rehearsal import is_in_thread_of_task
-from konik.sdk.language.task_context import is_detached, task_context
+from konik.sdk.language.task_context import TaskContext, is_detached, task_context
+from konik.sdk.logs import logger
+
+log = logger("konik.sdk.outbox")
 
 IGNORING: Final = {"sqlite": "OR IGNORE", "mysql": "IGNORE", "mariadb": "IGNORE"}
 """The word after INSERT that skips a duplicate key, for the databases on which a savepoint would do harm.
 
 Releasing one may commit on SQLite. On MySQL a deadlock discards it, and the failed rollback would hide that cause.
 """
+
+_ANSWERED: Final = WeakKeyDictionary[TaskContext, set[str]]()
+"""The parts for which each attempt has called `once`."""
 
 
 def once_key(part: str) -> str | None:
@@ -34,6 +41,23 @@ def once_key(part: str) -> str | None:
     if not has_task:
         return None
     return hashlib.sha256(f"{context.idempotency_key}\0{part}".encode(errors="surrogatepass")).hexdigest()
+
+
+def checked_answer(part: str, is_first: bool) -> bool:
+    """Returns the answer of `once`, and warns if an attempt skips a part for which it has called `once` before.
+
+    That is no error, because an attempt may rightly repeat a transaction whose commit it has not seen.
+    """
+    parts = _ANSWERED.setdefault(context := task_context(), set())
+    if part in parts and not is_first:
+        log.warning(
+            "An attempt of the task %s in the run %s has called outbox.once() twice for one part, and skips the second "
+            "transaction. If it is other work, as in a loop, give each transaction its own part",
+            context.task,
+            context.wf_run_id,
+        )
+    parts.add(part)
+    return is_first
 
 
 def _is_in_process_pool() -> bool:

@@ -12,14 +12,15 @@ import sqlalchemy as sa
 from sqlalchemy.exc import IntegrityError
 from sqlalchemy.orm import Session, scoped_session
 
+from konik.sdk.client.async_client import Client
 from konik.sdk.client.starts import WithOptions
 from konik.sdk.errors import SettingError
 from konik.sdk.language.interceptors import Interceptor
 from konik.sdk.language.primitives import Event
 from konik.sdk.language.workflows import WorkflowFunction
-from konik.sdk.outbox.base import BaseOutbox
+from konik.sdk.outbox.base import POLL_S, BaseOutbox
 from konik.sdk.outbox.commands import Command, Send, Start
-from konik.sdk.outbox.once import IGNORING, once_key, prune_before
+from konik.sdk.outbox.once import IGNORING, checked_answer, once_key, prune_before
 from konik.sdk.outbox.rows import NAME_CHARACTERS_MAX, ONCE_TABLE, OUTBOX_TABLE, Change, Row
 from konik.sdk.outbox.sqlalchemy_transactions import Database, require_transaction
 
@@ -109,7 +110,12 @@ class Outbox(BaseOutbox):
 
         Raises SettingError in AUTOCOMMIT mode, and WorkerError in a thread that lacks the task's context.
         """
-        answer = self._in_transaction(session, self._once, partial(self._record, once_key(part)))
+        key = once_key(part)
+
+        def record(connection: sa.Connection) -> bool:
+            return key is None or checked_answer(part, self._record(key, connection))
+
+        answer = self._in_transaction(session, self._once, record)
         return answer if isinstance(answer, bool) else _Unawaited(answer)
 
     @overload
@@ -120,6 +126,19 @@ class Outbox(BaseOutbox):
         """Deletes the keys that `once` recorded longer ago than this, and returns their number."""
         old = self._once.delete().where(self._once.c.created_at < prune_before(older_than))
         return self._in_transaction(session, self._once, lambda connection: connection.execute(old).rowcount)
+
+    async def relay(self, client: Client, *, poll_s: float | timedelta = POLL_S) -> None:
+        """Delivers committed rows until it is cancelled. Any number of processes may do so at once.
+
+        While no row is due, it looks for one every `poll_s`. It outlasts outages of the database and of the cluster.
+        """
+        self._database.require_own_connection(is_concurrent=True)
+        await super().relay(client, poll_s=poll_s)
+
+    async def flush(self, client: Client) -> int:
+        """Delivers the rows that are due now, and returns their number. It suits tests. Raises at an outage."""
+        self._database.require_own_connection(is_concurrent=False)
+        return await super().flush(client)
 
     def _add(self, session: Any, command: Command[Any], result: str | None) -> Any:
         def insert(request: Any, connection: sa.Connection) -> str | None:
@@ -135,9 +154,7 @@ class Outbox(BaseOutbox):
             return self._in_transaction(session, self._rows, partial(insert, command.request()))
         return add()
 
-    def _record(self, key: str | None, connection: sa.Connection) -> bool:
-        if key is None:
-            return True
+    def _record(self, key: str, connection: sa.Connection) -> bool:
         require_transaction(connection)
         insert = self._once.insert().values(digest=key, created_at=datetime.now(UTC))
         if (ignoring := IGNORING.get(connection.dialect.name)) is not None:

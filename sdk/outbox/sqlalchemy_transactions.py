@@ -36,6 +36,11 @@ def _address(bind: Bind) -> _Address:
     return _Address(backend, (), _file(url.database or ":memory:"))
 
 
+def _is_private(engine: sa.Engine) -> bool:
+    """Whether it has a SQLite database in memory that no other engine can open."""
+    return _address(engine) == ("sqlite", (), ":memory:") and engine.url.query.get("cache") != "shared"
+
+
 @cache  # An engine stays with its file when the working directory changes.
 def _file(database: str) -> str:
     return path if (path := database.removeprefix("file:")) == ":memory:" else os.path.realpath(path)
@@ -56,8 +61,8 @@ class Database:
         if isinstance(session, sa.Connection):
             return session
         binds = self._binds_of(session, table)
-        same = [each for each in binds if _address(each) == self._address]
         possible = [each for each in binds if not self._is_other(each)]
+        same = [each for each in possible if _address(each) == self._address]
         # A session that chooses among engines by its own rules does not list them.
         routed = [self._engine] if type(session).get_bind is not Session.get_bind else []
         return session.connection({"bind": next(iter([*same, *possible, *routed, *binds]), None)})
@@ -76,6 +81,8 @@ class Database:
         own, other = self._address, _address(bind)
         if own.backend != other.backend:
             return True
+        if _is_private(self._engine):
+            return bind.engine.pool is not self._engine.pool
         return own.server == other.server and bool(own.database and other.database) and own.database != other.database
 
     def require_relayed(self, connection: sa.Connection) -> None:
@@ -86,6 +93,22 @@ class Database:
                 f"this transaction writes to {_named(connection, other)}, but the outbox is relayed from "
                 f"{_named(self._engine, own)}. Make an Outbox with this transaction's engine"
             )
+
+    def require_own_connection(self, *, is_concurrent: bool) -> None:
+        """Raises SettingError if a relay would see no rows, or would commit a transaction of the application.
+
+        `is_concurrent` says whether the application may begin one while the relay runs.
+        """
+        pool, advice = self._engine.pool, "give the engine a database in a file, and its default pool"
+        if isinstance(pool, sa.SingletonThreadPool) and _is_private(self._engine):
+            raise SettingError(f"the outbox cannot be relayed, because each thread has its own database; {advice}")
+        if isinstance(pool, sa.StaticPool):
+            problem = "the outbox's engine has a StaticPool, so relaying would commit the application's transaction"
+            if is_concurrent:
+                raise SettingError(f"{problem}. Call outbox.flush between transactions, or {advice}")
+            record = vars(pool).get("connection")  # Borrowing the connection would end its transaction.
+            if record is not None and getattr(record.driver_connection, "in_transaction", False):
+                raise SettingError(f"{problem}. Commit or roll back before outbox.flush")
 
     def _schema(self, bind: Bind, dialect: sa.Dialect) -> str | None:
         translations: dict[str | None, str | None] = bind.get_execution_options().get("schema_translate_map") or {}

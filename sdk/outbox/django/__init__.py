@@ -22,7 +22,7 @@ from konik.sdk.language.primitives import Event
 from konik.sdk.language.workflows import WorkflowFunction
 from konik.sdk.outbox.base import POLL_S, BaseOutbox
 from konik.sdk.outbox.commands import Command, Send, Start
-from konik.sdk.outbox.once import IGNORING, once_key, prune_before
+from konik.sdk.outbox.once import IGNORING, checked_answer, once_key, prune_before
 from konik.sdk.outbox.rows import ONCE_TABLE, Change, Row
 
 __all__ = ["Outbox"]
@@ -75,7 +75,7 @@ class Outbox(BaseOutbox):
                 f"outbox.once() would commit before the task's work; put both inside `with transaction.{block}:`"
             )
         _require_shared_fate(self._using)
-        return (key := once_key(part)) is None or self._record(key)
+        return (key := once_key(part)) is None or checked_answer(part, self._record(key))
 
     def _record(self, key: str) -> bool:
         """It must not read first. SQLite would then refuse to wait for a writer, and a snapshot could lack the key."""

@@ -165,3 +165,41 @@ def test_a_missing_app_is_named(app, cluster):
         for call in (lambda: app.outbox.start(bill, ORDER), lambda: asyncio.run(app.outbox.relay(cluster.client()))):
             with pytest.raises(SettingError, match="INSTALLED_APPS"):
                 call()
+
+
+def in_memory(**options):
+    from sqlalchemy import MetaData, create_engine
+
+    from konik.sdk.outbox.sqlalchemy import Outbox
+
+    engine = create_engine("sqlite://", connect_args={"check_same_thread": False}, **options)
+    outbox = Outbox(engine, metadata := MetaData())
+    metadata.create_all(engine)
+    return engine, outbox
+
+
+def test_an_engine_with_one_connection_never_has_its_open_transaction_committed(cluster):
+    from sqlalchemy import StaticPool
+
+    engine, outbox = in_memory(poolclass=StaticPool)
+    with engine.connect() as connection:
+        outbox.start(connection, bill, ORDER)
+        with pytest.raises(SettingError, match="Commit or roll back"):
+            asyncio.run(outbox.flush(cluster.client()))
+        connection.rollback()
+        id = outbox.start(connection, bill, ORDER)
+        connection.commit()
+    with pytest.raises(SettingError, match="StaticPool"):
+        asyncio.run(asyncio.wait_for(outbox.relay(cluster.client()), 5))
+    assert asyncio.run(outbox.flush(cluster.client())) == 1
+    assert [run.id.id for run in cluster.runs(bill)] == [id]
+
+
+def test_a_database_in_memory_that_no_relay_can_read_is_refused(cluster):
+    (engine, outbox), (other, _) = in_memory(), in_memory()
+    with other.begin() as connection, pytest.raises(SettingError, match="this transaction's engine"):
+        outbox.start(connection, bill, ORDER)
+    with engine.execution_options(logging_token="a copy").begin() as connection:
+        outbox.start(connection, bill, ORDER)
+    with pytest.raises(SettingError, match="each thread"):
+        asyncio.run(outbox.flush(cluster.client()))

@@ -23,7 +23,7 @@ from konik.sdk.values.settings import configure_values
 from konik.statemachine import admission, limits
 from konik.statemachine.runs import ids
 from konik.testing import Cluster
-from tests.integrations.outbox.applications import application
+from tests.integrations.outbox.applications import application, attempt
 from tests.integrations.outbox.flows import ORDER, Order, added, bill, cart, checked_out
 
 
@@ -192,3 +192,18 @@ def test_a_tasks_transactions_take_effect_once_for_each_call_and_part(app):
     with app.transaction() as transaction:
         assert transaction.once() and transaction.once(), "outside a worker"
         assert (transaction.prune(timedelta(minutes=10)), transaction.prune(timedelta())) == (0, 4)
+
+
+def test_a_part_that_one_attempt_uses_for_two_transactions_is_logged(app, caplog):
+    def once(part):
+        with app.transaction() as transaction:
+            return transaction.once(part)
+
+    with attempt():
+        with pytest.raises(ConnectionError), app.transaction() as transaction:
+            assert transaction.once("fee")
+            raise ConnectionError
+        assert once("fee") and once("")
+    with attempt():
+        assert not once("fee") and not caplog.text
+        assert not once("fee") and "twice for one part" in caplog.text
