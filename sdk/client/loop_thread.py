@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable, Coroutine
 from concurrent.futures import CancelledError, Future
 from typing import Any, NamedTuple, TypeVar
-from weakref import WeakSet
+from weakref import WeakSet, finalize
 
 import grpc
 
@@ -20,12 +20,18 @@ T = TypeVar("T")
 class _Running(NamedTuple):
     loop: asyncio.AbstractEventLoop
     thread: native_threads.Thread
+    finalizer: "finalize[Any, Any]"
+    """Stops the loop if the client is dropped without being closed."""
 
 
 class LoopThread:
-    """An event loop in a daemon thread. It starts with the first call, and again in a forked child."""
+    """An event loop in a daemon thread. It starts with the first call, and again in a forked child.
 
-    def __init__(self) -> None:
+    `last_call` runs in the loop before it stops.
+    """
+
+    def __init__(self, last_call: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        self._last_call = last_call
         self._running: _Running | None = None
         self._calls: set[Future[Any]] = set()
         """The unfinished calls. They would never return once the loop has stopped."""
@@ -55,7 +61,7 @@ class LoopThread:
             future.cancel()  # After Ctrl-C or gevent's Timeout, a long poll would continue for nobody.
             self._calls.discard(future)
 
-    def close(self, last_call: Callable[[], Coroutine[Any, Any, None]]) -> None:
+    def close(self) -> None:
         """Cancels the unfinished calls. If the loop has started, runs `last_call` in it and stops it."""
         with self._lock:
             self._refuse_own_thread()
@@ -64,8 +70,9 @@ class LoopThread:
             for call in self._calls.copy():
                 call.cancel()
         if running is not None:
+            running.finalizer.detach()
             try:
-                native_threads.result_of(asyncio.run_coroutine_threadsafe(last_call(), running.loop))
+                native_threads.result_of(asyncio.run_coroutine_threadsafe(self._last_call(), running.loop))
             finally:
                 running.loop.call_soon_threadsafe(running.loop.stop)
                 running.thread.join()
@@ -82,15 +89,29 @@ class LoopThread:
             raise ClientClosed("SyncClient", grpc.StatusCode.CANCELLED, "the client is closed")
         if self._running is None:
             native_threads.refuse_eventlet()
-            self._running = _Running(*native_threads.start_loop("konik client"))
+            loop, thread = native_threads.start_loop("konik client")
+            # The garbage collector runs in any thread, also in the loop's own, so the finalizer waits for nothing.
+            finalizer = finalize(self, loop.call_soon_threadsafe, _stop_after, self._last_call)
+            finalizer.atexit = False
+            self._running = _Running(loop, thread, finalizer)
         return self._running.loop
 
     def on_forked(self) -> None:
         """Forgets the parent's thread, which the child does not have."""
+        if self._running is not None:
+            self._running.finalizer.detach()
         _INHERITED.append(self._running)
         self._running, self._calls, self._lock = None, set(), threading.RLock()
 
 
+def _stop_after(last_call: Callable[[], Coroutine[Any, Any, None]]) -> None:
+    _STOPPING.add(task := asyncio.create_task(last_call()))
+    task.add_done_callback(_STOPPING.discard)
+    task.add_done_callback(lambda done: done.get_loop().stop())
+
+
+_STOPPING: set[asyncio.Task[None]] = set()
+"""The last calls of dropped clients. A loop holds its tasks only weakly."""
 _ALL: WeakSet[LoopThread] = WeakSet()
 _INHERITED: list[object] = []
 """The parent's loops. They share their selectors with it, so closing one in the child would stall the parent's."""

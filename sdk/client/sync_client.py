@@ -49,7 +49,7 @@ class SyncClient:
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         self._client = Client(*args, **kwargs)
-        self._thread = LoopThread()
+        self._thread = LoopThread(self._client.close)
 
     def __enter__(self) -> Self:
         return self
@@ -61,7 +61,7 @@ class SyncClient:
 
     def close(self) -> None:
         """Closes the connections. Calls in other threads, and later calls, raise Unavailable."""
-        self._thread.close(self._client.close)
+        self._thread.close()
 
     @property
     def client(self) -> Client:

@@ -11,10 +11,12 @@ if patching == "early":
 import asyncio  # noqa: E402
 import gc  # noqa: E402
 import os  # noqa: E402
+import time  # noqa: E402
 from contextlib import suppress  # noqa: E402
 
 from konik.api.pb.ids_pb2 import WfRunId  # noqa: E402
 from konik.sdk import Client, KonikError, NotFound, SyncClient, Unavailable  # noqa: E402
+from konik.sdk.transport import native_threads  # noqa: E402
 
 client = SyncClient(address, timeout_s=30)  # As with `gunicorn --preload`, it can be older than the patches.
 if patching in ("late", "sockets"):
@@ -69,6 +71,23 @@ def closing():
         gc.collect()
         open_files.append(len(os.listdir("/dev/fd")))
     assert min(open_files[3:]) <= max(open_files[:2]), open_files
+
+
+def dropping():
+    """As a view that makes a client for each request, and closes none."""
+
+    def threads():
+        gc.collect()
+        return native_threads.names().count("konik client")
+
+    ask("kept")
+    for _ in range(5):
+        ask("dropped", SyncClient(address))
+    deadline = time.monotonic() + 5
+    while threads() > 1 and time.monotonic() < deadline:
+        time.sleep(0.01)
+    print(threads())
+    forking()
 
 
 def forking():

@@ -20,6 +20,7 @@ EXPECTED = {
     "concurrent": "wait-until-held False None release held",
     "blocking_work": "unclosed closed",
     "closing": "None",
+    "dropping": "1 before child after",
     "forking": "before child after",
     "forking_during_a_call": "forked release held",
     "asynchronous": "async",
@@ -60,6 +61,11 @@ def test_under_gevent_a_call_returns_and_other_greenlets_run_meanwhile(node):
 @pytest.mark.parametrize("scenario", EXPECTED)
 def test_clients_work_however_gevent_has_patched(node, scenario, patching):
     assert run(scenario, node, patching) == EXPECTED[scenario]
+
+
+@pytest.mark.thorough
+def test_a_client_that_is_dropped_unclosed_leaves_no_thread(node):
+    assert run("dropping", node, "none") == EXPECTED["dropping"]
 
 
 @pytest.mark.thorough
