@@ -31,9 +31,18 @@ def run_reloading(function: Callable[[], None], folders: Iterable[Path], stop_s:
         raise KonikError("--reload needs the package watchfiles; install Konik with its `reload` extra") from None
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     _handle_unless_ignored(_HANGUP, signal.default_int_handler)
+    is_python, is_watched = watchfiles.PythonFilter(), watchfiles.DefaultFilter()
+
+    def is_code(change: watchfiles.Change, path: str) -> bool:
+        """A folder that is renamed or moved here is one change, without any for its files."""
+        if change == watchfiles.Change.added and os.path.isdir(path) and is_watched(change, path):
+            files = (os.path.join(parent, name) for parent, _, names in os.walk(path) for name in names)
+            return any(is_python(change, file) for file in files)
+        return is_python(change, path)
+
     watched = watchfiles.watch(
         *folders,
-        watch_filter=watchfiles.PythonFilter(),
+        watch_filter=is_code,
         rust_timeout=_TICK_MS,
         yield_on_timeout=True,
         ignore_permission_denied=True,

@@ -1,6 +1,7 @@
 """However the process behind `konik worker --reload` ends, its worker stops, and gets its grace period."""
 
 import os
+import select
 import signal
 import subprocess
 import sys
@@ -93,4 +94,15 @@ def test_under_nohup_it_outlasts_sighup_and_still_restarts(tmp_path):
     with supervisor(tmp_path, "graceful", "nohup") as process:
         os.killpg(process.pid, signal.SIGHUP)
         (tmp_path / "changed.py").touch()
+        assert [process.stdout.readline().strip() for _ in range(3)] == ["stopping", "finished", "working"]
+
+
+@pytest.mark.thorough
+def test_renaming_a_folder_with_python_files_restarts_the_worker(tmp_path):
+    (tmp_path / "release").touch()
+    (tmp_path / "shop").mkdir()
+    (tmp_path / "shop" / "orders.py").touch()
+    with supervisor(tmp_path, "graceful") as process:
+        (tmp_path / "shop").rename(tmp_path / "store")
+        assert select.select([process.stdout], [], [], 10)[0], "the worker still runs the old code"
         assert [process.stdout.readline().strip() for _ in range(3)] == ["stopping", "finished", "working"]
