@@ -22,6 +22,7 @@ from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.api.pb.version_pb2 import LittleHorseVersion
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.deployment.registration import register_served
+from konik.sdk.client.deployment.tasks import is_stub
 from konik.sdk.client.machine_version import PERMITS, require_version
 from konik.sdk.clock import seconds
 from konik.sdk.errors import DeadlineExceeded, Unavailable, WorkerError
@@ -107,6 +108,12 @@ class Worker:
         self._tasks, self._pollers, self._has_queues = tasks, list[Poller](), False
         named = None if queues is None else _checked_queues(queues)
         for task in tasks:
+            if is_stub(task):  # It is served all the same, because programs also write `...` for "do nothing".
+                log.warning(
+                    "The task %s is only declared, but this worker takes its calls and runs the empty body. If another "
+                    "program serves it, leave it out of the Worker's tasks. If it is meant to do nothing, write `pass`",
+                    task.name,
+                )
             poll = PollTaskRequest(
                 task_def_id=TaskDefId(name=task.name), client_id=identity, task_worker_version=version
             )

@@ -6,7 +6,7 @@ import pytest
 
 from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.task_def_pb2 import TaskDef
-from konik.sdk import AlreadyExists, DeployError, Var, from_value, task, to_value, workflow
+from konik.sdk import AlreadyExists, DeployError, Var, Worker, from_value, task, to_value, workflow
 from konik.sdk.client.deployment.tasks import register_task
 from konik.testing import Cluster
 from konik.testing.client import finish
@@ -140,3 +140,12 @@ def test_a_revision_that_an_earlier_release_gave_a_declaration_is_not_called():
     assert finish(register_task(cluster.client(), *greet.tasks)) == 2
 
     assert served_by_first_revision(cluster, greet, "Ada", "Hello")[1].result == "Hello"
+
+
+def test_a_worker_warns_that_it_would_take_the_calls_of_a_declared_task(caplog):
+    client = Cluster().client()
+    Worker(client, [implemented(str, str)])
+    assert not caplog.text
+
+    Worker(client, declared(str, None).tasks)
+    assert "task salute is only declared" in caplog.text
