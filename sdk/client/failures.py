@@ -25,7 +25,7 @@ from konik.sdk.errors import (
 )
 from konik.sdk.language.class_paths import class_path
 from konik.sdk.language.primitives import Failure
-from konik.sdk.language.sealed_errors import HIDDEN_TEXT, opened
+from konik.sdk.language.sealed_errors import opened
 from konik.sdk.language.stand_ins import StandIn
 from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.conversion import from_value
@@ -54,13 +54,12 @@ async def read_sealed_compensations(client: ApiClient, run: WfRun) -> None:
     """Adds the envelopes of their texts to the run's failed compensations. Only their steps have those."""
     for each in run.compensations:
         with suppress(NotFound, PermissionDenied, SettingError):
-            if each.failure.message.endswith(HIDDEN_TEXT) and not keyring().is_empty:
+            if not each.succeeded and not keyring().is_empty:
                 at = NodeRunId(
                     wf_run_id=run.id, thread_run_number=each.thread_run_number, position=each.node_run_position
                 )
                 for failure in (await client.call("GetNodeRun", at, NodeRun)).failures[-1:]:
-                    if failure.message == each.failure.message:
-                        each.failure.attributes = failure.attributes
+                    each.failure.attributes = failure.attributes
 
 
 def run_failed(id: str, run: WfRun, namespace: Namespace | None = None) -> RunFailed:

@@ -26,7 +26,7 @@ ALLOWED = {
     "members.admit",
     "supervisor._reporting",
     # It compares two stored copies of one message, to find the attempt that an incident quotes.
-    "incidents._latest_error",
+    "incidents.error_of",
     # Release 6bd31b8 stored these texts, and its data cannot change.
     "commands.complete_failure_message",
 }

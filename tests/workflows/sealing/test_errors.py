@@ -303,7 +303,7 @@ def test_clients_and_konik_show_read_the_error_only_with_the_key(monkeypatch):
 def test_each_failed_compensation_and_each_run_of_an_incident_is_read_only_with_the_key(monkeypatch):
     @task
     def release(key: Secret) -> None:
-        raise Unavailable(key)
+        raise Unavailable(key, status)
 
     @workflow
     def booking(first: Secret, second: Secret) -> None:
@@ -320,11 +320,15 @@ def test_each_failed_compensation_and_each_run_of_an_incident_is_read_only_with_
         (incident,) = (each for each in cluster.incidents() if each.step == "call")
         return konik("incidents", "runs", incident.id).stdout
 
-    cluster = connect(monkeypatch, Cluster(booking))
+    cluster, status = connect(monkeypatch, Cluster(booking)), 503
     runs = [cluster.start(booking.options(id=id), f"{id}1", f"{id}2") for id in "ab"]
     assert [texts(each) for each in runs] == [["503 for a2", "503 for a1"], ["503 for b2", "503 for b1"]]
     assert "release failed: Unavailable: 503 for a2" in konik("show", "a").stdout
     assert "503 for a1" in listed() and "503 for b1" in listed()
+
+    status = 504
+    runs[1].retry_compensations()
+    assert texts(runs[1]) == ["503 for b2", "503 for b1"]  # The run lists the first failure, sealed or not.
 
     configure_values(keys={})
     assert texts(runs[0]) == ["*****"] * 2 and "503" not in listed() + konik("show", "a").stdout
