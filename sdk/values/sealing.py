@@ -8,9 +8,11 @@ import base64
 import hmac
 import os
 import re
+import threading
 from collections.abc import Generator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, Self
 
 from konik.sdk.errors import SettingError, ValueAccessError
@@ -28,29 +30,50 @@ _NONCE: Final = bytes(12)
 
 _FORMAT: Final = f"Write NAME:KEY, where KEY is the output of `openssl rand -base64 {KEY_BYTES}`"
 
-_uses: Final = ContextVar[set[bool] | None]("secret_uses", default=None)
-"""Threads and asyncio tasks copy the variable, so they share the set."""
+
+@dataclass
+class _Scope:
+    stray_use: object
+    """The value of `_stray_use` at its start."""
+    has_use: bool = False
+    is_open: bool = True
+
+
+_scope: Final = ContextVar[_Scope | None]("secret_scope", default=None)
+"""Asyncio tasks and `to_thread` copy the variable, so they share the scope."""
+_stray_use = object()
+"""Stands for the latest use of a key that belongs to no open scope."""
 
 
 @contextmanager
 def watching_secrets() -> Generator[None]:
     """Sets the scope of `has_secret`."""
-    token = _uses.set(set())
+    token = _scope.set(scope := _Scope(_stray_use))
     try:
         yield
     finally:
-        _uses.reset(token)
+        scope.is_open = False
+        _scope.reset(token)
 
 
 def note_secret() -> None:
-    """Records that the running code has a sealed value in plain text. Each use of a key does."""
-    if (uses := _uses.get()) is not None:
-        uses.add(True)
+    """Records that the running code has a sealed value in plain text. Each use of a key does.
+
+    A pool's thread, or a background job that has outlived its scope, may work for any scope, so its use counts for all
+    that are open. The main thread is in no pool: outside a scope, it runs the application or the test.
+    """
+    global _stray_use
+    scope = _scope.get()
+    if scope is not None:
+        scope.has_use = True
+    if not (scope.is_open if scope else threading.current_thread() is threading.main_thread()):
+        _stray_use = object()
 
 
 def has_secret() -> bool:
-    """Whether the code inside `watching_secrets` has had a sealed value in plain text."""
-    return bool(_uses.get())
+    """Whether the code inside `watching_secrets` may have had a sealed value in plain text."""
+    scope = _scope.get()
+    return scope is not None and (scope.has_use or scope.stray_use is not _stray_use)
 
 
 class Key:

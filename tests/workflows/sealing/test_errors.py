@@ -5,7 +5,9 @@ import dataclasses
 import logging
 import sys
 import traceback
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, contextmanager
+from contextvars import Context, copy_context
 from datetime import timedelta
 from typing import Annotated
 
@@ -27,6 +29,8 @@ from konik.sdk import (
     undo,
     workflow,
 )
+from konik.sdk.values.sealing import has_secret, watching_secrets
+from konik.sdk.values.settings import keyring
 from konik.testing import Cluster
 from tests.samples import sample
 from tests.unit.sdk.cli.terminal import connect, konik
@@ -454,3 +458,59 @@ def test_complete_later_is_no_error_in_a_trace():
         Cluster(waiting).start(waiting)
     (span,) = (each for each in exports.spans.get_finished_spans() if each.name == "later")
     assert span.status.is_ok and not span.events
+
+
+def use_a_key():
+    return keyring().current
+
+
+def in_a_pool(function):
+    with ThreadPoolExecutor() as pool:
+        return pool.submit(function).result()
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("has_old_context", [False, True])
+def test_a_value_that_another_thread_has_opened_is_not_exported(has_old_context):
+    @task
+    def give() -> Secret:
+        contexts.append(copy_context())
+        return MARKER
+
+    @workflow
+    def giving() -> Secret:
+        return give()
+
+    @task
+    def pooled() -> None:
+        context = contexts[0] if has_old_context else Context()
+        int(in_a_pool(lambda: context.run(change.value, giving)))
+
+    @workflow
+    def pooling() -> None:
+        pooled()
+
+    client, contexts = Cluster(giving).sync_client(), []
+    client.subscribe("all")
+    client.start(giving)
+    *_, change = client.changes("all", follow=False)
+    with watching() as exports:
+        cluster = watched(pooling)
+        cluster.start(pooling)
+        assert MARKER in cluster.incidents()[0].error
+        assert exports.leaks(cluster) == []
+
+
+@pytest.mark.thorough
+def test_a_use_by_the_main_thread_by_another_attempt_or_before_the_attempt_does_not_count():
+    def other_attempt():
+        with watching_secrets():
+            use_a_key()
+
+    in_a_pool(use_a_key)
+    with watching_secrets():
+        Context().run(use_a_key)
+        in_a_pool(other_attempt)
+        assert not has_secret()
+        in_a_pool(use_a_key)
+        assert has_secret()
