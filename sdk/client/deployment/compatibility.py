@@ -246,6 +246,8 @@ class _Comparison:
         self, written: TypeJson, index: int, given: Sequence[TypeJson], wanted: Sequence[TypeJson]
     ) -> list[Problem]:
         """Finds the member that is meant to read one member of the writer, and then those that could take its place."""
+        if written == UNKNOWN:
+            return []
         if not self._by_meaning:
             return min((self._compare(written, each) for each in wanted), key=len)
         name = _class_name(written, self._writer)
@@ -276,7 +278,8 @@ class _Comparison:
         rivals = self._overlaps.rivals(written, wanted, meant, is_same or _kind(written) == "choice")
         # A union that was ambiguous before has caused a warning, and is no worse now.
         known = Overlaps(self._writer, self._writer).rivals(written, given, index, is_exact=True)
-        return found[meant] + [_taken(written, each) for each in rivals if each not in known]
+        # A program's types describe no marked or converted member. The task's own signature is judged for those.
+        return found[meant] + [_taken(written, each) for each in rivals if each not in (*known, UNKNOWN)]
 
     # Enums
 

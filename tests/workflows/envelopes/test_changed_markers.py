@@ -74,3 +74,37 @@ def test_the_type_inside_is_judged_like_any_other(tmp_path, place):
 @pytest.mark.parametrize("place", PLACES)
 def test_a_compatible_change_inside_is_accepted(tmp_path, place):
     deploy(tmp_path, place, SEALED, SEALED, ("number: str", "number: str\n    owner: str = ''"))
+
+
+OPTIONAL = """\
+from typing import Annotated
+
+from konik.sdk import Sealed, Stored, sleep, task, workflow
+
+@task
+def keep(value: {0}) -> {0}:
+    return value
+
+@workflow
+def flow(value: {0}) -> None:
+    sleep(10)
+    keep(keep(value))
+"""
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize(
+    "kind",
+    [
+        "Annotated[str, Sealed()] | None",
+        "list[Annotated[str, Stored()] | int]",
+        "list[Annotated[str, Stored(), Sealed()] | None]",
+        "list[Annotated[str, Sealed()]] | None",
+    ],
+)
+def test_an_unchanged_union_with_a_marked_member_is_no_change(tmp_path, kind):
+    source = OPTIONAL.format(kind)
+    before, after = release(source, tmp_path), release(edited(source, ("sleep(10)", "sleep(20)")), tmp_path)
+    cluster = Cluster(before.flow)
+    cluster.start(before.flow, [] if kind.endswith("]") else None)
+    assert cluster.deploy(after.flow, migrate=True).moved == 1
