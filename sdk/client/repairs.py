@@ -1,5 +1,6 @@
 """Sets the variables of a live run, rewinds it, and reads its variables at an earlier step."""
 
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
 from types import NoneType
@@ -17,6 +18,7 @@ from konik.sdk.client.inspection import value_of
 from konik.sdk.client.machine_version import REPAIRS, require_version
 from konik.sdk.client.schedule_ids import is_hidden
 from konik.sdk.client.searches import pages
+from konik.sdk.client.unchanged_inputs import keep_envelopes
 from konik.sdk.errors import FailedPrecondition, InvalidArgument, ValueConversionError, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.forms import form_name
@@ -37,6 +39,7 @@ Step: TypeAlias = "Task[Any] | Event[Any] | Callee | type | str | int"
 
 _POSITION_MAX: Final = 2**31 - 1
 _PAGE: Final = 1_000
+_SEALED_KEY: Final = re.compile(r'"\$(stored\+)?sealed"')
 _TOO_LATE: Final = "`%s` is set, but run %s has passed the code that reads it. Rewind the run to repeat that code."
 
 log = logger(__name__)
@@ -46,6 +49,7 @@ async def repair(client: "ApiClient", run: WfRunId, action: RepairAction) -> Rep
     """Repeats the request until the cluster has retraced the whole history."""
     await require_version(client, "repairing a run", needed=REPAIRS)
     request = RepairWfRunRequest(wf_run_id=run, action=action)
+    await keep_envelopes(client, run, request.action.assign)
     while not (result := await client.call("RepairWfRun", request, RepairResult)).is_done:
         pass
     for name in result.unread:
@@ -99,7 +103,11 @@ def _problems(spec: WfSpec, values: Mapping[str, object], types: Mapping[str, An
     variables = spec.thread_specs[spec.entrypoint_thread_name].variable_defs
     masked = {each.var_def.name for each in variables if each.var_def.type_def.masked}
     expected = variable_types(spec.module)
+    names = sorted(each.var_def.name for each in variables)
     for name, value in values.items():
+        # It may be a misspelt sealed one, and a command that the cluster refuses stays in its log.
+        if name not in names and _SEALED_KEY.search(spec.module):
+            yield f"the workflow has no variable {abridged(name)}; it has {', '.join(names) or 'none'}"
         declared = types.get(name, object)
         if holds_envelope(declared):  # A client has only its own type for the content of an envelope.
             continue
