@@ -63,6 +63,27 @@ def snapshot_of(value: Any, seen: set[int] | None = None, depth: int = 0) -> Sna
     return Snapshot(f"{kind.__qualname__} {id(value)}")
 
 
+def outline_of(value: Any, seen: set[int] | None = None, depth: int = 0) -> str:
+    """Describes what `snapshot_of` looks into. Unlike a snapshot, it is the same in every process."""
+    seen, kind = set[int]() if seen is None else seen, value.__class__.__qualname__
+    if value is None or isinstance(value, str | bytes | bytearray | int | float):
+        return repr(value)
+    if id(value) in seen or depth > DEPTH_MAX:
+        return kind
+    seen.add(id(value))
+    if (parts := _parts(value, is_root=depth <= 1)) is not None:
+        return f"{kind}({', '.join(f'{name}={outline_of(parts[name], seen, depth + 1)}' for name in sorted(parts))})"
+    if isinstance(value, dict | list | tuple | set | frozenset | deque):
+        items = cast(Any, value)
+        items = [part for pair in list(items.items()) for part in pair] if isinstance(value, dict) else list(items)
+        texts = [outline_of(each, seen, depth + 2) for each in items]
+        return f"[{', '.join(sorted(texts) if isinstance(value, set | frozenset) else texts)}]"
+    seen.discard(id(value))
+    with suppress(Inexact):
+        return repr(encode(value))
+    return kind
+
+
 def _parts(value: Any, *, is_root: bool) -> dict[str, Any] | None:
     if isinstance(value, dict):
         items = cast(Any, value).copy()

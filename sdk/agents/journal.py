@@ -17,7 +17,7 @@ import json
 import re
 import time
 from collections import Counter
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Mapping
 from concurrent.futures import CancelledError
 from contextlib import ExitStack
 from contextvars import ContextVar
@@ -25,6 +25,7 @@ from hashlib import blake2b
 from typing import Annotated, Any, Final, Literal, NoReturn, NotRequired, Self, TypedDict, TypeVar
 
 from konik.sdk.agents.context_changes import Change, Snapshot, Watcher
+from konik.sdk.agents.run_matching import Origin, Run, Runs, current_run
 from konik.sdk.agents.supervision import CONTROL_ERRORS, AgentLoop, current_loop
 from konik.sdk.errors import WorkerError
 from konik.sdk.language import pieces
@@ -83,6 +84,7 @@ class Record(TypedDict):
     """What a tool has changed in the agent's context."""
     effects: NotRequired[dict[str, Any]]
     """What else the call has done to the framework's run, in the adapter's own form."""
+    run: NotRequired[Origin]
 
 
 class NextPermit(RetryAfter):
@@ -132,6 +134,7 @@ class Journal:
         self._number = 0
         """The number in the latest key."""
         self._repeats = Counter[str]()
+        self._runs = Runs()
         self._running: set[Call] = set()
         self._changes: list[Change] = []
         """Those of all stored records, in order."""
@@ -162,6 +165,8 @@ class Journal:
                 record: Record = json.loads(await _checkpoint(key, "", Marking(int(match[2]))))
                 records.append((int(match[1]), record))
                 self._changes += record.get("changes", ())
+                if "run" in record:
+                    self._runs.on_loaded(record["run"])
                 self._number = max(self._number, int(match[1]))
         latest = {record["id"]: record for _, record in sorted(records, key=lambda each: each[0])}
         self.unmatched |= {
@@ -173,6 +178,20 @@ class Journal:
         if text not in self._warnings:
             self._warnings.add(text)
             log.warning("%s", text)
+
+    def start_run(
+        self, message: object, state: object, agent: object, traits: object, options: Mapping[str, object]
+    ) -> str:
+        """Returns the scope of a run's calls. Raises WorkerError if it may have been swapped with another run."""
+        run = Run(_hash(message, state), agent, traits, options)
+        try:
+            self._runs.add(run)
+        except WorkerError as error:  # The other run must not return its result either.
+            self._stop_reason, self._is_over = error, True
+            self._changed.set()
+            raise
+        current_run.set(run)
+        return run.scope
 
     def identify(self, *request: object) -> str:
         """Returns the hash of a request, and how often this attempt has made it before."""
@@ -244,6 +263,8 @@ class Journal:
     async def put(self, name: str, record: Record) -> None:
         """Stores a record. The caller must pass an error to `stop`."""
         self._number += 1
+        if (run := current_run.get(None)) is not None:
+            record["run"] = run.origin
         value = to_json(record)
         marking = self._marking if len(value) > INLINE_CHARACTERS_MAX else self._marking & Marking.SEALED
         key = f"{record['kind']} {self._number} {marking.value} {name[:NAME_CHARACTERS_MAX]}"
@@ -314,6 +335,8 @@ class Journal:
             self._is_over = self._stop_reason is not None
             self._changed.set()
             await loop.cancel()
+            if (run := current_run.get(None)) is not None:
+                run.on_ended()
 
     def _checked_stop_reason(self) -> BaseException:
         assert self._stop_reason is not None

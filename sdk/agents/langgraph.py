@@ -55,12 +55,13 @@ async def run(
     if missing := set(saved.get("tools", ())) - approvals.tools_of(graph):
         raise unknown_tool(min(missing))
     journal = await Journal.open()
+    scope = journal.start_run(message, state, graph, [graph.name, *graph.nodes], options | {"config": config})
     if isinstance(options.get("context"), dict):  # The graph would make an object that cannot be watched from here.
         options["context"] = coerce_context(graph.context_schema, options["context"])
     watcher = Watcher({"context": options.get("context")}, keep_changes)
     watcher.apply(saved.get("changes", []))
     calls = NodeCalls(journal, _serializer(graph), stream, saved.get("calls"), answers)
-    saver = Saver(journal, journal.identify(message, state), calls, watcher, keep_changes, saved.get("checkpoints", []))
+    saver = Saver(journal, scope, calls, watcher, keep_changes, saved.get("checkpoints", []))
     saver.restore_context()
     graph = graph.copy({"checkpointer": saver})
     config = merge_configs({"configurable": {"thread_id": task_context().wf_run_id or "local"}}, config)

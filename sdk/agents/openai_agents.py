@@ -74,7 +74,8 @@ async def run(
         raise WorkerError("every attempt would add its items to the session; pass the previous turn instead")
     state = previous and previous.state
     journal = await Journal.open()
-    copies = _Copies(journal, journal.identify(message, state), stream, options.get("hooks"))
+    scope = journal.start_run(message, state, agent, agent.name, options)
+    copies = _Copies(journal, scope, stream, options.get("hooks"))
     agent, options["run_config"] = copies.agent(agent), copies.config(options.get("run_config"))
     saved = state_of(previous, "the OpenAI Agents SDK", "items", "paused")
     context: Any = options.get("context")

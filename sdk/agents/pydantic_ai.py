@@ -74,10 +74,15 @@ async def run(
             approvals={call.tool_call_id: _decision(approval) for call, approval in decisions}
         )
     journal = await Journal.open()
+    # Many agents have no name. Without these private attributes, more retries would fail as uncertain.
+    prompts = [getattr(agent, name, None) for name in ("_instructions", "_system_prompts")]
+    scope = journal.start_run(
+        message, state, agent, [agent.name, getattr(agent.model, "model_name", agent.model), prompts], options
+    )
     watcher = Watcher({"deps": options.get("deps")}, keep_changes)
     watcher.apply(saved.get("changes", []))
     decided = {each.tool_name for each in requests.approvals}
-    durability = _Durability(journal, journal.identify(message, state), stream, decided)
+    durability = _Durability(journal, scope, stream, decided)
     options["capabilities"] = [*(options.get("capabilities") or ()), durability]
     result = await journal.supervise(agent.run(message, message_history=conversation.messages, **options), watcher)
     waiting = result.output if isinstance(result.output, DeferredToolRequests) else None
