@@ -69,12 +69,14 @@ class ValueFlows:
         nodes = [(thread, name) for thread, each in threads for name in each.nodes]
         # In the order of the source, few rounds are needed.
         nodes.sort(key=lambda at: (at[1].find("-"), at[1].partition("-")[0], self._node_at(at).HasField("nop"), at))
-        size = -1
-        while size != (
-            size := sum(len(v) for each in (self._contents, *self._arriving.values()) for v in each.values())
-        ):
+        size, visited_with = -1, dict[tuple[str, str], tuple[int, int]]()
+        while size != (size := _size(self._contents, *self._arriving.values())):
             for at in nodes:
-                self._visit(at)
+                # The sets only grow, so the same sizes give the same result. A group also reads its branches' ends.
+                sizes = _size(self._contents), _size(self._arriving[at])
+                if visited_with.get(at) != sizes or branches_of(self._node_at(at)):
+                    visited_with[at] = sizes
+                    self._visit(at)
         self.drawing_places = {each.name for each in (*self.variables, *self.steps) if each.kind == "draw"}
 
     def sources(self, name: str, at: tuple[str, str] = ("", "")) -> list[Source]:
@@ -239,14 +241,21 @@ class ValueFlows:
                 (self.masked if is_masked else self.shown)[source].add(field)
 
     def _merge(self, held: dict[str, _Parts], into: dict[str, _Parts]) -> None:
+        self._spend(len(held) // 10)
         for name, parts in held.items():
-            into[name] = into.get(name, _NOTHING) | parts
-            self._spend(1 + len(into[name]) // 10)
+            # A block changes few of the temporaries, so most of them are there already.
+            if (known := into.get(name)) is None or not (parts is known or parts <= known):
+                into[name] = parts if known is None else known | parts
+                self._spend(1 + len(into[name]) // 10)
 
     def _spend(self, visits: int) -> None:
         self._visits += visits
         if self._visits > _VISITS_MAX:
             raise failed_precondition("the workflow is too complex to follow its masked and random values")
+
+
+def _size(*tables: dict[str, _Parts]) -> int:
+    return sum(len(parts) for each in tables for parts in each.values())
 
 
 def _alias(target: Any, value: Any, held: dict[str, _Parts]) -> None:
