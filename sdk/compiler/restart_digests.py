@@ -169,6 +169,12 @@ class _Slicer:
                     [statement], self._to.module.functions
                 ):
                     pass
+                case ["do", ["method", Variable(name=name) as stack, "append", [["tuple", key, *given]], _]] if (
+                    name.startswith("%undo-")
+                ):
+                    # Only computing a compensation's arguments can affect the run, so a new default does not.
+                    entry = ["tuple", key, *(each for each in given if not ir.is_literal(each))]
+                    self._add(["do", ir.method(stack, "append", entry)], parents)
                 case ir.Try(handlers=[only]) if only.only_if or only.classes == [DEADLINE_REACHED]:
                     self._add_block(statement.body, parents)  # The compiler's own clause raises again.
                 case _:

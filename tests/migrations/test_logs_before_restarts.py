@@ -43,3 +43,10 @@ def test_a_computed_log_line_needs_a_consent_only_inside_try(inside, outside, re
     comparison = replayed(Case((old, new), ((60, MOVE),)), [KEY], scripts.close)
     assert [violation for _, violation in comparison.failures] == []
     assert comparison.counts[result] == 1
+
+
+def test_a_new_optional_parameter_of_a_compensation_needs_no_consent():
+    source = FLOW.format(inside="undo(refund, len(key))", outside="")
+    old, new = (f"{HEADER}@task\ndef refund(amount: int{it}) -> None: pass\n{source}" for it in ("", ", fee: int = 0"))
+    comparison = replayed(Case((Version(old), Version(new)), ((60, MOVE),)), [KEY], scripts.close)
+    assert (comparison.failures, comparison.counts["moved"]) == ([], 1)
