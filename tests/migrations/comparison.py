@@ -242,6 +242,8 @@ class Comparison:
         has_waited |= is_late or any(is_overtaken(each, before.records) for each in fixed)
         has_other_past = is_late or (after.past, after.grants) != (twin.past, twin.grants)
         has_other_past |= bool(retries_of_code(before) - retries_of_code(twin))
+        # With a shorter backoff, the twin can have ended before a command that has still reached the run.
+        has_other_past |= any(status != "OK" and (it, "OK") in before.answers for it, status in twin.answers)
         reason = has_other_past and why_no_twin(before, twin, has_waited)
         # The rescue of a child workflow reopens the wait for it, which erases its hold.
         may_have_held = before.past != twin.past and len(runs) > 1 and cluster.has_done("rescue")

@@ -41,9 +41,12 @@ def has_queued_again(tenant, before, after, twin):
 
 
 def has_missed_turns(before, after, twin):
-    """Whether the twin has had a turn at a limit for which the run could ask only at the move."""
+    """Whether the twin has had a turn at a limit for which the run could ask only at the move.
+
+    Or the run has had one, because several of its steps have asked at that one time.
+    """
     return any(
-        any(each.joint.lost_turns for each in theirs) or _awaited(theirs) > _awaited(ours)
+        any(each.joint.lost_turns for each in (*ours, *theirs)) or _awaited(theirs) > _awaited(ours)
         for ours, theirs in _joined_by_move(before, after, twin)
     )
 

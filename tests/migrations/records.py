@@ -338,9 +338,15 @@ class Records:
         if table in ("PART_TASK_RUN", "PART_USER_TASK_RUN"):
             placed = sorted((place(step_of(each)), key, each) for key, each in rows)
             return [row for at, *row in placed if at not in self.abandoned]
+        if table == "ASSIGNED":  # Its keys are the worker's tickets, and an earlier attempt may have had another queue.
+            return sorted(rows, key=lambda row: (self._place_of_call(row[1].task_run_id), row[1].attempt_number))
         if table == "PART_EXTERNAL_EVENT":
             return sorted(rows, key=lambda row: (row[1].id.wf_run_id.id, row[1].content.str, row[1].thread_run_number))
         return [(key, each) for key, each in rows if not self._is_leftover(table, key, each)]
+
+    def _place_of_call(self, id):
+        call = self.calls.get((id.wf_run_id.id, id.task_guid))
+        return () if call is None else place(step_of(call))
 
     def _is_leftover(self, table, key, record):
         """Whether a row has no effect on the run any more, so that only one of the two may have it."""
@@ -388,9 +394,17 @@ class Records:
 
     @cached_property
     def _past_errors(self):
-        """The messages of the errors of code that were replaced in a hold, or have reached a clause or `finally`."""
+        """The messages of the errors of code that were replaced in a hold, or have reached a clause or `finally`.
+
+        So are those of the branches that have lost a race, which nothing reads.
+        """
         raised = (each.failures for each in self["PART_NODE_RUN"] if each.failures)
-        past = (first for first, *later in raised if later or first.was_properly_handled)
+        past = [first for first, *later in raised if later or first.was_properly_handled]
+        for stored in self["PART_INACTIVE_THREAD_RUN"]:
+            thread = stored.thread_run
+            group = self.steps.get((stored.id.wf_run_id.id, thread.parent_thread_id, thread.group_position))
+            if group and group.start_multiple_threads.group.deciding_thread not in (0, thread.number):
+                past += [thread.failure] * group.HasField("end_time")
         return {each.message for each in past if each.failure_name == "VAR_ERROR" or each.HasField("raising_thread")}
 
     def _is_in_abandoned_group(self, run, number):

@@ -25,7 +25,18 @@ def test_many_runs_move_rightly(capsys):
     assert [each for each in sized(["any"], STATES) if f"state: {each}" not in moved] == []
 
 
+RARE = {
+    "packed value with a cell": 367746,
+    "strict rate before an upgrade": 367774,
+    "many temporaries in many blocks": 368209,
+    "error of a branch that has lost": 368146,
+    "retry in another queue": 368355,
+    "twin that ends before a set": 368377,
+    "two calls that get one limit": 368496,
+}
+
+
 @pytest.mark.thorough
-@pytest.mark.parametrize("seed", [367746, 367774], ids=["packed value with a cell", "strict rate before an upgrade"])
-def test_the_oracle_judges_a_rare_case_rightly(seed):
-    campaigns.check_seed(seed).require_no_failure()
+@pytest.mark.parametrize("name", RARE)
+def test_a_rare_case_moves_rightly(name):
+    campaigns.check_seed(RARE[name]).require_no_failure()
