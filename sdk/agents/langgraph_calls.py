@@ -285,7 +285,9 @@ class NodeCalls:
                     write(stream, result.text)
 
     def _stream_of(self, model: BaseChatModel, config: RunnableConfig) -> Stream[str] | None:
-        return None if TAG_NOSTREAM in (*config.get("tags", ()), *(model.tags or ())) else self._stream
+        # LangChain's PIIMiddleware tags the callbacks, to hide a reply that it has yet to redact.
+        inherited = getattr(config.get("callbacks"), "inheritable_tags", ())
+        return None if TAG_NOSTREAM in (*config.get("tags", ()), *(model.tags or ()), *inherited) else self._stream
 
 
 class _Observed(BaseCallbackHandler):

@@ -63,6 +63,20 @@ def test_a_finished_node_does_not_run_again_and_each_call_within_a_node_takes_a_
     assert "".join(run.stream(tokens)) == "You said: You said: a You said: b" + "You said: b"
 
 
+@pytest.mark.parametrize(("is_redacted", "streamed"), [(True, ""), (False, "You said: a@example.com")])
+def test_a_reply_that_the_pii_middleware_hides_is_not_streamed(server, is_redacted, streamed):
+    from langchain.agents import create_agent
+    from langchain.agents.middleware import PIIMiddleware
+
+    from konik.sdk.agents.langgraph import run
+
+    redaction = PIIMiddleware("email", apply_to_input=False, apply_to_output=is_redacted)
+    cluster = cluster_with(partial(run, create_agent(langchain_model(), middleware=[redaction])))
+    chat = cluster.start(limited, "a@example.com")
+    assert chat.result == (streamed or "You said: [REDACTED_EMAIL]")
+    assert "".join(chat.stream(tokens)) == streamed
+
+
 def test_more_plain_tools_than_threads_do_not_block_each_other(server):
     from langchain_core.tools import tool
     from langgraph.prebuilt import ToolNode
