@@ -7,6 +7,7 @@ import copy
 import functools
 import sys
 import weakref
+from collections import Counter
 from collections.abc import AsyncIterator
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -41,6 +42,7 @@ private_names.require(
     "agents:ModelResponse._from_provider_output",
     "agents:ModelResponse._ordered_output",
     "agents.items:_StreamResponseControl.checkpoint_reason",
+    "agents.run_internal.model_retry:apply_retry_attempt_usage",
     "agents.tool:_DEFAULT_FAILURE_HANDLED_ATTR",
     "agents.tool:_FailureHandlingFunctionToolInvoker._invoke_tool_impl",
     "agents.tool:_invoke_function_tool_with_metadata",
@@ -50,6 +52,7 @@ private_names.require(
     "agents.util._approvals:evaluate_function_tool_approval",
 )
 _tool, _usage, _approvals = (cast(Any, sys.modules[f"agents.{each}"]) for each in ("tool", "usage", "util._approvals"))
+_retries = cast(Any, sys.modules["agents.run_internal.model_retry"])
 
 _RESPONSE_FIELDS = ("response_id", "request_id", "raw_usage", "end_turn", "checkpoint_reason")
 _OTHER_LOCAL_TOOLS = (agents.ApplyPatchTool, agents.ComputerTool, agents.CustomTool, agents.LocalShellTool)
@@ -193,6 +196,8 @@ class _Copies:
     """Each agent and its copy, by the agent's `id`. Handoffs can form a cycle."""
     _exact: set[str] = field(default_factory=set[str])
     """The ids of the tool calls that a replay repeats exactly, although the text of a set, say, can differ."""
+    _failures: Counter[str] = field(default_factory=Counter[str])
+    """The failed requests of each model call. The runner adds those that it has retried to the usage."""
 
     def config(self, given: RunConfig | dict[str, Any] | None) -> RunConfig:
         config = given if isinstance(given, RunConfig) else RunConfig(**(given or {}))
@@ -240,14 +245,20 @@ class _Copies:
             async with await self.journal.begin("model", name, self.scope, results) as call:
                 if call.record is not None:
                     response = _load(call.record["data"])
-                elif self.stream is None:
-                    response = await model.get_response(*args, **kwargs)
+                    _retries.apply_retry_attempt_usage(response.usage, call.effects.get("failures", 0))
                 else:
-                    response = await self._collect(model.stream_response(*args, **kwargs), call)
+                    try:
+                        if self.stream is None:
+                            response = await model.get_response(*args, **kwargs)
+                        else:
+                            response = await self._collect(model.stream_response(*args, **kwargs), call)
+                    except BaseException:  # The runner's timeout cancels a request.
+                        self._failures[call.id] += 1
+                        raise
                 text = "".join(ItemHelpers.extract_text(each) or "" for each in response.output)
                 if call.record is None:
                     tools = [each.name for each in response.output if isinstance(each, ResponseFunctionToolCall)]
-                    await call.store(_dump(response), describe_answer(text, tools))
+                    await call.store(_dump(response), describe_answer(text, tools), failures=self._failures[call.id])
                 call.on_answer(self.stream, text)
                 return response
 

@@ -263,6 +263,25 @@ def model_of_the_run_config(world):
     return Case(agent(world, []), options={"run_config": agents.RunConfig(model=model(world, "other", [["pay"]]))})
 
 
+def retried_request(world):
+    retry = agents.ModelRetrySettings(max_retries=1, backoff={"initial_delay": 0}, policy=lambda context: True)
+    support = agent(world, [["pay"]], model_settings=agents.ModelSettings(retry=retry))
+    respond = support.model.get_response
+
+    async def get_response(**request):
+        if "outage" not in world.effects:
+            raise ConnectionError(world.do("outage"))
+        return await respond(**request)
+
+    support.model.get_response = get_response
+    return Case(support)
+
+
+def approval_beside_a_handoff(world):
+    billing = agent(world, [[("refund", {"amount": "2"})]], name="billing")
+    return Case(agent(world, [["refund", "transfer_to_billing"]], handoffs=[billing]), options={"context": Session()})
+
+
 def handoff_with_nested_history(world):
     billing = agent(world, [["refund"]], name="billing")
     config = agents.RunConfig(nest_handoff_history=True)
@@ -302,6 +321,8 @@ CASES = {
         mcp_on_stdio,
         tool_timeout,
         model_of_the_run_config,
+        retried_request,
+        approval_beside_a_handoff,
         handoff_with_nested_history,
         handler_of_max_turns,
         rejecting_tool_guardrail,
