@@ -65,7 +65,7 @@ def snapshot_of(value: Any, seen: set[int] | None = None, depth: int = 0) -> Sna
 
 def outline_of(value: Any, seen: set[int] | None = None, depth: int = 0) -> str:
     """Describes what `snapshot_of` looks into. Unlike a snapshot, it is the same in every process."""
-    seen, kind = set[int]() if seen is None else seen, value.__class__.__qualname__
+    seen, kind = set[int]() if seen is None else seen, type(value).__qualname__
     if value is None or isinstance(value, str | bytes | bytearray | int | float):
         return repr(value)
     if id(value) in seen or depth > DEPTH_MAX:

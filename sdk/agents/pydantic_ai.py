@@ -1,18 +1,19 @@
 """Runs an agent of pydantic-ai in a task. It needs the extra `pydantic-ai`."""
 
+import asyncio
 import json
 from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, cast
+from typing import Any, Final, NoReturn, cast
 
 from pydantic import TypeAdapter
 from pydantic_ai import DeferredToolRequests, ModelRetry, RunContext, ToolDenied
 from pydantic_ai.agent import AbstractAgent
 from pydantic_ai.capabilities import AbstractCapability, CapabilityOrdering, Hooks
 from pydantic_ai.conversation import Conversation
-from pydantic_ai.exceptions import ToolFailed
+from pydantic_ai.exceptions import ApprovalRequired, ToolFailed, ToolFailedError, ToolRetryError
 from pydantic_ai.messages import (
     MULTI_MODAL_CONTENT_TYPES,
     ModelMessage,
@@ -36,7 +37,7 @@ from pydantic_core import to_jsonable_python
 
 from konik.sdk.agents.context_changes import Watcher
 from konik.sdk.agents.exact_values import Inexact, decode, encode, inexact_result
-from konik.sdk.agents.journal import Journal, describe_answer, is_in_call, on_model_in_tool, to_json
+from konik.sdk.agents.journal import Call, Journal, describe_answer, is_in_call, on_model_in_tool, to_json
 from konik.sdk.agents.pydantic_ai_effects import Effects, repeat
 from konik.sdk.agents.supervision import shielded
 from konik.sdk.agents.turns import ToolApproval, ToolCall, Turn, TurnUsage, approvals_of, state_of, unknown_tool
@@ -44,6 +45,9 @@ from konik.sdk.errors import WorkerError
 from konik.sdk.language.streams import Stream
 
 __all__ = ["run"]
+
+CANCELLATION_MARGIN_S: Final = 5
+"""How much later than in the earlier attempt a hook may cancel a replayed call."""
 
 _CONVERSATION = TypeAdapter(Conversation)
 
@@ -126,6 +130,8 @@ class _Durability(AbstractCapability[Any]):
     """The ids of the tool calls that a replay repeats exactly. A hook may add to their results, such as the time."""
     failures: dict[str, Callable[[], Awaitable[None]]] = field(default_factory=dict[str, Any])
     """Stores the exception of a tool, by the id of its call. Only a further model call shows that a hook handled it."""
+    failed_step: int | None = None
+    """The latest step in which a tool call has raised an error that may end the run."""
 
     def get_ordering(self) -> CapabilityOrdering:
         return CapabilityOrdering(position="outermost")  # Other capabilities may add tools, or replace the request.
@@ -135,6 +141,22 @@ class _Durability(AbstractCapability[Any]):
 
     def get_wrapper_toolset(self, toolset: AbstractToolset[Any]) -> AbstractToolset[Any]:
         return _Toolset(toolset, self)
+
+    async def wrap_tool_execute(
+        self, ctx: RunContext[Any], *, args: Any, handler: Callable[[Any], Awaitable[Any]], **_: Any
+    ) -> Any:
+        """Lets a call finish if another has failed. The agent's hooks are inside, so their timeouts still cancel it."""
+
+        async def execute() -> Any:
+            try:
+                return await handler(args)
+            except (ApprovalRequired, ToolFailedError, ToolRetryError):  # The run continues after these.
+                raise
+            except Exception:
+                self.failed_step = ctx.run_step
+                raise
+
+        return await shielded(execute(), when=lambda: self.failed_step == ctx.run_step)
 
 
 class _Model(WrapperModel):
@@ -209,9 +231,6 @@ class _Toolset(WrapperToolset[Any]):
     async def call_tool(
         self, name: str, tool_args: dict[str, Any], ctx: RunContext[Any], tool: ToolsetTool[Any]
     ) -> Any:
-        return await shielded(self._call(name, tool_args, ctx, tool))
-
-    async def _call(self, name: str, tool_args: dict[str, Any], ctx: RunContext[Any], tool: ToolsetTool[Any]) -> Any:
         journal, scope = self.durability.journal, self.durability.scope
         response = next(each for each in reversed(ctx.messages) if isinstance(each, ModelResponse))
         # The validated arguments can differ between attempts, for instance by a default factory.
@@ -224,32 +243,57 @@ class _Toolset(WrapperToolset[Any]):
                 if "exact" in data:
                     self.durability.exact.add(ctx.tool_call_id)
                 await repeat(call.effects, name, ctx)
+                if "cancelled" in data:
+                    await _wait_for_cancellation(name, call.record.get("ms", 0))
                 return _outcome(data)
             arguments = to_json(to_jsonable_python(tool_args, serialize_unknown=True, bytes_mode="base64"))
             effects = Effects(ctx)
             self.durability.failures.pop(call.id, None)  # A hook is retrying it.
             try:
-                with effects.observed() as observed:
-                    result = await self.wrapped.call_tool(name, tool_args, observed, tool)
-            except (ModelRetry, ToolFailed) as error:  # The model gets these, like a result.
-                kind = "retry" if isinstance(error, ModelRetry) else "failed"
-                await call.store({kind: error.message}, error.message, arguments, **effects.stored)
+                return await self._execute(call, tool_args, ctx, tool, arguments, effects)
+            except asyncio.CancelledError:
+                cancelled = ({"cancelled": True}, "The call was cancelled.", arguments)
+                self.durability.failures[call.id] = partial(call.store, *cancelled, **effects.stored)
                 raise
-            except Exception as error:
-                with suppress(Inexact):
-                    if not type(error).__module__.startswith(
-                        "pydantic_ai."
-                    ):  # Those, such as an approval, are signals.
-                        stored = ({"raised": encode(error, Exception)}, repr(error), arguments)
-                        self.durability.failures[call.id] = partial(call.store, *stored, **effects.stored)
-                raise
-            if effects.stored.get("usage", {}).get("requests"):
-                on_model_in_tool()
-            data, shown = _stored(name, result)
-            await call.store(data, shown, arguments, **effects.stored)
-            if "exact" in data:
-                self.durability.exact.add(ctx.tool_call_id)
-            return result
+
+    async def _execute(
+        self,
+        call: Call,
+        tool_args: dict[str, Any],
+        ctx: RunContext[Any],
+        tool: ToolsetTool[Any],
+        arguments: str,
+        effects: Effects,
+    ) -> Any:
+        try:
+            with effects.observed() as observed:
+                result = await self.wrapped.call_tool(call.name, tool_args, observed, tool)
+        except (ModelRetry, ToolFailed) as error:  # The model gets these, like a result.
+            kind = "retry" if isinstance(error, ModelRetry) else "failed"
+            await shielded(call.store({kind: error.message}, error.message, arguments, **effects.stored))
+            raise
+        except Exception as error:
+            with suppress(Inexact):
+                if not type(error).__module__.startswith("pydantic_ai."):  # Those, such as an approval, are signals.
+                    stored = ({"raised": encode(error, Exception)}, repr(error), arguments)
+                    self.durability.failures[call.id] = partial(call.store, *stored, **effects.stored)
+            raise
+        if effects.stored.get("usage", {}).get("requests"):
+            on_model_in_tool()
+        data, shown = _stored(call.name, result)
+        await shielded(call.store(data, shown, arguments, **effects.stored))
+        if "exact" in data:
+            self.durability.exact.add(ctx.tool_call_id)
+        return result
+
+
+async def _wait_for_cancellation(name: str, earlier_ms: int) -> NoReturn:
+    """Replays a call that a hook has cancelled. The hook has to do so again, since its outcome is not stored."""
+    await asyncio.sleep(earlier_ms / 1000 + CANCELLATION_MARGIN_S)
+    raise WorkerError(
+        f"a hook has cancelled the tool {name} in an earlier attempt, but not in this one, so the call has no result; "
+        "restore the hook's timeout, or rewind the run to this step"
+    )
 
 
 def _stored(name: str, result: object) -> tuple[dict[str, Any], str]:
@@ -267,6 +311,8 @@ def _stored(name: str, result: object) -> tuple[dict[str, Any], str]:
 
 def _gets_results(capability: AbstractCapability[Any]) -> bool:
     """Whether it has a hook that gets a tool's object. Those of pydantic-ai itself work on the serialised form."""
+    if isinstance(capability, _Durability):
+        return False
     kind = type(capability)
     hooks = (kind.after_tool_execute, kind.wrap_tool_execute)
     return isinstance(capability, Hooks) or any(not each.__module__.startswith("pydantic_ai.") for each in hooks)

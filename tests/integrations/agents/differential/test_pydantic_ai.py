@@ -2,10 +2,11 @@
 
 import asyncio
 from contextlib import asynccontextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import ClassVar
 
+import anyio
 import pytest
 from pydantic_ai import (
     Agent,
@@ -43,6 +44,7 @@ from tests.integrations.agents.differential.harness import (
     Framework,
     Order,
     Session,
+    World,
     approval_of,
     compare,
 )
@@ -334,6 +336,45 @@ def tool_timeout(world):
     return Case(agent(world, [["slow"], ["pay"]], Tool(slow, timeout=0.01)))
 
 
+async def _in_the_same_task(call):
+    async with asyncio.timeout(0.05):
+        return await call
+
+
+async def _in_a_cancel_scope(call):
+    with anyio.fail_after(0.05):
+        return await call
+
+
+TIMEOUTS = {"timeout": _in_the_same_task, "anyio": _in_a_cancel_scope, "wait_for": lambda x: asyncio.wait_for(x, 0.05)}
+
+
+def _slow(world):
+    async def slow() -> str:
+        world.do("slow")
+        await asyncio.sleep(2)
+        return world.do("too late")
+
+    return slow
+
+
+def timeout_in_a_hook(limited, world):
+    async def hurry(ctx, *, call, tool_def, args, handler):
+        try:
+            return await (limited(handler(args)) if call.tool_name == "slow" else handler(args))
+        except TimeoutError:
+            return "timed out"
+
+    return Case(agent(world, [["slow"], ["pay"]], _slow(world), capabilities=[Hooks(tool_execute=hurry)]))
+
+
+def timeout_that_a_retry_lacks(world):
+    async def once(call):
+        return await (call if "pay 1" in world.effects else _in_the_same_task(call))
+
+    return replace(timeout_in_a_hook(once, world), refusal="has cancelled the tool slow")
+
+
 def output_function(world):
     def close(ctx: RunContext[None], ticket: int) -> str:
         if not ticket:
@@ -384,6 +425,7 @@ CASES = {
         approval_by_a_handler,
         two_approvals_in_sequence,
         tool_timeout,
+        timeout_that_a_retry_lacks,
         output_function,
         tool_search,
         prepared_tool,
@@ -396,6 +438,7 @@ CASES |= {
     name: partial(_limited, {name: n})
     for name, n in (("request_limit", 2), ("tool_calls_limit", 2), ("total_tokens_limit", 12))
 }
+CASES |= {f"timeout_in_a_hook-{name}": partial(timeout_in_a_hook, each) for name, each in TIMEOUTS.items()}
 
 IN_THE_GATE = ("lost_deps", "result_in_a_hook-alias")
 
@@ -405,3 +448,14 @@ IN_THE_GATE = ("lost_deps", "result_in_a_hook-alias")
 )
 def test_the_agent_behaves_as_without_konik(name):
     compare(Framework(run, alone, shown), CASES[name])
+
+
+@pytest.mark.thorough
+def test_a_timeout_around_a_node_cancels_the_tool():
+    async def hurry(ctx, *, node, handler):
+        return await asyncio.wait_for(handler(node), 1)
+
+    world = World()
+    with pytest.raises(TimeoutError):
+        asyncio.run(run(agent(world, [["slow"]], _slow(world), capabilities=[Hooks(node_run=hurry)]), "hello"))
+    assert world.effects == ["slow"]
