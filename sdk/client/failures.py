@@ -3,7 +3,7 @@
 import builtins
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from typing import Any, cast, get_type_hints
+from typing import TYPE_CHECKING, Any, cast, get_type_hints
 
 from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.node_run_pb2 import Failure as RecordedFailure
@@ -27,9 +27,11 @@ from konik.sdk.language.class_paths import class_path
 from konik.sdk.language.primitives import Failure
 from konik.sdk.language.sealed_errors import opened
 from konik.sdk.language.stand_ins import StandIn
-from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.conversion import from_value
 from konik.sdk.values.settings import keyring
+
+if TYPE_CHECKING:
+    from konik.sdk.transport.interfaces import ApiClient
 
 Namespace = Mapping[str, object]
 """The globals of the workflow's module."""
@@ -50,7 +52,7 @@ def message_of(failure: RecordedFailure | LHTaskError) -> str:
     return opened(failure.message, failure.attributes)
 
 
-async def read_sealed_compensations(client: ApiClient, run: WfRun) -> None:
+async def read_sealed_compensations(client: "ApiClient", run: WfRun) -> None:
     """Adds the envelopes of their texts to the run's failed compensations. Only their steps have those."""
     for each in run.compensations:
         with suppress(NotFound, PermissionDenied, SettingError):
