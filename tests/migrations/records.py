@@ -400,11 +400,15 @@ class Records:
         """
         raised = (each.failures for each in self["PART_NODE_RUN"] if each.failures)
         past = [first for first, *later in raised if later or first.was_properly_handled]
-        for stored in self["PART_INACTIVE_THREAD_RUN"]:
-            thread = stored.thread_run
-            group = self.steps.get((stored.id.wf_run_id.id, thread.parent_thread_id, thread.group_position))
-            if group and group.start_multiple_threads.group.deciding_thread not in (0, thread.number):
-                past += [thread.failure] * group.HasField("end_time")
+        losers = set()
+        for stored in self["PART_INACTIVE_THREAD_RUN"]:  # A parent comes before its branches.
+            run, thread = stored.id.wf_run_id.id, stored.thread_run
+            group = self.steps.get((run, thread.parent_thread_id, thread.group_position))
+            is_over = group is not None and group.HasField("end_time")
+            has_lost = is_over and group.start_multiple_threads.group.deciding_thread not in (0, thread.number)
+            if has_lost or (run, thread.parent_thread_id) in losers:
+                losers.add((run, thread.number))
+                past.append(thread.failure)
         return {each.message for each in past if each.failure_name == "VAR_ERROR" or each.HasField("raising_thread")}
 
     def _is_in_abandoned_group(self, run, number):
