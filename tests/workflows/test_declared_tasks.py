@@ -93,26 +93,36 @@ def test_a_result_of_another_type_fails_the_run_if_the_task_has_no_result_type()
     ("theirs", "mine", "reason"),
     [
         ((str, str), (int, str), "is INT here, STR in the cluster"),
-        ((int, str), (float, str), "is DOUBLE here, INT in the cluster"),
-        ((str, float), (str, int), "the result is INT here, DOUBLE in the cluster"),
         ((list, str), (dict, str), "is JSON_OBJ here, JSON_ARR in the cluster"),
-        ((str, Masked), (str, str), "masked only in the cluster"),
-        ((str, Any), (str, Masked), "masked only here"),
     ],
 )
-def test_any_other_difference_from_a_foreign_task_is_refused_even_by_force(theirs, mine, reason):
+def test_an_incompatible_difference_from_a_foreign_task_is_refused(theirs, mine, reason):
     cluster = with_foreign_task(implemented(*theirs))
     client, greet = cluster.sync_client(), declared(*mine)
 
     with pytest.raises(DeployError, match=f"no worker would serve its calls: .*{reason}"):
         client.deploy(greet)
-    for register in (client.register, lambda each: client.deploy(each, force=True)):
-        with pytest.raises(AlreadyExists, match=reason):
-            register(greet)
+    with pytest.raises(AlreadyExists, match=reason):
+        client.register(greet)
     assert revisions(cluster) == 1
 
 
-def test_a_declaration_with_a_further_parameter_may_precede_its_python_worker():
+@pytest.mark.parametrize(
+    ("theirs", "mine", "reason"),
+    [
+        ((int, str), (float, str), "is DOUBLE here, INT in the cluster"),
+        ((str, float), (str, int), "the result is INT here, DOUBLE in the cluster"),
+        ((str, Masked), (str, str), "masked only in the cluster"),
+        ((str, Any), (str, Masked), "masked only here"),
+    ],
+)
+def test_a_difference_that_only_a_python_worker_can_serve_is_reported(theirs, mine, reason, caplog):
+    with_foreign_task(implemented(*theirs)).sync_client().register(declared(*mine))
+
+    assert "no worker would serve its calls" in caplog.text and reason in caplog.text
+
+
+def test_a_declaration_with_a_further_parameter_may_precede_its_python_worker(caplog):
     @task
     def salute(whom: str, title: str = "") -> str: ...
 
@@ -124,8 +134,8 @@ def test_a_declaration_with_a_further_parameter_may_precede_its_python_worker():
     def greet() -> str:
         return salute("Ada")
 
-    with pytest.raises(DeployError, match="'title' is missing in the cluster"):
-        with_foreign_task(implemented(str, str)).sync_client().deploy(greet)
+    with_foreign_task(implemented(str, str)).sync_client().deploy(greet)
+    assert "Unless a Python worker follows" in caplog.text and "'title' is missing in the cluster" in caplog.text
 
     cluster = with_python_task(implemented(str, str))
     cluster.sync_client().deploy(greet)

@@ -112,8 +112,7 @@ async def register_call(client: MetadataClient, task: Task[Any], *, force: bool,
     """Registers a task that a workflow calls. Returns the revision to call, or 0 for the first that fits.
 
     A stub declares a task that another program serves, perhaps with other classes or in another language. It calls a
-    revision that fits. If none does, it adds one for a Python worker that is to follow. For any other worker, which
-    serves only the first revision, it raises AlreadyExists.
+    revision that fits. If none does, it is registered like any task, for a Python worker that is to follow.
     """
     if not is_stub(task):
         return await register_task(client, task, force=force, replaced=replaced)
@@ -123,9 +122,13 @@ async def register_call(client: MetadataClient, task: Task[Any], *, force: bool,
         return 0
     if (revision := _served_revision(task, stored)) is not None:
         return revision
-    if _has_python_worker(stored):
-        return await register_task(client, task, force=force, replaced=replaced)
-    raise AlreadyExists("PutTaskDef", grpc.StatusCode.ALREADY_EXISTS, _unserved(task, stored).refusal)
+    if not _has_python_worker(stored):
+        # It cannot always be refused: an earlier declaration registers a task exactly as another language does.
+        refusal = _unserved(task, stored).refusal
+        if not force and not (await _change(client, task, Signature.of(task), stored)).fits:
+            raise AlreadyExists("PutTaskDef", grpc.StatusCode.ALREADY_EXISTS, refusal)
+        log.warning("Unless a Python worker follows, %s", refusal)
+    return await register_task(client, task, force=force, replaced=replaced)
 
 
 async def task_change(client: ApiClient, task: Task[Any], replaced: Iterable[WfSpec] = ()) -> TaskChange | None:
@@ -136,7 +139,7 @@ async def task_change(client: ApiClient, task: Task[Any], replaced: Iterable[WfS
     if stored is not None and is_stub(task) and not _revision_of(stored, signature):
         if _served_revision(task, stored) is not None:
             return None
-        if not _has_python_worker(stored):
+        if not _has_python_worker(stored) and not (await _change(client, task, signature, stored)).fits:
             return _unserved(task, stored)
     if stored is not None and 0 < called < _revision_of(stored, signature):
         earlier = TaskDef(revisions=stored.revisions[:called])
