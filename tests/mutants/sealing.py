@@ -97,7 +97,7 @@ MUTANTS = (
     Mutant(
         "sealing: a task is sealed from its first use of a key",
         "konik.sdk.values.sealing",
-        "return bool(_uses.get())",
+        "return scope is not None and (scope.has_use or scope.stray_use is not _stray_use)",
         "return False",
         ERRORS + "a_sealed_value_that_the_signature_lacks_is_not_exported[checkpoint]",
     ),
