@@ -1,4 +1,4 @@
-"""Finds what an agent changes in its `deps` or `context`, which a later attempt or turn gets anew.
+"""Finds what an agent changes in its `deps` or `context`, which each attempt and turn gets from the task.
 
 Only the changed parts are stored, and only with `keep_changes=True`. Otherwise a change is stored as its path and a
 hash, whose key never leaves the process. The hash shows whether a later attempt has got the same, changed object.

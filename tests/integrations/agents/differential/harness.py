@@ -1,6 +1,6 @@
 """Runs one agent without Konik and with it, and records everything in which the two could differ (law 14).
 
-Each attempt builds its agent and its context anew, as another worker process would. Only the `World` outlives it.
+Each attempt builds a new agent and a new context, as another worker process would. Only the `World` outlives it.
 """
 
 import asyncio

@@ -62,7 +62,7 @@ async def alone(case):
 
 
 def model(world, name, script, decisions=None):
-    """It counts its answers, because a filter or a server can hide the history. An expert starts anew in each call."""
+    """It counts its answers, because a filter or a server can hide the history. An expert restarts in each call."""
 
     def respond(call):
         answered = vars(world).setdefault("answered", [])
