@@ -7,6 +7,7 @@ open new ones on demand. If a channel is in use, the parent is left undisturbed,
 """
 
 import asyncio
+import errno
 import gc
 import logging
 import os
@@ -179,13 +180,15 @@ def _has_native_threads() -> bool:
 
 
 def _is_worth_logging(record: logging.LogRecord) -> bool:
-    """Drops two harmless errors that gRPC raises in every process with several event loops.
+    """Drops three harmless errors that gRPC raises in every process with several event loops.
 
     It wakes all loops through one socket, which all but one find empty. That one then passes each event on to its
-    call's loop, which may have been closed since the call was cancelled.
+    call's loop, which may have been closed since the call was cancelled. And the thread that closes the last channel
+    closes that socket, perhaps while another loop is about to read it.
     """
     _, error, trace = record.exc_info or (None, None, None)
     functions = [frame.f_code.co_name for frame, _ in traceback.walk_tb(trace)]
     if not any(name.endswith("PollerCompletionQueue._handle_events") for name in functions):
         return True
-    return not (isinstance(error, BlockingIOError) or functions[-1].endswith("_check_closed"))
+    is_of_socket = isinstance(error, OSError) and error.errno in (errno.EAGAIN, errno.EWOULDBLOCK, errno.EBADF)
+    return not (is_of_socket or functions[-1].endswith("_check_closed"))

@@ -1,6 +1,7 @@
 """Clients work on both sides of a real fork, and several of them share a process quietly."""
 
 import asyncio
+import errno
 import subprocess
 import sys
 import threading
@@ -106,3 +107,19 @@ def test_closing_one_of_two_clients_during_a_call_logs_no_errors(node: Node, cap
         assert isinstance(held.exception(), ClientClosed)
         staying.wait_for(staying.client.get_wf_run("release"))
     assert not caplog.records
+
+
+@pytest.mark.parametrize(("number", "is_logged"), [(errno.EAGAIN, False), (errno.EBADF, False), (errno.ENOMEM, True)])
+def test_a_loop_that_finds_the_pollers_socket_empty_or_closed_logs_no_error(node, caplog, number, is_logged):
+    def handle_events():
+        raise OSError(number, "from the socket")
+
+    async def main():
+        async with Client(node.address) as client:
+            await client.get_wf_run("run")
+        asyncio.get_running_loop().call_soon(handle_events)
+        await asyncio.sleep(0)
+
+    handle_events.__code__ = handle_events.__code__.replace(co_name="PollerCompletionQueue._handle_events")
+    asyncio.run(main())
+    assert bool(caplog.records) == is_logged
