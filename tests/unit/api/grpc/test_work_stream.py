@@ -6,6 +6,7 @@ import grpc
 import pytest
 
 from konik.api.grpc import work_stream
+from konik.api.grpc.streams import WorkerStream
 from konik.api.pb.enums_pb2 import TaskStatus
 from konik.api.pb.ids_pb2 import TaskDefId, TaskRunId, WfRunId
 from konik.api.pb.task_requests_pb2 import PollTaskRequest, ReportTaskRun
@@ -109,24 +110,34 @@ async def test_what_becomes_of_reports_is_said_by_their_numbers(serving, client)
     call.cancel()
 
 
-@pytest.mark.parametrize(("reports", "together"), [(5, [2]), (50, [2, 3])])
-async def test_answers_are_gathered_only_while_many_are_owed(serving, client, monkeypatch, reports, together):
-    monkeypatch.setattr(work_stream, "GATHER_SECONDS_MAX", 1.0)
+@pytest.mark.parametrize(
+    ("reports", "applied", "messages"),
+    [(5, 3, [[1], [2], [3]]), (13, 6, [[1]]), (13, 7, [[1], [2, 3, 4, 5, 6, 7]])],
+)
+async def test_a_stream_that_owes_many_answers_gathers_half_of_them(
+    serving, client, monkeypatch, reports, applied, messages
+):
+    written = []
+
+    async def write(self, message, deliveries):  # gRPC's own threads would decide when a write ends.
+        written.append(list(WorkResponse.FromString(message).accepted))
+
+    monkeypatch.setattr(work_stream, "GATHER_SECONDS_MAX", 3600.0)
+    monkeypatch.setattr(WorkerStream, "write", write)
     call, _ = await opened(serving, client, *map(str, range(reports)), polls=0)
-    for _, _, done in serving.submitted[:3]:
+    for _, _, done in serving.submitted[:applied]:
         done(ok())
-        await client.call("Whoami")  # time enough for a message to leave
-    assert [list((await heard(call)).accepted) for _ in range(2)] == [[1], together]
+        for _ in range(10):
+            await asyncio.sleep(0)
+    assert written == messages
     call.cancel()
 
 
-async def test_gathering_ends_when_half_of_the_pending_reports_are_applied(serving, client, monkeypatch):
-    monkeypatch.setattr(work_stream, "GATHER_SECONDS_MAX", 3600.0)
-    call, _ = await opened(serving, client, *map(str, range(13)), polls=0)
-    for _, _, done in serving.submitted[:7]:
+async def test_gathering_ends_after_its_time_limit(serving, client):
+    call, _ = await opened(serving, client, *map(str, range(50)), polls=0)
+    for number, (_, _, done) in enumerate(serving.submitted[:2], 1):
         done(ok())
-        await client.call("Whoami")  # time enough for a message to leave
-    assert [list((await heard(call)).accepted) for _ in range(2)] == [[1], [2, 3, 4, 5, 6, 7]]
+        assert list((await heard(call)).accepted) == [number]
     call.cancel()
 
 
