@@ -386,7 +386,9 @@ class Assembler:
         context = decimal.getcontext()
         if self._has_decimals and not context.capitals:
             raise self._to.refuse(
-                self._tree, "a workflow writes exponents as `E`. Leave the decimal context's capitals at 1"
+                self._tree,
+                "the decimal context has capitals=0, but a workflow always writes exponents as `E`. Leave "
+                "capitals at 1",
             )
         described = decimals.described(context) if self._has_decimals else None
         return {} if described is None else {"decimal": described}

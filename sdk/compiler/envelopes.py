@@ -165,7 +165,7 @@ def mismatch(given: Annotation, wanted: Annotation) -> str | None:
     advice = "Declare both with the same type and markers"
     if not _holds_envelope(given):
         advice = "A workflow has no keys and no object store, so return the value from a @task"
-    return f"is {_name(wanted)}, and this is {_name(given)}. {advice}"
+    return f"must have the type {_name(wanted)}, but this value has the type {_name(given)}. {advice}"
 
 
 def _fits(given: Annotation, wanted: Annotation) -> bool:

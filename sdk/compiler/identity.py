@@ -197,7 +197,10 @@ class Identities:
                     objects = Objects() if is_scalar else self._objects(receiver)
                     reached = objects | self._placed if _CONTAINED in objects else objects
                     if any(_can_change(self._values[each], member) for each in reached if isinstance(each, int)):
-                        message = "this may change an object of the module, which no other run will see. Copy it first"
+                        message = (
+                            "this may change a global object. The change stays in this run, and other runs will not "
+                            "see it. Copy the object first"
+                        )
                         self._to.warnings.add((file, line, message))
 
     def is_noticed(self) -> bool:

@@ -30,7 +30,7 @@ from konik.sdk.compiler.masking import Masking
 from konik.sdk.compiler.module import Module, NotData, has_private_class
 from konik.sdk.compiler.operands import Computed, Known, Operand, Scope, type_of
 from konik.sdk.compiler.source import Source, heading_of
-from konik.sdk.compiler.types import Annotation, class_of, conflicts, is_immutable, named
+from konik.sdk.compiler.types import Annotation, conflicts, is_immutable, named
 from konik.sdk.compiler.uses import Operation, Use
 from konik.sdk.errors import TaskSignatureError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.class_paths import class_path
@@ -64,7 +64,7 @@ class Definitions:
 STEPS_MAX = 2_000
 """The steps of one workflow. Each call of a helper function counts that function's steps again."""
 
-MODULE_STATE = "this changes an object of the module, and runs share no state. Copy it first, or change it in a @task"
+MODULE_STATE = "this changes a global object, and runs share no state. Copy it first, or change it in a @task"
 
 IMPORT_IT = "Import its names at the top of the module, and not under `if TYPE_CHECKING`"
 
@@ -302,8 +302,8 @@ class Translator:
             assert isinstance(operand, Known)
             if has_private_class(operand.value) and isinstance(node, ast.Name | ast.Attribute):
                 advice = "Copy the values that you need into a constant of the module, or move this code into a @task"
-                raise self.refuse(node, f"a run cannot hold {ast.unparse(node)}. {advice}") from None
-            message = f"a run cannot hold {error}. Use it directly, choose between such objects with `if`, or move "
+                raise self.refuse(node, f"a run cannot store {ast.unparse(node)}. {advice}") from None
+            message = f"a run cannot store {error}. Use it directly, choose between such objects with `if`, or move "
             raise self.refuse(node, message + "this code into a @task") from None
         self.types[id(code)] = code, type_of(operand)
         return code
@@ -368,7 +368,7 @@ class Translator:
         with self.collecting(scope=Scope(self.context.scope.source, Counter(list(names)), names=names)) as steps:
             found = expression(node, self)
         if steps:
-            raise self.refuse(at, f"the default factory {name} has steps. Pass the field")
+            raise self.refuse(at, f"the default factory {name} calls a task or waits. Pass a value for its field")
         return Computed(self.code(found, at), type_of(found))
 
     def discard(self, operand: Operand) -> None:
@@ -513,7 +513,10 @@ class Translator:
         if (problem := mismatch(type_of(operand), wanted or Any)) is not None:
             raise self.refuse(node, f"{subject} {problem}")
         if _has_certain_type(operand) and conflicts(type_of(operand), wanted):
-            raise self.refuse(node, f"{subject} is {named(wanted)}, and this is {named(class_of(type_of(operand)))}")
+            raise self.refuse(
+                node,
+                f"{subject} must have the type {named(wanted)}, but this value has the type {named(type_of(operand))}",
+            )
 
     # Steps
 

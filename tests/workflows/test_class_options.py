@@ -151,7 +151,7 @@ def workflow_of(classes, body, parameters):
 
 
 def spelled(body, source):
-    """The statements in the words of the class's library. None if a model cannot hold the class."""
+    """The statements in the words of the class's library. None if a model cannot store the class."""
     library = next((each for each in REPLACE if each in source), "")
     if "Holder" in body and library in ("attrs.", "msgspec"):
         return None
@@ -286,7 +286,7 @@ REFUSED = [
     (ALIASED, "return In(n=n).n", "no argument 'n'. It takes count, size"),
     (ALIASED, "return In(count=n, size=n).n", "under two of its names"),
     ("@dataclass\nclass Row:\n  n: int\nclass In(BaseModel, from_attributes=True):\n  n: int\nclass Out(BaseModel):\n  it: In", "return Out(it=Row(n)).it.n", "from the attributes of a Row"),
-    ("T = TypeVar('T')\nclass Page(BaseModel, Generic[T]):\n  it: T", "return Page[int](it=n) == Page(it=n)", "ignores the type arguments"),
+    ("T = TypeVar('T')\nclass Page(BaseModel, Generic[T]):\n  it: T", "return Page[int](it=n) == Page(it=n)", "ignoring the type arguments"),
     ("class In(NamedTuple):\n  n: Annotated[int, Field(gt=5)]\nclass Out(BaseModel):\n  it: In", "return Out(it=In(n)).it.n", "constraint gt inside Out.it"),
     ("class In(TypedDict):\n  n: Annotated[int, Field(multiple_of=2)]\nclass Out(BaseModel):\n  it: In", "return Out(it={'n': n}).it", "constraint multiple_of inside"),
     ("Even = NewType('Even', Annotated[int, Field(multiple_of=2)])\nclass M(BaseModel):\n  n: Even", "return M(n=n).n", "constraint multiple_of inside"),
@@ -378,7 +378,7 @@ def test_every_option_of_a_library_is_classified(table):
 
 def test_an_option_that_is_not_classified_is_refused_for_every_operation(monkeypatch):
     monkeypatch.delitem(OPTIONS["pydantic"], "title")
-    with pytest.raises(WorkflowSyntaxError, match="does not follow the option `title` of K"):
+    with pytest.raises(WorkflowSyntaxError, match="do not support the option `title` of K"):
         module_of(workflow_of(model("title='k'"), "return x == y", PARAMETERS)).flow.compile()
 
 

@@ -157,7 +157,7 @@ def test_a_pattern_binds_its_names_only_if_it_matches(pattern):
 @pytest.mark.parametrize(
     ("statement", "reason"),
     [
-        ("it = list(map([table].pop().get, 'ab'))", "evaluate this for each item"),
+        ("it = list(map([table].pop().get, 'ab'))", "again for each item"),
         ("named(first=1, **{'first': 2})", "'first' is given twice"),
     ],
 )

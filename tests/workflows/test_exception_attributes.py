@@ -171,8 +171,8 @@ def test_a_worker_reports_public_attributes_up_to_a_limit_and_calls_no_property(
     [
         ("try:\n  pause()\nexcept ApiError as e:\n  return e.status", "e.status", "annotate it in that class"),
         ("try:\n  pause()\nexcept ApiError as e:\n  e.status_code = 1", "e.status_code", "only __init__ can set"),
-        ("raise Reserved()", "self.message", "no plain attribute"),
-        ("raise Slow()", "Slow()", "has steps"),
+        ("raise Reserved()", "self.message", "not a plain attribute"),
+        ("raise Slow()", "Slow()", "calls a task or waits"),
         ("raise Generated(1)", "Generated(1)", "has its own __init__"),
     ],
 )

@@ -128,7 +128,7 @@ NOTICED = [
 
 
 @pytest.mark.parametrize("body", NOTICED)
-@pytest.mark.filterwarnings("ignore:.*may change an object of the module")
+@pytest.mark.filterwarnings("ignore:.*may change a global object")
 def test_each_mention_gives_the_same_object(body):
     found, expected = both_outcomes(source_of(body), "'gold', ['a']")
     assert found == expected and isinstance(expected[0], list | dict | int | str) and "Error" not in str(expected[0])

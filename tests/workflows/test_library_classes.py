@@ -94,4 +94,4 @@ def test_a_refusal_inside_a_library_names_the_users_line(parameters, body, marke
 
 def test_an_object_of_a_private_class_is_named_as_the_source_spells_it():
     flow = flow_of("import calendar", "n: int", "return calendar.month_name[n]")
-    assert_refused(flow, "calendar.month_name", "a run cannot hold calendar.month_name. Copy")
+    assert_refused(flow, "calendar.month_name", "a run cannot store calendar.month_name. Copy")

@@ -421,7 +421,7 @@ def different_each_time() -> int:
 
 @pytest.mark.parametrize(
     ("function", "reason"),
-    [(of_the_run, "runs the validator with_fee"), (invalid, "multiple of 12"), (different_each_time, "cannot hold")],
+    [(of_the_run, "runs the validator with_fee"), (invalid, "multiple of 12"), (different_each_time, "cannot store")],
 )
 def test_other_such_objects_are_refused_with_their_line(function, reason):
     with pytest.raises(WorkflowSyntaxError, match=reason):

@@ -136,8 +136,16 @@ REFUSED = [
     ("SEEN.append(order.customer)", "SEEN.append(order.customer)", "runs share no state"),
     ("names = SEEN\nnames.append('a')", "names.append('a')", "runs share no state"),
     ("collect(SEEN, 1)", "collect(SEEN, 1)", "runs share no state"),
-    ('refund("all of it")', 'refund("all of it")', "'amount' of refund is int, and this is str"),
-    ("return order.customer", "return order.customer", "the workflow's result is int, and this is str"),
+    (
+        'refund("all of it")',
+        'refund("all of it")',
+        "'amount' of refund must have the type int, but this value has the type str",
+    ),
+    (
+        "return order.customer",
+        "return order.customer",
+        "the workflow's result must have the type int, but this value has the type str",
+    ),
     ("step = charge if order.notes else refund", "charge", "choose between such objects with `if`"),
     ("lengths = (len(each) for each in order.notes)", "(len(each) for each in order.notes)", "list comprehension"),
     ("list(map(refund, [1]))", "refund", "Write a comprehension"),

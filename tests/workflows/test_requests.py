@@ -223,7 +223,7 @@ def waits_for_a_request() -> None:
 
 
 @pytest.mark.parametrize(
-    ("wrong", "why"), [(wrong_reply, "the request's reply is"), (waits_for_a_request, "slowly is a Request")]
+    ("wrong", "why"), [(wrong_reply, "the request's reply must have"), (waits_for_a_request, "slowly is a Request")]
 )
 def test_the_compiler_refuses(wrong, why):
     with pytest.raises(WorkflowSyntaxError, match=why):

@@ -596,7 +596,7 @@ def with_another_version(number: int) -> None:
         (under_a_bare_except, "would catch this restart"),
         (in_a_condition, "one expression without steps"),
         (without_an_argument, "missing a required argument: 'number'"),
-        (with_another_type, "'number' of with_another_type is int, and this is str"),
+        (with_another_type, "'number' of with_another_type must have the type int, but this value has the type str"),
         (with_another_option, "a child workflow has two options"),
         (with_another_version, "can only be 'current'"),
     ],

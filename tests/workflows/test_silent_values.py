@@ -101,8 +101,8 @@ def compiler_warnings(module):
         ("pack(Box({'tags': {secret}}))", "class set"),
         ("keep([Box(None)])", "class Box"),
         ("store({'price': str(price), **load()}); keep([secret, 1.5]); store(TABLE)", None),
-        ("(given or SEEN).append(1)", "object of the module"),
-        ("for each in [given, SEEN]: each.append(1)", "object of the module"),
+        ("(given or SEEN).append(1)", "a global object"),
+        ("for each in [given, SEEN]: each.append(1)", "a global object"),
         ("rows = {'a': list(TABLE[secret])}; rows['a'].append('y')", None),
     ],
 )

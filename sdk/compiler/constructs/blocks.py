@@ -49,7 +49,7 @@ def _with(items: Sequence[ast.withitem], body: Sequence[ast.stmt], to: Translato
         return
     if limited := list(takewhile(lambda item: _is_limit(item.context_expr, to), items)):
         if named := next((item.optional_vars for item in limited if item.optional_vars), None):
-            raise to.refuse(named, "a limit gives no value. Remove `as`")
+            raise to.refuse(named, "`with` on a limit returns no value. Remove `as`")
         to.require_thread()
         asked = [cast(Known, expression(item.context_expr, to)).value for item in limited]
         with permits.block(permits.read(asked, items[0].context_expr, to), items[0].context_expr, to):
@@ -67,7 +67,9 @@ def _with(items: Sequence[ast.withitem], body: Sequence[ast.stmt], to: Translato
         supported = "`with` supports a Limit, parallel(), timeout(), asyncio.timeout(), TaskGroup() and suppress()"
         raise to.refuse(call, f"{supported}. Use try/finally, or do this in a @task")
     if items[0].optional_vars is not None:
-        raise to.refuse(items[0].optional_vars, f"{ast.unparse(call.func)}() gives no value in a workflow. Remove `as`")
+        raise to.refuse(
+            items[0].optional_vars, f"{ast.unparse(call.func)}() returns no value in a workflow. Remove `as`"
+        )
     if manager is primitives.parallel:
         if len(items) > 1:
             raise to.refuse(call, "parallel() must be the last context manager of its `with`")
@@ -101,7 +103,9 @@ def _(node: ast.FunctionDef | ast.AsyncFunctionDef, to: Translator) -> None:
             _interrupt(node, event, _pauses(call, to), to)
         case decorators:
             raise to.refuse(
-                decorators[0], "inside a workflow, only @interrupt(event) is supported. Define this outside"
+                decorators[0],
+                "inside a workflow, the only supported decorator is @interrupt(event). Define this function at "
+                "the top level of the module",
             )
     statements.bind_known(node.name, Known(Closure(node, to.context.scope)), node, to)
 

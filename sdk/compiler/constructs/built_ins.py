@@ -242,12 +242,18 @@ def _callback(function: ast.expr, arity: int, to: Translator) -> Operand:
     outer = to.context.scope
     scope = Scope(outer.source, bindings_of(stores), outer, prefix=f"%{next(to.numbers)}.")
     called = ast.copy_location(tables.Callback(function, list(loads), []), function)
-    message = "a function that has steps or several statements cannot be passed here. Write a comprehension"
+    message = (
+        "a function that calls a task, waits or has several statements cannot be passed here. Write a comprehension"
+    )
     with to.within(scope=scope):
         body = to.pure(function, lambda: to.value(called), message)
     match body:
         case ["method", receiver, *_] if isinstance(function, ast.Attribute) and to.has_effects(Computed(receiver)):
-            raise to.refuse(function, "a run would evaluate this for each item. Assign the object to a name first")
+            raise to.refuse(
+                function,
+                "a run would evaluate this expression again for each item. Assign the object to a variable first, "
+                "and pass that variable's method",
+            )
         case _:
             pass
     return Computed(["lambda", [scope.variable(each).name for each in names], body])

@@ -189,7 +189,11 @@ def _users_method(owner: Operand, method: types.FunctionType, node: ast.Call, to
         raise
     except WorkflowError:
         if _is_overridden(kind, name):
-            raise to.refuse(node, f"a subclass overrides {name}(), so it cannot have steps. Use `match`") from None
+            raise to.refuse(
+                node,
+                f"a subclass overrides {name}(), so the method cannot call tasks or wait. Choose by class with "
+                "`match`, and call the tasks there",
+            ) from None
         return _inlined_method(owner, method, node, to)
     if method.__code__.co_varnames[0] in to.module.mutated[id]:
         to.mutate(owner.code, None, node)

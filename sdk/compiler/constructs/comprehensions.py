@@ -90,7 +90,10 @@ def _translate(node: Comprehension, to: Translator) -> _Parts:
     return parts
 
 
-NOT_RESUMABLE = "a loop with steps cannot pause a generator, map() or filter(). Write a list comprehension here"
+NOT_RESUMABLE = (
+    "a loop that calls tasks or waits cannot iterate over a generator, map() or filter(). Write a list "
+    "comprehension here"
+)
 
 
 @expression.register
@@ -110,7 +113,9 @@ def _collect(node: Comprehension, kind: str, to: Translator, is_exhausted: bool 
     if not parts.has_steps:
         return parts.as_expression(kind)
     if kind == "generator" and not is_exhausted:
-        raise to.refuse(node, "a generator with steps is not supported here. Write a list comprehension, `[…]`")
+        raise to.refuse(
+            node, "a generator that calls tasks or waits is not supported here. Write a list comprehension, `[…]`"
+        )
     result = to.temporary(parts.type)
     to.assign(result, ["list" if kind == "generator" else kind])
     to.masking.on_assignment(result, parts.element)

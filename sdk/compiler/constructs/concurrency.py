@@ -244,7 +244,7 @@ def _fan_out(
     if isinstance(at_once, Known) and not (
         at_once.value is None or isinstance(at_once.value, int) and at_once.value > 0
     ):
-        raise to.refuse(limit or items, "the limit must be a whole number from 1 on, or None")
+        raise to.refuse(limit or items, "the limit must be None, or a whole number of at least 1")
     with new_thread(next_name(to), to) as thread:
         with to.within(scope=Scope(outer.source, bindings, outer, thread, outer.prefix and f"%{thread.name}.")):
             item = ["item", listed, ["index"]]

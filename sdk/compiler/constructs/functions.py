@@ -220,7 +220,11 @@ def _signature(closure: Closure, to: Translator) -> inspect.Signature:
         with to.collecting(scope=closure.scope):
             found = expression(default, to)
             if not isinstance(found, Known):
-                raise to.refuse(default, "the default of a nested function must be a constant. Pass the argument")
+                raise to.refuse(
+                    default,
+                    "a default value of a nested function must be a constant. Remove the default, and pass the "
+                    "argument in each call",
+                )
         return inspect.Parameter(name.arg, kind, default=found)
 
     positional = [*given.posonlyargs, *given.args]

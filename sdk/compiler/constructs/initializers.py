@@ -67,7 +67,7 @@ def construct(kind: type[BaseException], arguments: Arguments, node: ast.AST, to
     kept = [] if issubclass(kind, Failure | OSError) else [to.code(each, node) for each in positional]
     first.append(to.let(error, ["exception", to.class_id(kind, node), kept]))
     given = Arguments([Computed(error, kind), *positional], arguments.keywords)
-    message = f"{kind.__name__}.__init__ has steps. Call them before you raise the exception"
+    message = f"{kind.__name__}.__init__ calls a task or waits. Do that in the workflow, before you raise the exception"
     first.append(to.pure(node, lambda: to.code(call_function(initializer, given, node, to), node), message))
     to.masking.on_mutation(error, first[-1])
     return Computed(ir.last_of(*first, error), kind)

@@ -210,7 +210,10 @@ def _add(kind: type, name: str, to: Translator) -> None:
         to.module.require_extension()
         entry.setdefault("properties", {})[name] = _enum_property(kind, name, member.fget, to)
     elif is_record(kind) and record_of(kind).validator is not None and is_assigned_by(kind, name):
-        raise WorkflowError(f"{kind.__name__}.{name} is no field, so a run lacks the instance's value. Annotate it")
+        raise WorkflowError(
+            f"{kind.__name__}.{name} is not a field, so a run does not store its value. Declare it as a field, with "
+            "an annotation"
+        )
     else:
         entry.setdefault("properties", {})[name] = _getter(kind, name, _constant(kind, name, member, to), to)
 
@@ -229,7 +232,7 @@ def _constant(kind: type, name: str, value: object, to: Translator) -> Code:
     except NotData as error:
         cause = "" if has_private_class(value) else f" ({error})"
         raise WorkflowError(
-            f"a run cannot hold the value of {kind.__name__}.{name}{cause}. Read it in a @task"
+            f"a run cannot store the value of {kind.__name__}.{name}{cause}. Read it in a @task"
         ) from None
 
 
@@ -250,7 +253,8 @@ def method_id(kind: type, member: Any, to: Translator) -> str:
     id = function_id(source, static, to)
     if id is None:
         raise WorkflowError(
-            f"{function.__qualname__} has steps. Annotate the variable with its class, or use a function"
+            f"{function.__qualname__} calls a task or waits, so the compiler must know the object's class. Annotate "
+            "the variable with its class, or make the method a function"
         )
     entry = to.module.functions[id]
     parameters = signature_of(function).parameters.values()
@@ -259,7 +263,7 @@ def method_id(kind: type, member: Any, to: Translator) -> str:
             each.name: to.module.constant(each.default) for each in parameters if each.default is not each.empty
         }
     except NotData as error:
-        raise WorkflowError(f"a default of {function.__qualname__} is {error}, which a run cannot hold") from None
+        raise WorkflowError(f"a default of {function.__qualname__} is {error}, which a run cannot store") from None
     entry |= {"defaults": defaults} if defaults else {}
     if member is function:
         return id

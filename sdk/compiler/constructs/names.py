@@ -189,7 +189,9 @@ def _is_initialized(node: ast.Attribute, to: Translator) -> bool:
     is_slot = isinstance(member, types.MemberDescriptorType) and member.__objclass__.__module__ != "builtins"
     is_reported = issubclass(kind, Failure) and name in ("name", "message", "content")
     if is_reported or name.startswith("__") or (inspect.isdatadescriptor(member) and not is_slot):
-        raise to.refuse(node, f"{kind.__name__}.{name} is no plain attribute, so a workflow cannot set it. Rename it")
+        raise to.refuse(
+            node, f"{kind.__name__}.{name} is not a plain attribute, so a workflow cannot set it. Use another name"
+        )
     return True
 
 
@@ -224,7 +226,8 @@ def declare(variable: Variable, annotation: Annotation, to: Translator, function
 
 def one_meaning(name: str) -> str:
     return (
-        f"{name!r} names a task, function or class, so it must not depend on the run. Call each one in its own branch"
+        f"{name!r} names a task, function or class, so it must not depend on the run. Instead of assigning it, make "
+        "the call in each branch of the `if`"
     )
 
 

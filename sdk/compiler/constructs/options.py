@@ -94,7 +94,9 @@ class Options:
                     marks, reach = ("__repr__",), Reach.POSSIBLE  # Only a run knows which of the two is called.
                 if reach is Reach.DECLARED and any(use is each for each in self._declared):
                     action = next(text for operations, text in _ACTIONS.items() if use.operation in operations)
-                    message = f"a workflow cannot {action} a {kind.__name__}, because it does not follow {causes[0]}"
+                    message = (
+                        f"a workflow cannot {action} a {kind.__name__}, because workflows do not support {causes[0]}"
+                    )
                     raise use.source.error(use.node, f"{message}. Use the fields directly, or move this into a @task")
                 if marks == ("dump_hook",):
                     entry["dump_hook"] = True
@@ -106,7 +108,7 @@ class Options:
     def _differences(self, kind: type) -> Iterator[Difference]:
         yield from class_options.differences(kind)
         if any(other is not kind and _generic_model(other) is _generic_model(kind) for other in self._classes()):
-            yield Difference(COMPARISON, f"that pydantic ignores the type arguments of {kind.__name__}")
+            yield Difference(COMPARISON, f"pydantic's rule of ignoring the type arguments of {kind.__name__}")
 
     def _check_unset_fields(self, kind: type) -> None:
         """A run has None in a field that the constructor leaves out, and Python has no attribute."""

@@ -52,7 +52,7 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
     to.use(Operation.CONSTRUCTION, node, kind)
     for each in differences(kind):
         if Operation.CONSTRUCTION in each.operations and not members.keys() & CUSTOM_CONSTRUCTION:
-            problem = f"a workflow cannot build a {kind.__name__}, because it does not follow {each.cause}"
+            problem = f"a workflow cannot build a {kind.__name__}, because workflows do not support {each.cause}"
             return _built_now(make, kind, to.refuse(node, f"{problem}. Build it in a @task"), node, to)
     if make is None and not members.keys() & CUSTOM_CONSTRUCTION and (validation := validation_of(kind)) is not None:
         return _pydantic_dataclass(kind, validation, arguments, node, to)
@@ -87,7 +87,12 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
         hook = partial(_run, members[name], Computed(instance, kind), node, to)
         uses, steps = len(to.members), to.steps
         try:
-            first += [to.let(instance, made), to.pure(node, hook, f"{name} has steps. Call them in the workflow")]
+            first += [
+                to.let(instance, made),
+                to.pure(
+                    node, hook, f"{name} calls a task or waits. Do that in the workflow, before you build the object"
+                ),
+            ]
         except WorkflowError as refusal:
             del to.members[uses:]
             return _built_now(make if to.steps == steps else None, kind, refusal, node, to)
@@ -105,7 +110,11 @@ def check_envelopes(kind: type, given: Mapping[str, Operand], node: ast.AST, to:
         if schema.has_sealed_default(field) or (
             field.default is not MISSING and schema.has_content(field.default, field.type)
         ):
-            raise to.refuse(node, f"{kind.__name__}.{name} is Stored or Sealed, and its default is plain. Pass a value")
+            raise to.refuse(
+                node,
+                f"{kind.__name__}.{name} is Stored or Sealed, and a workflow cannot store or seal its default. Pass "
+                "a value that a @task has returned",
+            )
 
 
 def model_default(kind: Any, field: Field, described: dict[str, Any], node: ast.AST, to: Translator) -> dict[str, Code]:
@@ -136,7 +145,9 @@ def conversion_problem(operand: Operand, field: Field) -> str | None:
             return f"a workflow cannot make a {model.__name__} from the attributes of a {foreign[0].__name__}"
         causes = [each.cause for each in differences(model) if Operation.CONSTRUCTION in each.operations]
         if causes and dict in given and model not in given:
-            return f"a workflow cannot make a {model.__name__} from a dict, because it does not follow {causes[0]}"
+            return (
+                f"a workflow cannot make a {model.__name__} from a dict, because workflows do not support {causes[0]}"
+            )
     return None
 
 

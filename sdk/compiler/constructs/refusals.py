@@ -9,8 +9,10 @@ from typing import Any
 _IO = "does I/O, which a workflow cannot do. Move it into a @task, and call that task here"
 _IO_LIBRARY = "is part of a library that does I/O, which a workflow cannot do. Move it into a @task"
 _NOT_BUILT_IN = "is not supported in a workflow. Move it into a @task, and call that task here"
-_NOT_DATA = "is neither a dataclass, a model nor an enum, so a run cannot hold it. Use it in a @task"
-_PATTERN = "uses a regular expression, which a workflow cannot meter. Use string methods, or move it into a @task"
+_NOT_DATA = "is neither a dataclass, a model nor an enum, so a run cannot store it. Use it in a @task"
+_PATTERN = (
+    "uses a regular expression, whose running time a workflow cannot limit. Use string methods, or move it into a @task"
+)
 _SECRET = "would keep its secret in the run's history. Use uuid4(), or move it into a @task"
 _NOW = "depends on the machine's time zone. Write datetime.now(UTC)"
 _CONCURRENT = "is not supported. Write `await asyncio.gather(a(), b())`, or `first(lambda: a(), lambda: b())`"
@@ -59,18 +61,18 @@ _BY_NAME = {
     **dict.fromkeys(("builtins.hash", "builtins.id"), "differs between processes. Use hashlib in a @task"),
     "builtins.super": "is not supported. Name the base class: `Base.method(self)`",
     "time.sleep": "would block a process. Write sleep(timedelta(seconds=…)), with sleep from konik.sdk",
-    "time.monotonic": "belongs to one machine. Subtract two values of datetime.now(UTC)",
+    "time.monotonic": "reads a clock of one machine. Subtract two values of datetime.now(UTC)",
     "datetime.utcnow": _NOW,
     "datetime.today": f"{_NOW}.date()",
     "os.getenv": "would be read at compile time. Read it into a constant of the module, or in a @task",
     "asyncio.wait": "is not supported. Write `first(lambda: a(), lambda: b())`, or `await asyncio.gather(a(), b())`",
-    **dict.fromkeys(("asyncio.timeout", "asyncio.TaskGroup"), "must stand in an `async with` statement"),
+    **dict.fromkeys(("asyncio.timeout", "asyncio.TaskGroup"), "must be used in an `async with` statement"),
     "itertools.count": "is not supported. Write `while True:` with a counter",
     **dict.fromkeys(("konik.Event", "konik.WorkflowEvent", "konik.Limit", "konik.Rate"), _DEFINITION),
     "functools.partial": "is not supported. Write a lambda or a helper function",
     "functools.reduce": "is not supported. Write a `for` loop",
-    "konik.parallel": "must stand in `with parallel():`, or be the iterable of a `for` loop or comprehension",
-    "konik.timeout": "must stand in a `with` statement",
+    "konik.parallel": "must be used as `with parallel():`, or be the iterable of a `for` loop or comprehension",
+    "konik.timeout": "must be used in a `with` statement",
     "konik.interrupt": "must decorate a function inside the workflow",
 }
 _BY_PACKAGE = {

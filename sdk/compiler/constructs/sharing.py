@@ -101,8 +101,8 @@ def _refuse_lost_updates(branches: Sequence[Branch], shared: set[Variable], to: 
             if lost_updates.is_late(write, others):
                 at = _access_of(write, branch)
                 message = (
-                    f"a step lies between the test of {_name(at)!r} and this change, so several branches can pass that "
-                    "test. Make the change before the step, or hold a lock around both"
+                    f"a step lies between the test of {_name(at)} and this change, so several branches can pass that "
+                    "test. Make the change before the step, or take a lock around both"
                 )
                 to.warn(at.node, message, at.source)
 

@@ -50,7 +50,10 @@ def as_value(operand: Operand, node: ast.AST, to: Translator) -> Operand:
     to.module.require_extension()
     named = {_name(each, path, to): each for path, each in functions}
     if len(named) > _FUNCTIONS_MAX:
-        raise to.refuse(node, f"a table has {_FUNCTIONS_MAX} functions at most. Choose between more in a @task")
+        raise to.refuse(
+            node,
+            f"a dict or list of functions can have {_FUNCTIONS_MAX} of them at most. Choose between more in a @task",
+        )
     code, annotation = _built(table, _type_for(named, to), node, to)
     return Computed(ir.Constant(code, table, False), annotation)
 
@@ -133,14 +136,20 @@ def joined(one: Annotation, other: Annotation, to: Translator) -> Annotation:
 
 def refuse_member(owner: Operand, name: str, node: ast.AST, to: Translator) -> None:
     if functions_of(type_of(owner)):
-        advice = "Write .options(…) where the table is defined" if name == "options" else "Use its key in the table"
-        raise to.refuse(node, f"a function from a table can only be called, so a run has no .{name} of it. {advice}")
+        advice = (
+            "Write .options(…) where the collection is defined" if name == "options" else "Use its key or index instead"
+        )
+        raise to.refuse(
+            node, f"a function from a dict or list can only be called, so a workflow cannot read its .{name}. {advice}"
+        )
 
 
 def call(chosen: Computed, node: ast.Call, call_one: Callable[[object], Operand], to: Translator) -> Operand:
     """Translates the call once for each function that it can reach. Only one of them evaluates the arguments."""
     if isinstance(node, Callback):
-        raise to.refuse(node, "a function from a table cannot be passed here. Write `lambda item: function(item)`")
+        raise to.refuse(
+            node, "a function from a dict or list cannot be passed here. Write `lambda item: function(item)`"
+        )
     functions = functions_of(chosen.type)
     function, position = to.temporary(), to.temporary(int)
     branches = [_branch(partial(call_one, each), node, to) for each in functions.values()]

@@ -162,6 +162,7 @@ def _run_task(site: _Site, entry: Variable, group: TaskGroup, to: Translator) ->
         if isinstance(each, Variable) and each.thread is group.block:
             name = repr(each.name.rpartition(".")[2]) if "." in each.name else "a computed option"
             message = (
-                f"this task uses {name}, which is gone when the task starts. Pass it to a coroutine as an argument"
+                f"this task uses {name}, which no longer exists when the task starts. Pass it to a coroutine as an "
+                "argument"
             )
             raise source.error(site.call, message)

@@ -57,7 +57,7 @@ def _record(kind: type, positional: list[Operand], entries: list[Code], node: as
         raise to.refuse(node, f"{kind.__name__}(): {error}") from None
     others = [name for name in signature.parameters if name not in filled]
     for name in (each for each in others if each not in fields):
-        raise to.refuse(node, f"the argument {name!r} of {kind.__name__} is no field. Build it in a @task")
+        raise to.refuse(node, f"the argument {name} of {kind.__name__} is not a field. Build it in a @task")
     required = [name for name in others if signature.parameters[name].default is inspect.Parameter.empty]
     checks = {"filled": list(filled), "required": required, "optional": [x for x in others if x not in required]}
     saved, row = [to.local() for _ in positional], to.local()

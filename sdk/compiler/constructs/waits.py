@@ -118,7 +118,9 @@ def define(event: Event[Any], node: ast.AST, to: Translator) -> None:
         config.ttl_seconds = definition.retention_policy.seconds_after_put = math.ceil(event.expires.total_seconds())
     definition.correlated_event_config.CopyFrom(config)
     if to.definitions.events.get(event.name, definition).correlated_event_config != config:
-        raise to.refuse(node, f"two events are named {event.name}, and differ in queue or expires. Declare it once")
+        raise to.refuse(
+            node, f"two events are named {event.name}, and their queue= or expires= differ. Declare the event once"
+        )
     to.definitions.events[event.name] = definition
     to.definitions.declarations.add(_declaration(event))
     to.definitions.exchanged["event", event.name] = event.content
@@ -185,7 +187,7 @@ def ask(node: ast.Call, to: Translator) -> Operand:
     if not is_record(form):
         raise to.refuse(node, "ask() takes the class of a form, such as a dataclass: ask(Approval, group='finance')")
     if is_none(given["user"]) and is_none(given["group"]):
-        raise to.refuse(node, "ask() needs somebody to ask. Pass user=, group= or both")
+        raise to.refuse(node, "ask() needs the user or the group that gets the form. Pass user=, group= or both")
     to.check_round_trip(form, node)
     try:
         definition = form_definition(form)

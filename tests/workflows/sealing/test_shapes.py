@@ -170,7 +170,7 @@ def test_a_default_factory_is_not_compiled():
     with watching() as exports:
         assert Cluster(takes).start(takes, Account("ada"), Login()).result == "ada"
         for each in (makes_a_dataclass, makes_a_model):
-            with pytest.raises(WorkflowError, match="its default is plain"):
+            with pytest.raises(WorkflowError, match="seal its default"):
                 Cluster(each)
         assert exports.leaks() == []
 
