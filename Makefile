@@ -214,13 +214,17 @@ docs: setup ## Write docs/reference from the code, and build the site: build/sit
 comparison-setup: ## Install the systems that Konik is compared with into .venv-comparison
 	test -x .venv-comparison/bin/python || $(PYTHON) -m venv .venv-comparison
 	.venv-comparison/bin/pip install -q --disable-pip-version-check -e '.[server,testing]' \
-		dbos littlehorse-client==1.3.0 mypy pytest temporalio types-protobuf
+		'celery[redis]' dbos littlehorse-client==1.3.0 mypy pytest temporalio types-protobuf
 
 comparison: comparison-setup ## Write the table in docs/comparison.md; needs a server (LHC_API_PORT) and Temporal's program (TEMPORAL)
 	.venv-comparison/bin/python scripts/comparison.py
 
-benchmark-dbos: comparison-setup ## Compare speed with DBOS; POSTGRES is the folder with initdb; WRITE=--write updates docs/performance.md
+benchmark-dbos: comparison-setup ## Compare workflows with DBOS; POSTGRES is the folder with initdb; WRITE=--write updates docs/performance.md
 	.venv-comparison/bin/python -m scripts.benchmark_dbos "$(or $(POSTGRES),$(shell pg_config --bindir))" $(OPTIONS) $(WRITE)
+
+benchmark-queues: comparison-setup ## Compare standalone tasks with Celery and with DBOS's queues; POSTGRES and WRITE as above
+	@$(PYTHON) -m tests.programs redis-server
+	.venv-comparison/bin/python -m scripts.benchmark_queues "$(or $(POSTGRES),$(shell pg_config --bindir))" $(OPTIONS) $(WRITE)
 
 clean: ## Remove build output
 	rm -rf .venv .venv-comparison .mypy .mypy_cache .ruff_cache .pytest_cache .import_linter_cache .thorough $(DURATIONS) build dist *.egg-info

@@ -42,6 +42,7 @@ SOURCES = {
     "npm": Source("npm", "nodejs"),
     "prometheus": Source("prometheus", "prometheus"),
     "promtool": Source("prometheus", "prometheus"),
+    "redis-server": Source(conda="redis-server"),
     "valgrind": Source("valgrind"),
     "weed": Source(conda="seaweedfs"),
     **{
