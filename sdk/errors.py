@@ -207,6 +207,31 @@ class RequestError(KonikError):
         return _blank, (type(self),), {**vars(self), "args": self.args}
 
 
+class StartsFailed(KonikError):
+    """`start_many` has not started all its runs. The index of each item is a key of exactly one of three dicts.
+
+    `started` has the ids of the runs. `not_started` has the errors of the items that can safely be started again, and
+    `uncertain` those of the items whose runs may exist.
+    """
+
+    def __init__(
+        self,
+        workflow: str,
+        started: dict[int, str],
+        not_started: dict[int, RequestError],
+        uncertain: dict[int, RequestError],
+    ) -> None:
+        self.started, self.not_started, self.uncertain = started, not_started, uncertain
+        lines = [f"{len(started):,} of {len(started) + len(not_started) + len(uncertain):,} runs of {workflow} started"]
+        for name, errors in (("not_started", not_started), ("uncertain", uncertain)):
+            if errors:
+                lines.append(f"`{name}` has {len(errors):,}. The first is item {min(errors)}: {errors[min(errors)]}")
+        super().__init__("\n".join(lines))
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _blank, (type(self),), {**vars(self), "args": self.args}
+
+
 class InvalidArgument(RequestError):
     """The request is invalid. A retry fails in the same way."""
 

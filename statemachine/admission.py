@@ -50,6 +50,7 @@ TEXT_BYTES_MAX: Final = Limit(65_536, "bytes")
 STORED_BYTES_MAX: Final = Limit(OBJECT_BYTES_MAX, "bytes", Code.RESOURCE_EXHAUSTED)
 JSON_BYTES_MAX: Final = Limit(4 << 20, "bytes", Code.RESOURCE_EXHAUSTED)
 """JSON is stored without its whitespace and most of its escapes, so it may arrive longer."""
+START_BYTES_MAX: Final = Limit(8 << 20, "bytes", Code.RESOURCE_EXHAUSTED)
 
 FILTER_ITEMS_MAX: Final = Limit(100, "items")
 LIST_ITEMS_MAX: Final = Limit(1_000, "items")
@@ -158,6 +159,7 @@ _FIELDS_BY_LIMIT: Final = {
         SearchWorkflowEventDefRequest.prefix SearchWorkflowMigrationPlanRequest.prefix
         SearchWorkflowMigrationPlanRequest.wf_spec_name TaskDefMetricsQueryRequest.task_def_name
     """,
+    START_BYTES_MAX: "RunWfsRequest.Start.request",
     JSON_BYTES_MAX: "VariableValue.json_obj VariableValue.json_arr",
     FILTER_ITEMS_MAX: """
         SearchWfRunRequest.variable_filters SearchWfRunRequest.input_filters SearchWfRunRequest.statuses
@@ -171,7 +173,7 @@ _FIELDS_BY_LIMIT: Final = {
         LHTaskError.classes LHTaskException.classes FailureEdge.classes TaskNode.non_retryable IndexedInput.keys
         LHPath.path ThreadVarDef.json_indexes ServerACL.resources ServerACL.allowed_actions
         AwaitWorkflowEventRequest.event_def_ids WorkRequest.reports ClassOrigins.paths ClassOrigins.namesakes
-        WorkRequest.chunks StreamChunk.pieces RunWfRequest.headers
+        WorkRequest.chunks StreamChunk.pieces RunWfRequest.headers RunWfsRequest.starts
     """,
     DEFINITION_ITEMS_MAX: """
         PutTaskDefRequest.input_vars PutUserTaskDefRequest.fields PutWfSpecRequest.thread_specs
@@ -217,7 +219,8 @@ class Totals(NamedTuple):
 _WITH_VALUES: Final = Totals(bytes_max=4 << 20, parts_max=VALUE_ITEMS_MAX.most + 1_000)
 
 TOTALS: Final[Mapping[str, Totals]] = {
-    "RunWfRequest": _WITH_VALUES._replace(bytes_max=8 << 20),  # Each input is stored on its own.
+    "RunWfRequest": _WITH_VALUES._replace(bytes_max=START_BYTES_MAX.most),  # Each input is stored on its own.
+    "RunWfsRequest": Totals(bytes_max=START_BYTES_MAX.most),
     "ReportTaskRun": _WITH_VALUES._replace(bytes_max=OBJECT_BYTES_MAX),
     "WorkRequest": Totals(bytes_max=8 << 20),
     "ScheduleWfRequest": _WITH_VALUES,

@@ -16,6 +16,8 @@ import grpc
 from google.protobuf.message import Message
 
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
+from konik.api.pb.run_requests_pb2 import RunWfRequest
+from konik.api.pb.starts_pb2 import RunWfsRequest, RunWfsResponse
 from konik.api.pb.streams_pb2 import ReadStreamRequest, StreamPieces
 from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerRequest
 from konik.api.pb.wf_run_pb2 import WfRun
@@ -97,6 +99,27 @@ class EngineClient(Client):
     async def _serving_run_id(self) -> None:
         return None
 
+    async def _new_request_id(self) -> str:
+        return f"{self._engine.number} {self._engine.now_ms}"
+
+    async def _call_once(self, name: str, request: Message, answer: type[Response], request_id: str) -> Response:
+        text, created_ms = request_id.split()
+        id = ClientId(text, int(created_ms))
+        if isinstance(request, RunWfsRequest):
+            return cast(Response, RunWfsResponse(outcomes=[self._outcome(each, id) for each in request.starts]))
+        if isinstance(request, RunWfRequest) and request.delay_ms:
+            request.ClearField("delay_from")  # The outbox has read the real clock, and not the test's.
+        with client_errors(name):
+            return cast(Response, self._engine.call(name, request, answer, id))
+
+    def _outcome(self, start: RunWfsRequest.Start, batch: ClientId) -> RunWfsResponse.Outcome:
+        id = batch._replace(text=f"{batch.text}-{start.number}")
+        try:
+            run = self._engine.call("RunWf", RunWfRequest.FromString(start.request), WfRun, id)
+        except Refused as refusal:
+            return RunWfsResponse.Outcome(code=refusal.code, message=refusal.message)
+        return RunWfsResponse.Outcome(wf_run=run.SerializeToString())
+
     def written(self, request: ReadStreamRequest) -> StreamPieces:
         """Returns the items of a stream that follow the request's cursor now."""
         run = self._answer("GetWfRun", request.wf_run_id, WfRun, False)
@@ -171,9 +194,7 @@ class ApplicationClient(EngineClient):
         return f"{uuid4().hex} {self._engine.now_ms}"
 
     async def _call_once(self, name: str, request: Message, answer: type[Response], request_id: str) -> Response:
-        text, created_ms = request_id.split()
-        with client_errors(name):
-            response = cast(Response, self._engine.call(name, request, answer, ClientId(text, int(created_ms))))
+        response = await super()._call_once(name, request, answer, request_id)
         outside_event_loop(self._worker.work)
         return response
 

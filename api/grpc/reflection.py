@@ -25,6 +25,7 @@ from konik.api.pb import (
     schedule_control_pb2,
     service_pb2,
     splits_pb2,
+    starts_pb2,
     streams_pb2,
     worker_pb2,
 )
@@ -42,6 +43,7 @@ ADDITIONS: Final = (
     runs_pb2.DESCRIPTOR,
     schedule_control_pb2.DESCRIPTOR,
     splits_pb2.DESCRIPTOR,
+    starts_pb2.DESCRIPTOR,
     streams_pb2.DESCRIPTOR,
     worker_pb2.DESCRIPTOR,
     health_pb2.DESCRIPTOR,

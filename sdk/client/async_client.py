@@ -28,7 +28,18 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
 from konik.sdk.arguments import require_event, require_incident, require_workflow
-from konik.sdk.client import changes, completion, incidents, jobs, limits, migrations, open_forms, owners, repetitions
+from konik.sdk.client import (
+    changes,
+    completion,
+    incidents,
+    jobs,
+    limits,
+    migrations,
+    open_forms,
+    owners,
+    repetitions,
+    start_batches,
+)
 from konik.sdk.client.changes import Change, Kind, SubscriptionStatus
 from konik.sdk.client.definitions import missing_masks, task_def_differences, workflow_event_def_differences
 from konik.sdk.client.deployment import plans, rollouts
@@ -360,11 +371,33 @@ class Client(Connection):
     ) -> "Run[Any] | Schedule[Any]":
         """Starts a run of a workflow function with these arguments, and returns without waiting for it.
 
-        `buy.options(id=…, if_exists=…)` chooses the run's id. With `buy.every("0 8 * * *")`, it creates or
-        updates a schedule instead.
+        `buy.options(id=…, if_exists=…, delay=…)` chooses the run's id, or delays it. With `buy.every("0 8 * * *")`, it
+        creates or updates a schedule instead.
         """
         require_workflow(workflow)
         return await workflow.start(self, *args, **kwargs)
+
+    @overload
+    async def start_many(
+        self,
+        workflow: "WorkflowFunction[..., Coroutine[Any, Any, R]] | WithOptions[..., Coroutine[Any, Any, R]]",
+        items: Iterable[tuple[Any, ...]],
+        /,
+    ) -> list[Run[R]]: ...
+    @overload
+    async def start_many(
+        self, workflow: "WorkflowFunction[..., R] | WithOptions[..., R]", items: Iterable[tuple[Any, ...]], /
+    ) -> list[Run[R]]: ...
+    async def start_many(self, workflow: Any, items: Iterable[tuple[Any, ...]], /) -> list[Run[Any]]:
+        """Starts one run for each tuple of arguments, in few requests, and returns the handles in the same order.
+
+        A tuple may begin with its own options: `(resize.options(id=photo.id), photo)`. All items are converted first,
+        each inside the interceptors, so a bad argument starts nothing. No run starts twice, also across a failover.
+
+        Raises StartsFailed, which lists every item, unless all have started. It waits for a quota or a leader until
+        no start has had an outcome for `timeout_s`.
+        """
+        return await start_batches.start_many(self, workflow, items)
 
     @overload
     def runs(

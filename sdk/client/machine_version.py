@@ -48,6 +48,9 @@ TASK_PERMITS: Final = 4
 FEED_FILTERS: Final = 4
 """The first version of the state machine whose subscriptions select workflows and statuses."""
 
+STARTS: Final = 4
+"""The first version of the state machine that has delayed starts, batches of starts, and intervals."""
+
 LANGUAGE: Final = 4
 """The newest language version. A language version has the number of the state machine that introduced it."""
 

@@ -322,7 +322,8 @@ class Run(Generic[R]):
 
         Child threads and awaited child workflows are aborted first, and running tasks are told to stop. `result()`
         then raises RunFailed with the failure `aborted`, unless the workflow catches `Aborted`. A run that has
-        finished is not changed, and a run of a workflow made with the builder is terminated.
+        finished is not changed, and a run of a workflow made with the builder is terminated. A run that waits for its
+        delay ends at once, and none of its code runs.
         """
         await self._check()
         await self._client.call("AbortWfRun", AbortWfRunRequest(wf_run_id=self._id, reason=reason), Empty)
@@ -345,14 +346,25 @@ class Run(Generic[R]):
         await self._check()
         await self._client.call("ResumeWfRun", ResumeWfRunRequest(wf_run_id=self._id), Empty)
 
-    async def rescue(self, *, skip: bool = False, accept: Iterable[str] = ()) -> None:
+    async def rescue(self, *, skip: bool = False, accept: Iterable[str] = (), compensations: bool = False) -> None:
         """Retries the step at which the run is held or has ended with ERROR. A task keeps its idempotency key.
 
         With `skip`, the run continues as if the step had returned None. If several branches are held, all are retried,
         or the first is skipped. Raises FailedPrecondition if there is no such step, as when the workflow's own code has
         raised the error. If `finally` blocks have taken steps since, `accept` must have `cleanup:NAME` for each.
+
+        With `compensations`, it retries the run's failed compensations instead, each with its idempotency key. That
+        needs the permission REPAIR, and raises FailedPrecondition if none has failed.
         """
-        if consents := migrations.consents(accept):
+        consents = migrations.consents(accept)
+        if compensations:
+            if skip or consents:
+                raise WorkflowError("rescue(compensations=True) takes neither skip nor accept")
+            await self._check()
+            await require_version(self._client, "a rescue of compensations", needed=REPAIRS)
+            await self._client.call("RetryCompensations", RetryCompensationsRequest(wf_run_id=self._id), Empty)
+            return
+        if consents:
             if skip:
                 raise WorkflowError("a step cannot be skipped after `finally` has run; pass either skip or accept")
             if (run := await self._read()).status == ERROR and not run.rescuable:
@@ -371,17 +383,22 @@ class Run(Generic[R]):
         await self._client.call("FailWfRun", FailWfRunRequest(wf_run_id=self._id), Empty)
 
     async def retry_compensations(self) -> None:
-        """Retries the run's failed compensations, each with its idempotency key. Does not wait for them.
-
-        Needs the permission REPAIR. Raises FailedPrecondition if none has failed.
-        """
-        await self._check()
-        await require_version(self._client, "retry_compensations()", needed=REPAIRS)
-        await self._client.call("RetryCompensations", RetryCompensationsRequest(wf_run_id=self._id), Empty)
+        """An earlier name of `rescue(compensations=True)`."""
+        await self.rescue(compensations=True)
 
     async def cancel(self) -> None:
         """A deprecated name of `pause()`. To end a run, use `abort()`."""
         warn_deprecated("Run.cancel()", INSTEAD_OF_CANCEL)
+        await self._pause_unless_delayed()
+
+    async def _pause_unless_delayed(self) -> None:
+        """A caller that cancels a delayed start wants it gone. It would stay for ever, and keep its id."""
+        with suppress(PermissionDenied):
+            if (run := await self._read()).is_delayed and not run.HasField("end_time"):
+                raise WorkflowError(
+                    f"the delayed start of run {self.id} was not cancelled, because cancel() only pauses. "
+                    "Call abort() to cancel it, or pause() to hold it"
+                )
         await self.pause()
 
     async def _failed(self, run: WfRun) -> RunFailed:

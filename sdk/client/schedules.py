@@ -1,4 +1,4 @@
-"""Cron schedules that start runs of a workflow: their timing, their status, and their handle."""
+"""Schedules that start runs of a workflow: their timing, their status, and their handle."""
 
 import inspect
 from collections.abc import Callable
@@ -21,7 +21,7 @@ from konik.api.pb.schedule_control_pb2 import BackfillScheduleRequest, RefreshTi
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.schedules_pb2 import ScheduleOptions, ScheduleState, TimeZone
 from konik.sdk.client import owners, schedule_ids, time_zones
-from konik.sdk.client.machine_version import require_version
+from konik.sdk.client.machine_version import STARTS, require_version
 from konik.sdk.client.runs import Run, TypedWorkflow
 from konik.sdk.client.searches import every_page, pages
 from konik.sdk.errors import NotFound, PermissionDenied, WorkflowError, abridged
@@ -76,6 +76,7 @@ class ScheduleStatus:
     id: str
     workflow: str
     cron: str
+    """Empty if the schedule has an `interval`."""
     timezone: str
     timezone_version: str | None
     """The release of the IANA database whose rules the schedule has, such as `2025b`."""
@@ -98,6 +99,7 @@ class ScheduleStatus:
     """The number of times of a backfill whose runs have not started."""
     recent: tuple[Firing, ...]
     """The latest 20 firings, oldest first."""
+    interval: timedelta | None = None
 
     @property
     def skipped(self) -> int:
@@ -126,6 +128,7 @@ def status_of(schedule: ScheduledWfRun) -> ScheduleStatus:
         queued=len(state.queued),
         backfill_left=len(state.backfill),
         recent=tuple(_firing(each) for each in state.recent),
+        interval=timedelta(seconds=schedule.interval_seconds) or None,
     )
 
 
@@ -174,13 +177,19 @@ SCHEDULED_TIME = cast(datetime, _ScheduledTime())
 class Timing:
     """When a schedule fires. `WorkflowFunction.every` describes the fields. Raises WorkflowError for a bad one."""
 
-    cron: str
+    cron: str | timedelta
     timezone: str = "UTC"
     overlap: Overlap = "allow"
     catch_up: timedelta | None = None
 
     def __post_init__(self) -> None:
-        time_zones.official_name(self.timezone)
+        zone, when = time_zones.official_name(self.timezone), cast(object, self.cron)
+        if not isinstance(when, str | timedelta):
+            raise WorkflowError(f"a schedule takes a cron expression or a timedelta, not {abridged(repr(when))}")
+        if isinstance(when, timedelta) and (when <= timedelta() or when.microseconds):
+            raise WorkflowError(f"the interval of a schedule is a positive number of whole seconds, not {when!r}")
+        if isinstance(when, timedelta) and zone != "UTC":
+            raise WorkflowError("an interval has no time zone. For local times of day, write a cron expression")
         if self.overlap not in get_args(Overlap):
             raise WorkflowError(f"overlap is 'allow', 'skip', 'queue' or 'replace', not {self.overlap!r}")
         catch_up = cast(object, self.catch_up)
@@ -191,7 +200,8 @@ class Timing:
         """Returns the request for a schedule of that run. `time_input` names the input for the scheduled time."""
         if id is None and any(any(envelopes_in(each)) for each in run.variables.values()):
             raise WorkflowError(_NEEDS_ID)
-        for warning in step_warnings(self.cron):
+        cron, seconds = (self.cron, 0) if isinstance(self.cron, str) else ("", self.cron // timedelta(seconds=1))
+        for warning in step_warnings(cron):
             log.warning("The schedule of %s: %s", run.wf_spec_name, warning)
         options = ScheduleOptions(overlap=f"OVERLAP_{self.overlap.upper()}", time_variable=time_input)
         if (zone := time_zones.official_name(self.timezone)) != "UTC":
@@ -199,7 +209,12 @@ class Timing:
         if self.catch_up is not None:
             options.catch_up_seconds = self.catch_up // timedelta(seconds=1)
         return ScheduleWfRequest(
-            id=id, wf_spec_name=run.wf_spec_name, variables=run.variables, cron_expression=self.cron, options=options
+            id=id,
+            wf_spec_name=run.wf_spec_name,
+            variables=run.variables,
+            cron_expression=cron,
+            interval_seconds=seconds,
+            options=options,
         )
 
 
@@ -258,6 +273,8 @@ async def put_schedule(
     client: "ApiClient", request: ScheduleWfRequest, workflow: TypedWorkflow | None
 ) -> ScheduledWfRun:
     """Creates or updates a schedule. One with a derived id is also found after a class of its inputs has changed."""
+    if request.interval_seconds:
+        await require_version(client, "a schedule with an interval", ", or use a cron expression", needed=STARTS)
     if workflow is not None and schedule_ids.may_change(request):
         with suppress(PermissionDenied):
             schedule_ids.keep(request, await list_schedules(client, request.wf_spec_name), workflow.function)
@@ -266,8 +283,8 @@ async def put_schedule(
     stored = await client.call("ScheduleWf", request, ScheduledWfRun)
     if earlier and stored.id.id not in earlier:
         log.warning(
-            "The schedule %s is new, and those with other times or inputs keep firing: %s. Stop any that it "
-            "replaces with `konik schedule stop ID`, and give schedules an id to update them",
+            "The schedule %s is new, and those with other times or inputs keep firing: %s. Delete any that it "
+            "replaces with `konik schedule delete ID`, and give schedules an id to update them",
             stored.id.id,
             abridged(", ".join(earlier)),
         )
@@ -382,10 +399,14 @@ class Schedule(Generic[R]):
         request.time_zone.name = zone
         return (await self._client.call("RefreshTimeZone", request, TimeZone)).version
 
-    async def end(self) -> None:
+    async def delete(self) -> None:
         """Deletes the schedule, if it still exists. Runs that have already started continue."""
         await self._check_workflow()
         await self._client.call("DeleteScheduledWfRun", DeleteScheduledWfRunRequest(id=self._id), Empty)
+
+    async def end(self) -> None:
+        """An earlier name of `delete()`."""
+        await self.delete()
 
     async def _check(self) -> None:
         await require_version(self._client, f"controlling the schedule {self.id}")

@@ -1,9 +1,10 @@
 """Starts runs: their options, and the call that carries the caller's trace."""
 
-from collections.abc import Callable
-from contextlib import ExitStack
+from collections.abc import AsyncGenerator, Callable, Generator, Iterable, Iterator
+from contextlib import ExitStack, asynccontextmanager, contextmanager
+from datetime import UTC, datetime, timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Generic, Literal, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Generic, Literal, ParamSpec, TypeVar, cast
 from uuid import UUID, uuid4
 
 from konik.api.pb.ids_pb2 import ExternalEventDefId
@@ -19,13 +20,14 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import tracing
 from konik.sdk.arguments import require_event
 from konik.sdk.client import owners, repetitions
-from konik.sdk.client.machine_version import HEADERS, require_version
+from konik.sdk.client.machine_version import HEADERS, STARTS, require_version
 from konik.sdk.client.runs import Run, TypedWorkflow
-from konik.sdk.errors import WorkflowError
+from konik.sdk.errors import WorkflowError, abridged
 from konik.sdk.ids import id_text
 from konik.sdk.language.interceptors import enter_start
 from konik.sdk.names import is_a_name
 from konik.sdk.values import losses
+from konik.sdk.values.codec.times import require_aware
 from konik.sdk.values.object_names import Owner
 from konik.sdk.values.transfers import NeedsTransfer, without_transfers
 
@@ -45,6 +47,42 @@ _POLICIES: Final = {
     "fail": IF_EXISTS_FAIL,
     "replace": IF_EXISTS_REPLACE,
 }
+
+_EPOCH: Final = datetime.fromtimestamp(0, UTC)
+
+
+def start_options(
+    *, id: str | UUID | None = None, if_exists: IfExists = "fail", delay: timedelta | datetime | None = None
+) -> RunWfRequest:
+    """Returns the `options` of a `WithOptions`."""
+    options = RunWfRequest()
+    set_id(options, id, if_exists)
+    if delay is not None:
+        set_delay(options, delay)
+    return options
+
+
+def set_delay(request: RunWfRequest, delay: timedelta | datetime) -> None:
+    """Raises WorkflowError, or ValueConversionError for a naive datetime."""
+    match cast(object, delay):
+        case timedelta() as duration:
+            request.delay_ms = _milliseconds(duration)
+        case datetime() as time:
+            request.delay_from.FromMilliseconds(_milliseconds(require_aware(time) - _EPOCH))
+        case other:
+            raise WorkflowError(f"delay is a timedelta, or a datetime with a time zone, not {abridged(repr(other))}")
+
+
+def _milliseconds(duration: timedelta) -> int:
+    """Rounds up, so that no run begins early."""
+    whole, rest = divmod(max(duration, timedelta()), timedelta(milliseconds=1))
+    return whole + bool(rest)
+
+
+async def require_delays(client: "ApiClient", request: RunWfRequest) -> None:
+    """Raises WorkflowError if the cluster would drop the request's delay, and begin the run at once."""
+    if request.delay_ms or request.HasField("delay_from"):
+        await require_version(client, "a delayed start", needed=STARTS)
 
 
 def set_id(request: RunWfRequest, id: str | UUID | None, if_exists: IfExists = "fail") -> None:
@@ -84,30 +122,37 @@ async def serving_id(client: "ApiClient") -> str | None:
 
 async def start_run(client: "ApiClient", request: RunWfRequest) -> WfRun:
     """Starts a run, within the client's interceptors."""
+    async with starting(client, request):
+        run = await client.call("RunWf", request, WfRun)
+    repetitions.on_started(request, run)
+    return run
+
+
+@asynccontextmanager
+async def starting(client: "ApiClient", request: RunWfRequest) -> AsyncGenerator[None]:
+    """Completes a request for the block, which runs inside the client's interceptors and an OpenTelemetry span."""
     with ExitStack() as stack:
         interceptors = client._interceptors  # pyright: ignore[reportPrivateUsage]
         request.headers.extend(enter_start(stack, interceptors, request.wf_spec_name))
-        return await _start(client, request)
+        await _require_features(client, request)
+        if not (request.HasField("id") or request.HasField("parent_wf_run_id")) and (id := await serving_id(client)):
+            request.id = id
+        context = stack.enter_context(tracing.start_span(request.wf_spec_name))
+        if context is not None and request.HasField("id"):
+            request.trace_parent = f"{tracing.VERSION}{context}"
+        elif context is not None:
+            request.id = context
+        yield
 
 
-async def _start(client: "ApiClient", request: RunWfRequest) -> WfRun:
-    """Inside an OpenTelemetry span, the run joins the trace."""
+async def _require_features(client: "ApiClient", request: RunWfRequest) -> None:
     if request.headers:
         await require_version(client, "a start with headers", needed=HEADERS)
     if request.if_exists != IF_EXISTS_FAIL:
         await require_version(client, "if_exists")
     if request.HasField("event_def_id"):
         await require_version(client, "a start with an event")
-    if not (request.HasField("id") or request.HasField("parent_wf_run_id")) and (id := await serving_id(client)):
-        request.id = id
-    with tracing.start_span(request.wf_spec_name) as context:
-        if context is not None and request.HasField("id"):
-            request.trace_parent = f"{tracing.VERSION}{context}"
-        elif context is not None:
-            request.id = context
-        run = await client.call("RunWf", request, WfRun)
-    repetitions.on_started(request, run)
-    return run
+    await require_delays(client, request)
 
 
 class WithOptions(Generic[P, R]):
@@ -116,6 +161,7 @@ class WithOptions(Generic[P, R]):
     def __init__(self, workflow: TypedWorkflow, request: Callable[P, RunWfRequest], options: RunWfRequest) -> None:
         """`request` builds the request from the arguments, and `options` has the fields that are added to it."""
         self.workflow, self._request, self._options = workflow, request, options
+        self.id = options.id if options.HasField("id") else None
         self._stored_content: Callable[[], VariableValue] | None = None
         """Converts an event's content that has a `Stored` part, whose name depends on the run's id."""
         self._event: tuple[Event[Any], object] | None = None
@@ -154,6 +200,43 @@ class WithOptions(Generic[P, R]):
 
     async def start(self, client: "ApiClient", *args: P.args, **kwargs: P.kwargs) -> Run[R]:
         """Starts a run with these arguments, like `client.start`."""
-        request = await for_start(client, self._options.id or None, lambda: self.request(*args, **kwargs))
+        request = await for_start(client, self.id or None, lambda: self.request(*args, **kwargs))
         started = await start_run(client, request)
         return Run(client, started.id, self.workflow.returns, self.workflow)
+
+
+def items_of(
+    shared: WithOptions[..., Any], items: Iterable[object], options_in: Callable[[object], object] = lambda first: first
+) -> Iterator[tuple[WithOptions[..., Any], tuple[Any, ...]]]:
+    """Yields the options and the arguments of each item of `start_many`. Raises WorkflowError."""
+    name = shared.workflow.name
+    if shared.id is not None:
+        raise WorkflowError("the runs of start_many cannot share an id. Begin each item with its own options(id=…)")
+    for index, item in enumerate(items):
+        if not isinstance(item, tuple):
+            raise WorkflowError(
+                f"item {index} of start_many is {type(item).__name__}, not a tuple of arguments. Write (value,)"
+            )
+        args = cast("tuple[Any, ...]", item)
+        if not args or not isinstance(own := options_in(args[0]), WithOptions):
+            yield shared, args
+            continue
+        options = cast("WithOptions[..., Any]", own)
+        if options.workflow.name != name:
+            raise WorkflowError(f"item {index} of start_many has the options of {options.workflow.name}, not of {name}")
+        if shared._options.ByteSize():  # pyright: ignore[reportPrivateUsage]
+            raise WorkflowError(
+                f"item {index} of start_many has its own options, which would replace the shared ones. "
+                "Pass the function without options, and give each item all of them"
+            )
+        yield options, args[1:]
+
+
+@contextmanager
+def naming_item(index: int) -> Generator[None]:
+    """Adds the item's index to an error, whose class stays that of a single start."""
+    try:
+        yield
+    except Exception as error:
+        error.add_note(f"This is item {index} of start_many. No run was started.")
+        raise

@@ -232,6 +232,23 @@ class SyncClient:
         return SyncRun(self, self.wait_for(workflow.start(self._client, *args, **kwargs)))
 
     @overload
+    def start_many(
+        self,
+        workflow: WorkflowFunction[..., Coroutine[Any, Any, R]] | WithOptions[..., Coroutine[Any, Any, R]],
+        items: Iterable[tuple[Any, ...]],
+        /,
+    ) -> "list[SyncRun[R]]": ...
+    @overload
+    def start_many(
+        self, workflow: WorkflowFunction[..., R] | WithOptions[..., R], items: Iterable[tuple[Any, ...]], /
+    ) -> "list[SyncRun[R]]": ...
+    def start_many(self, workflow: Any, items: Iterable[tuple[Any, ...]], /) -> "list[SyncRun[Any]]":
+        """Starts one run for each tuple of arguments, in few requests, like `Client.start_many`."""
+        # The items are read in this thread, because a generator may use its database connection.
+        runs: list[Run[Any]] = self.wait_for(self._client.start_many(workflow, list(items)))
+        return [SyncRun(self, run) for run in runs]
+
+    @overload
     def runs(
         self, workflow: WorkflowFunction[..., Coroutine[Any, Any, R]], **filters: Unpack[RunFilters]
     ) -> "Iterator[SyncRun[R]]": ...
@@ -506,22 +523,22 @@ class SyncRun(Generic[R]):
         """Continues a paused run."""
         self._client.wait_for(self._run.resume())
 
-    def rescue(self, *, skip: bool = False, accept: Iterable[str] = ()) -> None:
+    def rescue(self, *, skip: bool = False, accept: Iterable[str] = (), compensations: bool = False) -> None:
         """Retries or skips the step at which the run is held or has ended with ERROR, like `Run.rescue`."""
-        self._client.wait_for(self._run.rescue(skip=skip, accept=accept))
+        self._client.wait_for(self._run.rescue(skip=skip, accept=accept, compensations=compensations))
 
     def fail(self) -> None:
         """Lets a held run fail, so that its `finally` blocks and compensations run. Does not wait for them."""
         self._client.wait_for(self._run.fail())
 
     def retry_compensations(self) -> None:
-        """Retries the run's failed compensations, each with its idempotency key. Does not wait for them."""
-        self._client.wait_for(self._run.retry_compensations())
+        """An earlier name of `rescue(compensations=True)`."""
+        self.rescue(compensations=True)
 
     def cancel(self) -> None:
         """A deprecated name of `pause()`. To end a run, use `abort()`."""
         warn_deprecated("SyncRun.cancel()", INSTEAD_OF_CANCEL)
-        self.pause()
+        self._client.wait_for(self._run._pause_unless_delayed())  # pyright: ignore[reportPrivateUsage]
 
 
 class SyncSchedule(Generic[R]):
@@ -564,6 +581,10 @@ class SyncSchedule(Generic[R]):
         """Sends the rules of the installed `tzdata` package, and returns the version that the schedule has then."""
         return self._client.wait_for(self._schedule.refresh_timezone())
 
-    def end(self) -> None:
+    def delete(self) -> None:
         """Deletes the schedule, if it still exists. Runs that have already started continue."""
-        self._client.wait_for(self._schedule.end())
+        self._client.wait_for(self._schedule.delete())
+
+    def end(self) -> None:
+        """An earlier name of `delete()`."""
+        self.delete()

@@ -7,7 +7,7 @@ import math
 import threading
 import typing
 from collections.abc import Callable, Mapping, Sequence
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, TypedDict, TypeVar, Unpack, cast
 from uuid import UUID
 from zoneinfo import ZoneInfo
@@ -18,7 +18,7 @@ from konik.api.pb.wf_spec_pb2 import WfSpec, WorkflowRetentionPolicy
 from konik.sdk.arguments import require_workflow
 from konik.sdk.client.runs import Run, TypedWorkflow
 from konik.sdk.client.schedules import Overlap, Repeated, Timing
-from konik.sdk.client.starts import IfExists, WithOptions, for_start, set_id, start_run
+from konik.sdk.client.starts import IfExists, WithOptions, for_start, start_options, start_run
 from konik.sdk.errors import ValueConversionError, WorkflowError
 from konik.sdk.language import rehearsal, source_files
 from konik.sdk.language.primitives import Callee, CurrentVersion, timeout
@@ -52,7 +52,6 @@ class WithId(WithOptions[P, R]):
     ) -> None:
         super().__init__(workflow, request, options)
         self._call = call
-        self.id = options.id if options.HasField("id") else None
 
     def __call__(self, *args: P.args, **kwargs: P.kwargs) -> R:
         return self._call(*args, **kwargs)
@@ -154,11 +153,18 @@ class WorkflowFunction(Callee, Generic[P, R]):
         every = [each.compiled for each in with_children(self)]
         return (await register_workflows(client, every))[-1]
 
+    @functools.cached_property
+    def _signature(self) -> inspect.Signature:
+        return inspect.signature(self.function)
+
+    @functools.cached_property
+    def _hints(self) -> dict[str, Any]:
+        return typing.get_type_hints(self.function, include_extras=True)
+
     def request(self, *args: P.args, **kwargs: P.kwargs) -> RunWfRequest:
         """The request that starts a run with these arguments."""
-        signature = inspect.signature(self.function)
+        signature, hints = self._signature, self._hints
         given = signature.bind(*args, **kwargs).arguments
-        hints = typing.get_type_hints(self.function, include_extras=True)
         variables = {
             name: losses.sent(value, hints.get(name, object), f"the input {name} of {self.name}")
             for name, value in given.items()
@@ -180,20 +186,35 @@ class WorkflowFunction(Callee, Generic[P, R]):
     def options(self, *, id: str | UUID | None = None, if_exists: IfExists = "fail") -> WithId[P, R]: ...
     @typing.overload
     def options(self, *, id: str | UUID | None = None, version: Literal["current"]) -> CurrentVersion[P, R]: ...
+    @typing.overload
     def options(
-        self, *, id: str | UUID | None = None, if_exists: IfExists = "fail", version: str | None = None
-    ) -> WithId[P, R] | CurrentVersion[P, R]:
-        """Chooses the id of a run: `client.start(buy.options(id="order-17", if_exists="use"), order)`.
+        self, *, id: str | UUID | None = None, if_exists: IfExists = "fail", delay: timedelta | datetime | None
+    ) -> WithOptions[P, R]: ...
+    def options(
+        self,
+        *,
+        id: str | UUID | None = None,
+        if_exists: IfExists = "fail",
+        delay: timedelta | datetime | None = None,
+        version: str | None = None,
+    ) -> WithOptions[P, R] | CurrentVersion[P, R]:
+        """Chooses the id or the delay of a run: `client.start(buy.options(id="order-17", if_exists="use"), order)`.
 
         If a live or finished run of this workflow has the id, `"fail"` raises AlreadyExists, `"use"` returns that run
         and ignores the arguments, and `"replace"` terminates and deletes it and starts a new one. `"use-running"` uses
         a live run and replaces a finished one. If a run of another workflow has the id, all raise AlreadyExists.
 
+        With a `delay`, the run exists at once, and its code begins after that duration or at that time. Until then,
+        `abort` cancels it without running any code. A child workflow takes no delay.
+
         In a workflow, `bill.options(id="may")(plan)` runs a child whose id is the parent's, `_` and that id. With
         `version="current"`, it starts the child's current version, and not the one that was deployed with the parent.
         """
-        options = RunWfRequest()
-        set_id(options, id, if_exists)
+        options = start_options(id=id, if_exists=if_exists, delay=delay)
+        if delay is not None:
+            if version is not None:
+                raise WorkflowError("version= is for a child workflow, which has no delay=. Call sleep() before it")
+            return WithOptions(self, self.request, options)  # It is not callable, so no call can ignore the delay.
         chosen = None if id is None else options.id
         call = cast("Callable[P, R]", functools.partial(self._call_as, chosen))
         if version is not None:
@@ -206,7 +227,7 @@ class WorkflowFunction(Callee, Generic[P, R]):
 
     def every(
         self,
-        cron: str,
+        cron: str | timedelta,
         *,
         timezone: str | ZoneInfo = "UTC",
         id: str | None = None,
@@ -214,6 +235,9 @@ class WorkflowFunction(Callee, Generic[P, R]):
         catch_up: timedelta | None = None,
     ) -> Repeated[P, R]:
         """Describes a schedule for `client.start`: `buy.every("0 8 * * *", timezone="Europe/Berlin")`.
+
+        In place of a cron expression, it takes an interval of whole seconds: `buy.every(timedelta(seconds=30))`. The
+        times are its multiples since 1970 in UTC, so an hourly schedule fires on the hour.
 
         Starting it again updates the schedule with that `id`. The default id is derived from the workflow, `cron`,
         `timezone` and the arguments. `overlap` says what happens to a time at which an earlier run has not finished:
@@ -225,7 +249,7 @@ class WorkflowFunction(Callee, Generic[P, R]):
     @property
     def returns(self) -> Any:
         """The annotation of the workflow's result."""
-        return typing.get_type_hints(self.function, include_extras=True).get("return", object)
+        return self._hints.get("return", object)
 
     @property
     def variable_types(self) -> Mapping[str, Any]:

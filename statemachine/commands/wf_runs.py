@@ -27,7 +27,7 @@ from konik.statemachine.names import is_name
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.registry import StoredAnswer, Traits, command
 from konik.statemachine.rejection import Rejection, already_exists, failed_precondition, invalid, not_found
-from konik.statemachine.runs import deletion, ids, starts, termination, variables, wf_runs
+from konik.statemachine.runs import delays, deletion, ids, starts, termination, variables, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.events import memory, successors
 from konik.statemachine.runs.incidents import compensations
@@ -62,7 +62,8 @@ def run_wf(context: Context, request: RunWfRequest) -> StoredAnswer | WfRun:
         if _uses(context, request, existing):
             return _use(context, request, existing)
     inherited = _start(context, request, plan, wf_run, existing)
-    return _started(context, request, id, is_first=not inherited)
+    answer = _started(context, request, id, is_first=not inherited)
+    return WfRun(id=id) if request.answer_with_id else answer
 
 
 def _new_run(request: RunWfRequest, id: WfRunId | None = None) -> WfRun:
@@ -92,6 +93,7 @@ def _start(context: Context, request: RunWfRequest, plan: Plan, wf_run: WfRun, e
         wf_run.generation = existing.generation + 1
         termination.replace(wf_runs.require(context, id))
         memory.set_received(context, keys.wf_run(context.tenant, id), received)
+    delays.schedule(context, request, wf_run)
     starts.start_wf_run(context, plan, wf_run, inputs, is_id_generated=existing is None and not request.HasField("id"))
     if inherited:
         successors.inherit(wf_runs.require(context, id), request, inherited)
@@ -132,6 +134,9 @@ def _use(context: Context, request: RunWfRequest, existing: WfRun) -> StoredAnsw
         ignored.differing_inputs.extend(repetitions.differing_inputs(run, request.variables))
         ignored.event_content_differs = events.start_event_differs(run, request)
     answer = _started(context, request, existing.id, is_first=False)
+    if request.answer_with_id:
+        ignored.id.CopyFrom(existing.id)
+        return ignored
     return answer._replace(additions=ignored.SerializeToString()) if may_read else _without_data(existing)
 
 

@@ -61,6 +61,8 @@ def list_runs(reader: Reader, request: SearchWfRunRequest) -> RunList:
         run.steps.extend(current_steps(reader, wf_run))
         run.inputs.extend(indexed_inputs.identifying(reader, wf_run))
         run.failure_name = wf_run.failure.failure_name
+        if wf_run.is_delayed and not wf_run.HasField("end_time"):
+            run.delayed_until.CopyFrom(wf_run.delayed_until)
         return run
 
     return find(reader, request, RunList(), summary)
@@ -74,7 +76,7 @@ def list_schedules(reader: Reader, request: ListSchedulesRequest) -> ScheduleLis
         schedule = SCHEDULED_WF_RUNS.parse(raw)
         if request.wf_spec_name not in ("", schedule.wf_spec_id.name):
             return None
-        next_ms = cron.Cron.of(schedule).next_ms(reader.now_ms)
+        next_ms = cron.times_of(schedule).next_ms(reader.now_ms)
         upcoming = UpcomingRun(schedule=shown(reader, schedule))
         if next_ms is not None and not upcoming.schedule.state.paused:
             set_timestamp(upcoming.next_start, next_ms)

@@ -45,7 +45,7 @@ def state_of(reader: Reader, schedule: ScheduledWfRun) -> ScheduleState | None:
     Returns None if that timer is for a missed time, because its key is then unknown.
     """
     state = reader.load(SCHEDULE_STATES, schedule_state_key(reader.tenant, schedule.id))
-    if state is not None or (next_ms := cron.Cron.of(schedule).next_ms(reader.now_ms)) is None:
+    if state is not None or (next_ms := cron.times_of(schedule).next_ms(reader.now_ms)) is None:
         return state
     raw = reader.txn.get(timers.key(next_ms, scheduled_wf_run_key(reader.tenant, schedule.id)))
     timer = TIMERS.parse(raw or b"")

@@ -1,4 +1,4 @@
-"""Computes when a schedule is due, from a cron expression with five fields, in UTC or in the schedule's time zone.
+"""Computes when a schedule is due: at an interval, or by a cron expression with five fields in its time zone.
 
 Expressions are evaluated as Debian's cron does it. LittleHorse differs in the two day fields, so `debian_equivalent`
 translates the expression of a new schedule.
@@ -78,6 +78,25 @@ def normal_form(expression: str) -> str:
     return " ".join(filter(None, (" ".join(chunk.upper().split()) for chunk in _chunks(expression, _BLANK))))
 
 
+def times_of(schedule: ScheduledWfRun) -> "Cron | Interval":
+    """Returns a schedule's interval, or parses its expression with the meaning that it had when it was stored."""
+    if schedule.interval_seconds:
+        return Interval(schedule.interval_seconds * 1000)
+    zone = schedule.options.time_zone if schedule.options.HasField("time_zone") else None
+    return Cron(schedule.equivalent_cron_expression or schedule.cron_expression, zone)
+
+
+class Interval(NamedTuple):
+    """The multiples of a period since the epoch. They depend on no earlier time, so they cannot drift or shift."""
+
+    period_ms: int
+
+    def next_ms(self, after_ms: int) -> int | None:
+        """Like `Cron.next_ms`."""
+        due_ms = (after_ms // self.period_ms + 1) * self.period_ms
+        return due_ms if due_ms <= limits.TIME_MS_MAX else None
+
+
 class Cron:
     """A parsed cron expression, on the wall clock of a time zone or in UTC."""
 
@@ -98,12 +117,6 @@ class Cron:
         self._zone = zone
         if self._needs_both_days and all(self._days[0] > monthrange(_LEAP_YEAR, month)[1] for month in self._months):
             raise ValueError("Bad day-of-month")
-
-    @classmethod
-    def of(cls, schedule: ScheduledWfRun) -> "Cron":
-        """Parses a schedule's expression, with the meaning that it had when it was stored."""
-        zone = schedule.options.time_zone if schedule.options.HasField("time_zone") else None
-        return cls(schedule.equivalent_cron_expression or schedule.cron_expression, zone)
 
     def next_ms(self, after_ms: int) -> int | None:
         """Returns the first time after `after_ms`, in milliseconds since the epoch, or None if there is none.

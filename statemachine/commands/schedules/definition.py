@@ -10,7 +10,7 @@ from konik.api.pb.schedule_control_pb2 import RefreshTimeZoneRequest
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.schedules_pb2 import Overlap, ScheduleState, TimeZone
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, RUN
-from konik.statemachine import version
+from konik.statemachine import limits, version
 from konik.statemachine.commands.schedules import firings, inputs, runs
 from konik.statemachine.commands.schedules.schedule import Schedule, require
 from konik.statemachine.context import Context
@@ -86,6 +86,9 @@ def _definition(
     definition = ScheduledWfRun(
         cron_expression=request.cron_expression, wf_spec_id=plan.spec.id, variables=request.variables
     )
+    if request.interval_seconds:
+        _check_interval(request)
+        definition.interval_seconds = request.interval_seconds
     if request.HasField("parent_wf_run_id"):
         definition.parent_wf_run_id.CopyFrom(request.parent_wf_run_id)
     if request.HasField("options"):
@@ -100,6 +103,13 @@ def _definition(
 
 def _generated_id(context: Context) -> str:
     return ids.for_request(context) if context.is_partitioned else context.new_id()
+
+
+def _check_interval(request: ScheduleWfRequest) -> None:
+    if not 0 < request.interval_seconds <= limits.TIME_MS_MAX // 1000:
+        raise invalid(f"interval_seconds is {request.interval_seconds}; it must be positive, and end by the year 9999")
+    if request.cron_expression or request.options.HasField("time_zone"):
+        raise invalid("a schedule with an interval has no cron expression and no time zone")
 
 
 def _check_options(request: ScheduleWfRequest) -> None:
@@ -124,6 +134,7 @@ def _derived_id(context: Context, definition: ScheduledWfRun) -> str:
     Masked inputs are left out, because a reader could test guesses against the digest.
     """
     identity = ScheduledWfRun(cron_expression=cron.normal_form(definition.cron_expression))
+    identity.interval_seconds = definition.interval_seconds
     identity.options.time_zone.name = definition.options.time_zone.name
     for name in sorted(set(definition.variables) - masked_inputs(context, definition)):
         # With the tags, an upgraded client would add a second schedule.
@@ -155,6 +166,7 @@ def _has_same_times(definition: ScheduledWfRun, before: ScheduledWfRun) -> bool:
     return (
         definition.HasField("options")
         and definition.cron_expression == before.cron_expression
+        and definition.interval_seconds == before.interval_seconds
         and definition.options.time_zone.name == before.options.time_zone.name
     )
 
@@ -163,7 +175,7 @@ def _state(context: Context, definition: ScheduledWfRun) -> ScheduleState:
     state = state_of(context, definition)
     if state is None:
         state = ScheduleState()
-        if (next_ms := cron.Cron.of(definition).next_ms(context.now_ms)) is not None:
+        if (next_ms := cron.times_of(definition).next_ms(context.now_ms)) is not None:
             set_timestamp(state.next_time, next_ms)
     return state
 

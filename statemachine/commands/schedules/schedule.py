@@ -16,21 +16,20 @@ from konik.statemachine.storage.tables import (
     schedule_state_key,
     scheduled_wf_run_key,
 )
-from konik.statemachine.timing import timers, zones
-from konik.statemachine.timing.cron import Cron
+from konik.statemachine.timing import cron, timers, zones
 
 
 class Schedule:
     """A schedule. Exactly one of its timers is valid: the one for `state.next_time`."""
 
-    __slots__ = ("_cron", "context", "definition", "key", "state")
+    __slots__ = ("_times", "context", "definition", "key", "state")
 
     def __init__(self, context: Context, definition: ScheduledWfRun, state: ScheduleState) -> None:
         self.context = context
         self.definition = definition
         self.state = state
         self.key = scheduled_wf_run_key(context.tenant, definition.id)
-        self._cron: Cron | None = None
+        self._times: cron.Cron | cron.Interval | None = None
 
     @property
     def next_ms(self) -> int | None:
@@ -38,9 +37,9 @@ class Schedule:
 
     def time_after(self, time_ms: int) -> int | None:
         """Returns the next scheduled time, or None. Raises ValueError if the cron expression is invalid."""
-        if self._cron is None:
-            self._cron = Cron.of(self.definition)
-        return self._cron.next_ms(time_ms)
+        if self._times is None:
+            self._times = cron.times_of(self.definition)
+        return self._times.next_ms(time_ms)
 
     def save(self) -> None:
         """Stores the state."""

@@ -11,7 +11,7 @@ from konik.api.pb.wf_run_pb2 import (
     ThreadRun,
 )
 from konik.statemachine.engines.littlehorse import failure_handlers, halts, threads
-from konik.statemachine.runs import variables
+from konik.statemachine.runs import delays, variables
 from konik.statemachine.runs.events import external_events
 from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
@@ -36,7 +36,7 @@ def interrupt(run: Run, event: ExternalEvent) -> None:
 
 def launch_handlers(run: Run) -> bool:
     """Starts the interrupt handlers of the threads that have halted. Returns whether anything changed."""
-    if not run.wf_run.pending_interrupts:
+    if not run.wf_run.pending_interrupts or delays.holds(run):
         return False
     ready = [pending for pending in run.wf_run.pending_interrupts if _is_ready(run, pending)]
     for pending in ready:

@@ -121,6 +121,10 @@ def _on_paused(turn: ThreadTurn) -> Next:
     return []
 
 
+def _on_delayed(turn: ThreadTurn) -> Next:
+    return []
+
+
 def _on_computing(turn: ThreadTurn) -> Next:
     """Runs the code, and asks for another turn in which the handlers start."""
     return [*_run_from(states.of_unheld(turn), turn), 0]
@@ -233,6 +237,7 @@ _TABLE: Final[Mapping[ThreadState, Callable[[ThreadTurn], Next]]] = {
     ThreadState.RUN_ENDED:        _on_run_ended,          # a repair that reopens the run
     ThreadState.FINISHED:         _on_finished,           # the rescue of its group
     ThreadState.PAUSED:           _on_paused,             # a resume, an abort, or the run's deadline
+    ThreadState.DELAYED:          _on_delayed,            # the end of the delay
     ThreadState.COMPUTING:        _on_computing,          # fuel
     ThreadState.INTERRUPT_QUEUED: _on_interrupt_queued,   # fuel
     ThreadState.INTERRUPTED:      _on_interrupted,        # the last handler's end, an abort, or the run's deadline

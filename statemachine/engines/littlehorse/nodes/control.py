@@ -4,7 +4,7 @@ from konik.api.pb.enums_pb2 import HALTED
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.pb.wf_spec_pb2 import FailureDef
-from konik.statemachine.runs import variable_waiters
+from konik.statemachine.runs import delays, variable_waiters
 from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.node_type import At, NodeType, register
 from konik.statemachine.runs.variables import Scope
@@ -12,7 +12,7 @@ from konik.statemachine.runs.wf_runs import FAILED, TERMINAL
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.expressions.evaluate import condition, evaluate
 
-register(NodeType("entrypoint"))
+register(NodeType("entrypoint", proceed=lambda at: not delays.holds(at.run)))
 register(NodeType("nop"))
 
 

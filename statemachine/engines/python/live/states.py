@@ -6,6 +6,7 @@ from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
 from konik.statemachine.engines.python.live import transitions
 from konik.statemachine.engines.python.live.control import abort, interrupts, pause
 from konik.statemachine.engines.python.live.steps import group
+from konik.statemachine.runs import delays
 from konik.statemachine.runs.node_type import At, current_node
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 
@@ -16,6 +17,8 @@ class ThreadState(IntEnum):
     RUN_ENDED = auto()
     FINISHED = auto()
     PAUSED = auto()
+    DELAYED = auto()
+    """The run was started with a delay, which is not over."""
     COMPUTING = auto()
     """An interrupt is queued, but thread 0 is between steps. A handler would see half of that code's writes."""
     INTERRUPT_QUEUED = auto()
@@ -62,6 +65,8 @@ def of_live(turn: ThreadTurn) -> ThreadState:
         return ThreadState.PAUSED
     if thread.number:
         return of_unpaused(turn)
+    if wf_run.is_delayed and delays.holds(run):
+        return ThreadState.DELAYED
     if is_starting := thread.current_node_position == wf_run.first_position:
         interrupts.on_start(run)
     if wf_run.pending_interrupts:

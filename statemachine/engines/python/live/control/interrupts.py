@@ -25,8 +25,8 @@ def accept(run: Run, event: ExternalEvent) -> bool:
         return False
     if not version.KEPT_INTERRUPTS.is_active(run.context.txn):
         _queue(run, event, b"")
-    elif event.claimed:
-        pass  # The run has found it among its stored events.
+    elif event.claimed or wf_run.is_delayed:
+        pass  # The run has found it among its stored events, or will when it begins.
     elif wf_run.has_stored_interrupts or len(wf_run.pending_interrupts) >= limits.REQUESTS_QUEUED_MAX:
         wf_run.has_stored_interrupts = True
         run.save()
