@@ -93,7 +93,7 @@ def test_a_time_that_has_passed_is_no_delay(delay):
 
 def test_a_delay_that_makes_no_sense_is_refused():
     with pytest.raises(ValueConversionError, match="no time zone"):
-        stamp.options(delay=datetime(2027, 1, 1))
+        stamp.options(delay=NOON.replace(tzinfo=None))
     with pytest.raises(WorkflowError, match="delay is a timedelta.*not 60"):
         stamp.options(delay=60)
     with pytest.raises(InvalidArgument, match="after the year 9999"):

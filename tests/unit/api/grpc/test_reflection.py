@@ -28,6 +28,7 @@ SERVICES = [
     "konik.v1.Runs",
     "konik.v1.Schedules",
     "konik.v1.Splits",
+    "konik.v1.Starts",
     "konik.v1.Streams",
     "konik.v1.Worker",
     "littlehorse.LittleHorse",
