@@ -146,7 +146,7 @@ reference: setup ## Record what LittleHorse does, for tests/compat: SERVER=127.0
 reference-topics: setup ## Record LittleHorse's output topics: SERVER=127.0.0.1:3023 BROKERS=127.0.0.1:9092 CLUSTER=cluster1
 	$(V)/python -m tests.integrations.export.reference --server $(SERVER) --brokers $(BROKERS) --cluster $(or $(CLUSTER),cluster1)
 
-permissions: setup ## Update the table of permissions in docs/security.md
+permissions: setup ## Update the table of permissions in docs/reference/permissions.md
 	$(V)/python -m tests.contract.permissions
 
 compare: setup ## Compare random workflows on LittleHorse and Konik: SERVER=127.0.0.1:3023 FIRST=1 SEEDS=100

@@ -1,4 +1,4 @@
-"""Warnings for released names that have a replacement. docs/upgrades.md has the policy."""
+"""Warnings for released names that have a replacement. docs/reference/upgrades.md has the policy."""
 
 import functools
 import importlib.util

@@ -1,4 +1,4 @@
-"""Writes the lists of differences into docs/compatibility.md."""
+"""Writes the lists of differences into docs/reference/compatibility.md."""
 
 from pathlib import Path
 
@@ -6,7 +6,7 @@ from tests.compat.catalogue import scenarios
 from tests.compat.deviations import DEVIATIONS, LEFT_OUT
 
 ROOT = Path(__file__).parents[2]
-PAGE = ROOT / "docs" / "compatibility.md"
+PAGE = ROOT / "docs" / "reference" / "compatibility.md"
 BEGIN, END = "<!-- written by make reference -->", "<!-- to here -->"
 
 

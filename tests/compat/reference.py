@@ -1,4 +1,4 @@
-"""Records what LittleHorse answers in the scenarios, and writes docs/compatibility.md.
+"""Records what LittleHorse answers in the scenarios, and writes docs/reference/compatibility.md.
 
 usage: python -m tests.compat.reference [--server HOST:PORT] [feature or scenario ...]
 

@@ -1,4 +1,4 @@
-"""Writes into docs/security.md which permission each call needs: python -m tests.contract.permissions"""
+"""Writes which permission each call needs into docs/reference/permissions.md. `make permissions` runs it."""
 
 from pathlib import Path
 
@@ -6,7 +6,7 @@ import konik.statemachine.machine  # noqa: F401  registers the methods
 from konik.api.pb.security_pb2 import ACLAction, ACLResource
 from konik.statemachine.registry import METHODS, Kind
 
-PAGE = Path(__file__).parents[2] / "docs" / "security.md"
+PAGE = Path(__file__).parents[2] / "docs" / "reference" / "permissions.md"
 BEGIN, END = "<!-- written by make permissions -->\n", "<!-- to here -->\n"
 
 

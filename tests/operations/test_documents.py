@@ -12,7 +12,7 @@ from konik.cluster.operations.health.kinds import KINDS, LOST_NODE_RUNBOOK, PART
 from konik.sdk.admin.health import CLUSTER_UNREACHABLE
 
 ROOT = Path(__file__).parents[2]
-PAGES = ROOT / "docs" / "operations"
+PAGES = ROOT / "docs"
 ALERTS = yaml.safe_load((ROOT / "deploy" / "helm" / "konik" / "monitoring" / "alerts.yaml").read_text())
 RULES = ALERTS["groups"][0]["rules"]
 CALLS = {"rpcs_total"}
@@ -23,13 +23,13 @@ def text(page: str) -> str:
 
 
 def test_each_alert_names_a_section_that_helps() -> None:
-    sections = set(re.findall(r"^## (.+)$", text("runbooks.md"), re.MULTILINE))
+    sections = set(re.findall(r"^## (.+)$", text("operations/runbooks.md"), re.MULTILINE))
     assert {rule["annotations"]["runbook"] for rule in RULES} - {"{{ $labels.runbook }}"} <= sections
     assert {kind.runbook for kind in KINDS} | {PARTITION_RUNBOOK, LOST_NODE_RUNBOOK} <= sections
 
 
 def test_the_manual_lists_each_kind_of_problem_with_its_severity_and_runbook() -> None:
-    rows = re.findall(r"^\| `([a-z-]+)` \| (\w+) \| .* \| \[([a-z-]+)\]", text("health.md"), re.MULTILINE)
+    rows = re.findall(r"^\| `([a-z-]+)` \| (\w+) \| .* \| \[([a-z-]+)\]", text("reference/health.md"), re.MULTILINE)
     kinds = [(kind.name, Problem.Severity.Name(kind.severity).lower(), kind.runbook) for kind in KINDS]
     assert rows == [(CLUSTER_UNREACHABLE, "critical", "unreachable-node"), *kinds]
 
@@ -43,5 +43,5 @@ def test_the_alerts_select_kinds_that_there_are() -> None:
 
 def test_the_limits_name_metrics_and_alerts_that_there_are() -> None:
     alerts = {rule["alert"] for rule in RULES}
-    assert set(re.findall(r"\bKonik[A-Z]\w+", text("limits.md"))) <= alerts
-    assert set(re.findall(r"`konik_(\w+)", text("limits.md"))) <= FIGURES.keys() | CALLS
+    assert set(re.findall(r"\bKonik[A-Z]\w+", text("reference/capacity.md"))) <= alerts
+    assert set(re.findall(r"`konik_(\w+)", text("reference/capacity.md"))) <= FIGURES.keys() | CALLS

@@ -1,4 +1,4 @@
-"""macOS and Windows, as far as Linux can tell. docs/platforms.md says what these checks do and do not show."""
+"""macOS and Windows, as far as Linux can tell. docs/reference/platforms.md says what these checks show."""
 
 import os
 import subprocess

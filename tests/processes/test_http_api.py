@@ -191,7 +191,7 @@ def test_what_the_manual_shows_works(cluster: Cluster, address: str, authority_f
             await load("values").price_with_taxes.register(client)
 
     asyncio.run(deploy())
-    page = (Path(__file__).parents[2] / "docs" / "http.md").read_text()
+    page = (Path(__file__).parents[2] / "docs" / "reference" / "http.md").read_text()
     blocks = re.findall(r"^```sh\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)
     for command in "".join(blocks).splitlines():
         ran = subprocess.run(shlex.split(command.replace("localhost:4023", address)), capture_output=True, text=True)

@@ -24,10 +24,12 @@ from tests.processes.server_processes import STOP_SECONDS_MAX, free_ports
 from tests.unit.sdk.cli.test_errors import commands as commands_of
 
 ROOT = Path(__file__).parents[2]
+FOLDERS = ". docs docs/guides docs/operations docs/reference deploy deploy/helm/konik examples/workflows tests"
 DOCUMENTS = sorted(
     str(page.relative_to(ROOT))
-    for folder in (".", "docs", "docs/guides", "docs/operations", "deploy", "deploy/helm/konik", "examples/workflows")
+    for folder in FOLDERS.split()
     for page in (ROOT / folder).glob("*.md")
+    if not page.read_text().startswith("<!-- `make docs` writes")
 )
 FENCED = re.compile(r"^```(\w+)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 COMMAND = re.compile(r"`((?:make|konik) [^`]+)`")

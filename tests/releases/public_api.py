@@ -1,4 +1,4 @@
-"""Describes the public API of the Konik that this interpreter imports. docs/upgrades.md defines that API.
+"""Describes the public API of the Konik that this interpreter imports. docs/reference/upgrades.md defines that API.
 
     python -P tests/releases/public_api.py SOURCE_DIRECTORY    # prints JSON
 

@@ -13,7 +13,7 @@ ROOT = Path(__file__).parents[2]
 PROJECTS = {"django.md"}
 """Guides whose blocks are the files of a project. A test in tests/integrations/ builds and runs each."""
 GUIDES = sorted(page for page in (ROOT / "docs" / "guides").glob("*.md") if page.name not in PROJECTS)
-PAGES = [ROOT / "docs" / "workflows.md", ROOT / "docs" / "deploys.md", *GUIDES]
+PAGES = [ROOT / "docs" / "workflows.md", *GUIDES]
 SLOW = {"agent.md", "changing-code.md", "outbox.md"}
 
 
@@ -42,6 +42,6 @@ def test_the_program_on_a_page_passes_its_tests(page: Path, tmp_path: Path) -> N
         del sys.modules["page"]
 
 
-@pytest.mark.parametrize("page", ["guides/changing-code.md", "guides/repairs.md", "live-runs.md"])
+@pytest.mark.parametrize("page", ["guides/changing-code.md", "guides/repairs.md", "reference/live-runs.md"])
 def test_changing_and_repairing_runs_needs_none_of_the_servers_terms(page: str) -> None:
     assert not re.findall(r"(?i)wf_?spec|wf_?run|\bnodes?\b", (ROOT / "docs" / page).read_text())

@@ -1,4 +1,4 @@
-"""Every operation in the tables of docs/programs.md compiles, and gives Python's result."""
+"""Every operation in the tables of docs/reference/programs.md compiles, and gives Python's result."""
 
 import re
 

@@ -1,4 +1,4 @@
-"""How Konik's output topics differ from LittleHorse's on purpose. docs/compatibility.md has each reason."""
+"""How Konik's output topics differ from LittleHorse's on purpose. docs/reference/compatibility.md has each reason."""
 
 from tests.compat.deviations import Deviation
 from tests.integrations.export.scenario import SECRET

@@ -1,10 +1,10 @@
-"""An example of each function, method and attribute of the language, in the groups of docs/programs.md."""
+"""An example of each function, method and attribute of the language, in the groups of docs/reference/programs.md."""
 
 import re
 from pathlib import Path
 from zoneinfo import ZoneInfo
 
-PAGE = (Path(__file__).parents[3] / "docs" / "programs.md").read_text()
+PAGE = (Path(__file__).parents[3] / "docs" / "reference" / "programs.md").read_text()
 
 MODULE = """
 import calendar, copy, dataclasses, enum, json, math, random, time as clock, typing

@@ -53,5 +53,5 @@ def test_the_catalog_has_the_limits():
 
 
 def test_the_documentation_names_every_operation():
-    words = set(re.findall(r"\w+", (Path(__file__).parents[4] / "docs" / "programs.md").read_text()))
+    words = set(re.findall(r"\w+", (Path(__file__).parents[4] / "docs" / "reference" / "programs.md").read_text()))
     assert {name.rpartition(".")[2] for name in (*FUNCTIONS, *METHODS, *ATTRIBUTES)} - words == set()
