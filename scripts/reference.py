@@ -9,7 +9,7 @@ import os
 import re
 import textwrap
 import typing
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from importlib import import_module
 from pathlib import Path
 from typing import Any
@@ -19,6 +19,7 @@ from pydantic_core import PydanticUndefined
 from typer.main import get_command
 
 import konik.sdk
+import konik.sdk.builder
 import konik.testing
 from konik.cluster.config import Config
 from konik.sdk.cli.main import app
@@ -34,6 +35,7 @@ SERVICES = {
     ),
     "konik.v1.Overview": ("overview.proto", "Serves [the console](../console.md) and other user interfaces."),
     "konik.v1.Runs": ("runs.proto", "Waits for runs, sends them requests, ends them, and lists their threads."),
+    "konik.v1.Starts": ("starts.proto", "Starts many runs with one request."),
     "konik.v1.Schedules": ("schedule_control.proto", "Controls [schedules](../guides/schedule.md)."),
     "konik.v1.Limits": ("limits.proto", "Declares, changes and shows [limits](../guides/limits.md)."),
     "konik.v1.Changes": ("changes.proto", "Serves [the change feed](../guides/changes.md)."),
@@ -46,26 +48,31 @@ SERVICES = {
 HEAD = "<!-- `make docs` writes this page from the code. -->\n\n"
 PARAMETER_CHARACTERS_MAX = 400
 
-GROUPS: dict[str, tuple[str, ...]] = {
-    "Workflows": ("workflow", "WorkflowFunction", "Event", "WorkflowEvent", "Failure", "ask", "reminder", "Reminder")
-    + ("sleep", "wait_until", "timeout", "parallel", "first", "spawn", "interrupt", "undo", "run_id", "Request"),
-    "Tasks and workers": ("task", "Task", "task_context", "TaskContext", "Worker", "TaskException", "Var"),
-    "Clients": ("Client", "SyncClient", "Run", "SyncRun", "WithOptions", "Published", "from_environment"),
-    "Schedules": ("Repeated", "SCHEDULED_TIME", "Schedule", "SyncSchedule", "ScheduleStatus", "Firing"),
-    "Values": ("convert", "struct", "to_value", "from_value", "wf_run_id", "wf_run_id_text", "task_run_id_text"),
-    "Limits": ("Limit", "Rate", "Permit", "RetryAfter", "LimitStatus", "LimitKeyStatus"),
-    "Streams, interceptors and completion": (
-        "Stream",
-        "StreamReader",
-        "SyncStreamReader",
-        "Interceptor",
-        "CompleteLater",
-    ),
-    "Large and secret values": ("Stored", "Sealed", "configure_values", "collect_objects"),
-    "The change feed": ("Change", "SyncChange", "SubscriptionStatus"),
-    "The builder": ("Workflow", "ThreadBuilder"),
+GROUPS = {
+    "Define tasks and workflows": "task Task workflow WorkflowFunction Failure TaskFailed Aborted",
+    "Wait in a workflow": "sleep Event ask reminder wait_until timeout",
+    "Control a workflow's flow": "parallel first spawn undo restart run_id",
+    "Talk to a running workflow": "interrupt Request WorkflowEvent",
+    "Inside a task": "task_context TaskContext RetryAfter CompleteLater Stream",
+    "Limit concurrency and rates": "Limit Rate",
+    "Start and control runs": "Client SyncClient from_environment Run SyncRun WithOptions RunFailed",
+    "Start runs on a schedule": "Schedule SyncSchedule SCHEDULED_TIME",
+    "Run tasks": "Worker Interceptor",
+    "Hide, store and convert values": "Var Sealed Stored configure_values collect_objects convert",
 }
-"""The sections of the SDK's page. Errors and all other names get sections of their own."""
+"""The names that an application uses, by purpose. The other names of `konik.sdk` are on the pages below."""
+
+LITTLEHORSE = "TaskException struct to_value from_value wf_run_id wf_run_id_text task_run_id_text".split()
+"""The names of `konik.sdk` that only serve LittleHorse's API, besides those of the builder and of `konik.sdk.model`."""
+
+LITTLEHORSE_METHODS = """
+    run_wf get_wf_run put_external_event put_correlated_event put_wf_spec put_task_def put_struct_def
+    put_external_event_def put_workflow_event_def register_task_worker report_task
+""".split()
+"""The methods of `Client` that each make one call of LittleHorse's API."""
+
+ALIASES = ("An earlier name of", "A deprecated name of", "Deprecated")
+"""How the docstring of a method begins that only keeps earlier programs working."""
 
 INTEGRATIONS = (
     "konik.sdk.agents",
@@ -79,23 +86,64 @@ INTEGRATIONS = (
 
 
 def sdk() -> str:
-    """Every public name of the SDK and of the test kit."""
-    named = {name for names in GROUPS.values() for name in names}
-    errors = [name for name in konik.sdk.__all__ if _is_error(getattr(konik.sdk, name)) and name not in named]
-    named |= set(errors)
-    groups = GROUPS | {
-        "Errors": tuple(errors),
-        "The API's own types": tuple(n for n in konik.sdk.__all__ if n not in named),
-    }
-    text = f"{HEAD}# The SDK\n\nAll of this is in `konik.sdk`, unless its section names another module.\n"
-    for title, names in groups.items():
-        text += f"\n## {title}\n" + "".join(_described(name, getattr(konik.sdk, name)) for name in names)
-    for module in map(import_module, INTEGRATIONS):
-        text += f"\n## {module.__name__}\n" + "".join(
-            _described(name, getattr(module, name)) for name in module.__all__
-        )
-    text += "\n## Tests: konik.testing\n"
-    return text + "".join(_described(name, getattr(konik.testing, name)) for name in konik.testing.__all__)
+    """The names that an application uses."""
+    text = f"{HEAD}# The SDK\n\nImport these names from `konik.sdk`. Other pages describe its [errors](errors.md), the"
+    text += " [objects that its calls return](results.md), the [builder](builder.md), the"
+    text += " [integrations](integrations.md) and the [test kit](testing.md).\n"
+    return text + "".join(_section(title, konik.sdk, names.split()) for title, names in GROUPS.items())
+
+
+def errors() -> str:
+    """The SDK's exceptions."""
+    text = f"{HEAD}# Errors\n\nImport these classes from `konik.sdk`. [The SDK](sdk.md) has the exceptions that"
+    text += " workflows and tasks raise and catch, and `RunFailed`.\n"
+    found = [name for name in _other_names() if _is_error(getattr(konik.sdk, name))]
+    of_requests = [name for name in found if issubclass(getattr(konik.sdk, name), konik.sdk.RequestError)]
+    others = [name for name in found if name not in of_requests]
+    text += _section("Errors of calls to the cluster", konik.sdk, of_requests)
+    return text + _section("Other errors", konik.sdk, others)
+
+
+def results() -> str:
+    """The classes that an application names only in annotations."""
+    text = f"{HEAD}# Results\n\nThe functions and methods of [the SDK](sdk.md) return or take these objects."
+    text += " To annotate one, import its class from `konik.sdk`.\n"
+    found = [name for name in _other_names() if not _is_error(getattr(konik.sdk, name))]
+    return text + _section("Classes", konik.sdk, found)
+
+
+def builder() -> str:
+    """The builder, and the other names that serve LittleHorse's API."""
+    text = f"{HEAD}# The builder and LittleHorse's API\n\nA `@workflow` function needs none of these names."
+    text += " They serve programs that [come from LittleHorse](../guides/from-littlehorse.md).\n"
+    text += _section("konik.sdk.builder", konik.sdk.builder, ["Workflow", "ThreadBuilder"])
+    text += _section("konik.sdk.model", konik.sdk.model, konik.sdk.model.__all__)
+    text += _section("konik.sdk", konik.sdk, LITTLEHORSE)
+    methods = "".join(_member(konik.sdk.Client, name) for name in LITTLEHORSE_METHODS)
+    return f"{text}\n## Methods of Client\n{methods}"
+
+
+def integrations() -> str:
+    """The adapters for agents and the outboxes."""
+    text = f"{HEAD}# Integrations\n\nImport these names from the module that their section names.\n"
+    modules = map(import_module, INTEGRATIONS)
+    return text + "".join(_section(module.__name__, module, module.__all__) for module in modules)
+
+
+def testing() -> str:
+    """The test kit."""
+    text = f"{HEAD}# The test kit\n\n[The guide](../guides/testing.md) shows how to use it.\n"
+    return text + _section("konik.testing", konik.testing, konik.testing.__all__)
+
+
+def _other_names() -> list[str]:
+    """The names of `konik.sdk` that are neither on its main page nor on the builder's."""
+    shown = " ".join(GROUPS.values()).split() + LITTLEHORSE + konik.sdk.builder.__all__ + konik.sdk.model.__all__
+    return [name for name in konik.sdk.__all__ if name not in shown]
+
+
+def _section(title: str, module: object, names: Iterable[str]) -> str:
+    return f"\n## {title}\n" + "".join(_described(name, getattr(module, name)) for name in names)
 
 
 def _is_error(found: object) -> bool:
@@ -110,19 +158,32 @@ def _described(name: str, found: Any) -> str:
         return f"\n### {name}\n\n{said[0].upper()}{said[1:]}\n"
     text = f"\n### {name}\n\n{_signature(name, found)}{_markdown(found)}\n"
     if inspect.isclass(found) and not _is_error(found):
-        for member, value in _members(found).items():
-            is_read = isinstance(value, property | functools.cached_property)
-            if not member.startswith("_") and (is_read or inspect.isroutine(getattr(found, member))):
-                value = value if is_read else getattr(found, member)
-                written = member if is_read else f"{member}{_arguments(getattr(found, member))}"
-                text += f"\n* `{written}`: {textwrap.indent(_markdown(value), '  ').lstrip()}\n"
+        text += _members(found)
     return text
 
 
-def _members(cls: type) -> dict[str, Any]:
-    """The members of a class, including those that it inherits from Konik's classes."""
+def _members(cls: type) -> str:
+    """Describes the public members of a class, with those that it inherits from Konik's classes.
+
+    A blocking class such as `SyncRun` only names those that its asynchronous twin describes.
+    """
     bases = [base for base in reversed(cls.__mro__) if base.__module__.startswith("konik.")]
-    return {name: value for base in bases for name, value in vars(base).items()}
+    names = dict.fromkeys(name for base in bases for name in vars(base) if not name.startswith("_"))
+    twin = getattr(konik.sdk, cls.__name__.removeprefix("Sync")) if cls.__name__.startswith("Sync") else None
+    elsewhere = LITTLEHORSE_METHODS if cls is konik.sdk.Client else ()
+    text = "".join(_member(cls, name) for name in names if name not in elsewhere and not hasattr(twin, name))
+    shared = ", ".join(f"`{name}`" for name in names if hasattr(twin, name) and _member(twin, name))
+    return f"{text}\nAs in `{twin.__name__}`, but without `await`: {shared}.\n" if twin and shared else text
+
+
+def _member(cls: Any, name: str) -> str:
+    """Describes a method or a property. Other attributes and aliases give an empty string."""
+    found = getattr(cls, name)
+    is_read = isinstance(found, property | functools.cached_property)
+    if not (is_read or inspect.isroutine(found)) or _markdown(found).startswith(ALIASES):
+        return ""
+    written = name if is_read else f"{name}{_arguments(found)}"
+    return f"\n* `{written}`: {textwrap.indent(_markdown(found), '  ').lstrip()}\n"
 
 
 def _signature(name: str, found: Any) -> str:
@@ -201,7 +262,9 @@ def _commands(command: Any, path: tuple[str, ...]) -> Iterator[tuple[tuple[str, 
         yield path, command
         return
     for name in sorted(command.list_commands(None)):
-        yield from _commands(command.get_command(None, name), (*path, name))
+        found = command.get_command(None, name)
+        if not found.hidden:
+            yield from _commands(found, (*path, name))
 
 
 def settings() -> str:
@@ -231,7 +294,7 @@ def _models(annotation: Any) -> list[type[BaseModel]]:
 
 def calls() -> str:
     """Lists the methods of the API, each with its comment in the contract."""
-    text = f"{HEAD}# Calls\n\nEvery node serves these methods over gRPC and [over HTTP](../http.md)."
+    text = f"{HEAD}# Calls\n\nEvery node serves these methods over gRPC and [over HTTP](http.md)."
     text += " The services in `konik.v1` are Konik's additions to LittleHorse's API."
     pattern = r"((?:^  //[^\n]*\n)*)^  rpc (\w+)\((?:stream )?([\w.]+)\) returns \((?:stream )?([\w.]+)\)"
     for service, (file, about) in SERVICES.items():
@@ -243,7 +306,17 @@ def calls() -> str:
     return f"{text}\n"
 
 
-PAGES = {"sdk": sdk, "command-line": command_line, "settings": settings, "calls": calls}
+PAGES = {
+    "sdk": sdk,
+    "errors": errors,
+    "results": results,
+    "builder": builder,
+    "integrations": integrations,
+    "testing": testing,
+    "command-line": command_line,
+    "settings": settings,
+    "calls": calls,
+}
 
 
 def main() -> None:

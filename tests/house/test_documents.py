@@ -2,12 +2,15 @@
 
 import ast
 import re
+import runpy
 import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+
+import konik.sdk
 
 ROOT = Path(__file__).parents[2]
 
@@ -37,6 +40,31 @@ def test_the_site_can_be_built(tmp_path: Path) -> None:
     ran = subprocess.run(build, cwd=ROOT, capture_output=True, text=True)
     assert ran.returncode == 0, ran.stderr
     assert (tmp_path / "docs" / "tutorial.html").exists()
+    linked = re.findall(r"\]\((.+?)\)", (tmp_path / "llms.txt").read_text())
+    assert "docs/tutorial.md" in linked
+    assert [page for page in linked if (tmp_path / page).read_text() != (ROOT / page).read_text()] == []
+
+
+@pytest.mark.thorough
+def test_llms_txt_lists_every_page_of_the_manual_and_begins_with_the_tutorial() -> None:
+    text, pages = runpy.run_path(str(ROOT / "docs" / "conf.py"))["llms_txt"](ROOT.resolve())
+    assert text.startswith("# Konik\n\n> Konik is ")
+    assert pages[:2] == ["docs/tutorial.md", "docs/choosing.md"]
+    assert {page.relative_to(ROOT).as_posix() for page in (ROOT / "docs").rglob("*.md")} - {*pages} == {"docs/index.md"}
+    assert "- [Events](docs/guides/events.md): This guide builds a shopping cart.\n" in text
+
+
+def test_each_name_of_the_sdk_is_on_one_page_and_the_main_page_is_short() -> None:
+    pages = [
+        (ROOT / "docs" / "reference" / f"{name}.md").read_text() for name in ("sdk", "errors", "results", "builder")
+    ]
+    names = [re.findall(r"^### (\w+)$", page, re.MULTILINE) for page in pages]
+    assert sorted(name for page in names for name in page) == sorted(konik.sdk.__all__)
+    assert len(names[0]) <= 60
+
+
+def test_a_newcomer_reads_two_short_pages() -> None:
+    assert sum(len((ROOT / "docs" / page).read_text().split()) for page in ("tutorial.md", "choosing.md")) < 5000
 
 
 def test_the_messages_of_troubleshooting_are_those_that_people_see() -> None:
