@@ -8,7 +8,9 @@ from sphinx.application import Sphinx
 project = "Konik"
 copyright = "the authors of Konik"  # noqa: A001
 root_doc = "docs/index"
-include_patterns = ["*.md", "docs/**.md", "deploy/**.md", "examples/**.md"]
+include_patterns = ["*.md", "tests/README.md"] + [
+    f"{folder}/**.md" for folder in ("docs", "deploy", "examples", "cluster", "statemachine", "sdk")
+]
 exclude_patterns = ["**/.*"]
 source_suffix = {".md": "markdown"}
 extensions = ["myst_parser"]

@@ -59,8 +59,8 @@ def test_a_part_depends_on_the_modules_that_it_imports(part) -> None:
     assert imported and imported - dependencies(part, THOROUGH, sources) == set()
 
 
-def test_contributing_names_every_part() -> None:
-    page = (ROOT / "CONTRIBUTING.md").read_text()
+def test_the_readme_of_the_tests_names_every_part() -> None:
+    page = (ROOT / "tests" / "README.md").read_text()
     assert [part.name for part in THOROUGH if f"`{part.name}`" not in page] == []
 
 
