@@ -78,7 +78,7 @@ from konik.sdk.language.primitives import (
 from konik.sdk.language.retries import RetryAfter
 from konik.sdk.language.streams import Stream
 from konik.sdk.language.task_context import TaskContext, task_context
-from konik.sdk.language.tasks import Task, task
+from konik.sdk.language.tasks import RepeatedTask, Task, TaskStart, task
 from konik.sdk.language.workflows import WorkflowFunction, workflow
 from konik.sdk.model import (
     CorrelatedEventConfig,
@@ -154,6 +154,7 @@ __all__ = [
     "Rate",
     "Reminder",
     "Repeated",
+    "RepeatedTask",
     "Request",
     "RequestError",
     "Resolution",
@@ -183,6 +184,7 @@ __all__ = [
     "TaskException",
     "TaskFailed",
     "TaskSignatureError",
+    "TaskStart",
     "TaskStatus",
     "ThreadBuilder",
     "Throttled",

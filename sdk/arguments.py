@@ -7,8 +7,11 @@ from konik.sdk.errors import WorkflowError, abridged
 
 
 def require_workflow(given: object) -> None:
-    """Raises WorkflowError unless this is a `@workflow` function, or what its `options` or `every` returns."""
-    if not hasattr(given, "start"):
+    """Raises WorkflowError unless this is a `@workflow` function, or what its `options` or `every` returns.
+
+    `client/standalone.py` turns a task into one of these, or into a workflow's types, which have `variable_types`.
+    """
+    if not hasattr(given, "start") and not hasattr(given, "variable_types"):
         raise WorkflowError(
             f"{abridged(repr(given))} is not a @workflow function. Pass the decorated function, without calling it"
         )

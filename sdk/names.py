@@ -6,6 +6,12 @@ from collections.abc import Callable
 
 PREFIX = "KONIK_PREFIX"
 
+TASK_PREFIX = "task:"
+"""A task that is started by itself is a run of the workflow with this prefix and the task's name."""
+
+TASK_OPTIONS = "%options"
+"""The input of such a run that holds the options of its start."""
+
 
 def dashed(name: str) -> str:
     """Converts `OutOfStock`, `out_of_stock` or `_out_of_stock` to `out-of-stock`."""

@@ -64,6 +64,7 @@ _FIELDS_BY_LIMIT: Final = {
         PutWfSpecRequest.name PutWorkflowEventDefRequest.name PutWorkflowMigrationPlanRequest.name
         PutTenantRequest.id PutPrincipalRequest.id PutPrincipalRequest.per_tenant_acls[]
         PutTaskDefRequest.fingerprint PutWfSpecRequest.fingerprint GetLatestWfSpecRequest.fingerprint
+        PutStandaloneTaskRequest.fingerprint RunWfRequest.task_signature
         VariableDef.name VariableAssignment.variable_name VariableMutation.lhs_name ThreadSpec.temporaries[]
         StartThreadNode.variables[] StartMultipleThreadsNode.variables[] UserTaskField.name SourceText.name
         FailureDef.failure_name FailureHandlerDef.specific_failure FailureEdge.classes[] FailureEdge.only_if
@@ -177,7 +178,7 @@ _FIELDS_BY_LIMIT: Final = {
     """,
     DEFINITION_ITEMS_MAX: """
         PutTaskDefRequest.input_vars PutUserTaskDefRequest.fields PutWfSpecRequest.thread_specs
-        PutWfSpecRequest.sources InputIndex.fields InputIndex.unindexed
+        PutWfSpecRequest.sources InputIndex.fields InputIndex.unindexed PutStandaloneTaskRequest.inputs
         ThreadSpec.nodes ThreadSpec.variable_defs ThreadSpec.interrupt_defs ThreadSpec.temporaries
         Node.outgoing_edges Node.failure_handlers Node.failure_edges Node.places Edge.variable_mutations
         TaskNode.variables StartThreadNode.variables StartMultipleThreadsNode.variables ThreadGroup.branches

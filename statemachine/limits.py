@@ -456,6 +456,15 @@ DELIVERY_RETENTION_MS = 24 * 3_600_000
 RECOVERY_TERMS_MIN = 500_000
 """A term that is this much later than the one before marks a recovery or a restore, which skip a million."""
 
+STANDALONE_RETENTION_S = 7 * 86_400
+"""How long a standalone task is kept after it has finished. One that is in an incident is kept until it leaves that."""
+
+TASK_OPTIONS_BYTES_MAX = 32_768
+"""The options of one start of a standalone task."""
+
+TASK_VERSIONS_TRIED_MAX = 16
+"""Of a standalone task, for a start whose inputs the latest version does not take."""
+
 # --- Deduplication --------------------------------------------------------------------------------------------------
 
 CLIENT_ID_AGE_MS_MAX = 600_000

@@ -10,12 +10,22 @@ from konik.statemachine.rejection import invalid
 INPUT: Final = "INPUT"
 """The variable that holds a handler thread's input. It is the only one that several threads may declare."""
 
+TASK_PREFIX: Final = "task:"
+"""Starts the name of a standalone task's WfSpec (`plan/standalone.py`)."""
+
+TASK_OPTIONS: Final = "%options"
+"""The input of a standalone task that holds the options of its start."""
+
 _NAME = re.compile(r"[A-Za-z0-9](?:[-A-Za-z0-9]*[A-Za-z0-9])?")
 
 
 def is_name(text: str) -> bool:
     """Checks for letters and digits with hyphens between them: the rule for definitions, exceptions and WfRun ids."""
     return _NAME.fullmatch(text) is not None
+
+
+def is_task_name(wf_spec: str) -> bool:
+    return wf_spec.startswith(TASK_PREFIX)
 
 
 def require_name(kind: str, text: str) -> None:

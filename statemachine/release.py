@@ -148,7 +148,8 @@ _ADDED_IN_4: Final = {
     "RepairAction.Rewind": "accept",
     "SwitchRule": "wf_spec_id accept",
     "PutSubscriptionRequest": "workflows statuses",
-    "RunWfRequest": "delay_ms delay_from answer_with_id",
+    "PutStandaloneTaskRequest": "task inputs fingerprint is_of_caller",
+    "RunWfRequest": "task_signature delay_ms delay_from answer_with_id",
     "ScheduleWfRequest": "interval_seconds",
 }
 

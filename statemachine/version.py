@@ -315,6 +315,8 @@ OWNED_OBJECTS: Final = Change(4)
 """A caller cannot hand over a `Stored` value of another owner, and the feed gives each event its run's true root."""
 FEED_FILTERS: Final = Change(4)
 """The feed stores the workflow of each change, and a subscription can select workflows and statuses."""
+STANDALONE_TASKS: Final = Change(4)
+"""A task can be started without a workflow, as a run of the WfSpec `task:NAME`."""
 
 
 class UnknownVersion(Exception):

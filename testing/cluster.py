@@ -1,9 +1,8 @@
 """An in-process cluster for tests. It runs workflows and their tasks synchronously, on a simulated clock."""
 
-import copy
 from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
-from typing import Any, Literal, ParamSpec, TypeVar, Unpack, cast, overload
+from typing import Any, Literal, ParamSpec, TypeAlias, TypeVar, Unpack, cast, overload
 from uuid import UUID
 
 from konik import sdk
@@ -29,10 +28,10 @@ from konik.sdk import (
     WorkflowFunction,
 )
 from konik.sdk.arguments import require_event, require_workflow
-from konik.sdk.client import jobs, migrations, open_forms, owners, repetitions
+from konik.sdk.client import jobs, migrations, open_forms, owners, repetitions, standalone
 from konik.sdk.client.deployment import rollouts
 from konik.sdk.client.deployment.registration import register_served, register_workflows
-from konik.sdk.client.deployment.specs import nodes_of, task_calls
+from konik.sdk.client.deployment.tasks import is_stub
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
 from konik.sdk.client.long_polls import put_request, reply_of
 from konik.sdk.client.migration_reports import MigrationReport
@@ -44,10 +43,12 @@ from konik.sdk.client.searches import RunFilters, every_page
 from konik.sdk.ids import wf_run_id
 from konik.sdk.language.forms import form_name
 from konik.sdk.language.interceptors import Interceptor, checked_interceptors
+from konik.sdk.language.tasks import RepeatedTask, TaskStart
 from konik.sdk.language.workflows import with_children
 from konik.sdk.options import takes_options
 from konik.sdk.values.codec.times import require_aware
 from konik.sdk.worker.executors import run_blocking
+from konik.testing import no_retries
 from konik.testing.client import ApplicationClient, ApplicationSyncClient, EngineClient, EngineClock, finish
 from konik.testing.engine import Engine
 from konik.testing.handles import Run, Schedule, id_of
@@ -57,6 +58,8 @@ P = ParamSpec("P")
 R = TypeVar("R")
 T = TypeVar("T")
 Named = TypeVar("Named", bound=Task[Any] | WorkflowFunction[..., Any])
+
+Startable: TypeAlias = WorkflowFunction[..., R] | Task[Callable[..., R]]
 
 OPEN = (ASSIGNED, UNASSIGNED)
 
@@ -81,7 +84,7 @@ class Cluster:
         now: datetime | None = None,
         interceptors: Iterable[Interceptor] = (),
     ) -> None:
-        """`tasks` are the tasks of workflows made with the builder. A `@workflow` function supplies its own.
+        """`tasks` are served too. A `@workflow` function supplies its own, and so does the start of a standalone task.
 
         `now` is the time at which the clock starts. The default is early on 1 January 1970. `interceptors` surround
         each start and each task.
@@ -93,6 +96,8 @@ class Cluster:
         if now is not None:
             self.engine.now_ms = int(require_aware(now).timestamp() * 1000)
         self._retries = retries
+        if not retries:
+            self.engine.adapt = no_retries.of_standalone_task
         self._worker = InProcessWorker(self.engine, on_call=lambda call: self.calls.append(call))
         self._worker.interceptors = interceptors = checked_interceptors(interceptors)
         self._work = self._worker.work
@@ -129,7 +134,7 @@ class Cluster:
 
     def _adapt(self, request: PutWfSpecRequest) -> PutWfSpecRequest:
         """Returns the WfSpec to register in place of this one."""
-        return request if self._retries else _without_retries(request)
+        return request if self._retries else no_retries.of_workflow(request)
 
     @overload
     def deploy(
@@ -282,15 +287,28 @@ class Cluster:
     def start(
         self, workflow: WorkflowFunction[P, R] | WithOptions[P, R], /, *args: P.args, **kwargs: P.kwargs
     ) -> "Run[R]": ...
+    @overload
+    def start(
+        self, task: RepeatedTask[Callable[P, Coroutine[Any, Any, R]]], /, *args: P.args, **kwargs: P.kwargs
+    ) -> "Schedule[R]": ...
+    @overload
+    def start(self, task: RepeatedTask[Callable[P, R]], /, *args: P.args, **kwargs: P.kwargs) -> "Schedule[R]": ...
+    @overload
     def start(
         self,
-        workflow: WorkflowFunction[P, Any] | WithOptions[P, Any] | Repeated[P, Any],
+        task: Task[Callable[P, Coroutine[Any, Any, R]]] | TaskStart[Callable[P, Coroutine[Any, Any, R]]],
         /,
         *args: P.args,
         **kwargs: P.kwargs,
-    ) -> "Run[Any] | Schedule[Any]":
+    ) -> "Run[R]": ...
+    @overload
+    def start(
+        self, task: Task[Callable[P, R]] | TaskStart[Callable[P, R]], /, *args: P.args, **kwargs: P.kwargs
+    ) -> "Run[R]": ...
+    def start(self, workflow: Any, /, *args: Any, **kwargs: Any) -> "Run[Any] | Schedule[Any]":
         """Starts a run, and advances it until it finishes or waits. With `buy.every(…)`, it creates a schedule."""
-        require_workflow(workflow)
+        self._prepare(workflow)
+        require_workflow(workflow := standalone.startable(workflow))
         if isinstance(workflow, Repeated):
             request = schedule_request(self._client, workflow, *args, **kwargs)
             created = self._do(put_schedule(self._client, request, workflow.workflow))
@@ -298,25 +316,32 @@ class Cluster:
         run = self._do(workflow.start(self._client, *args, **kwargs))
         return self._handle(workflow.workflow if isinstance(workflow, WithOptions) else workflow, id_of(run))
 
+    def _prepare(self, started: object) -> None:
+        """Serves a standalone task, unless the kit has a function for its name."""
+        if (task := standalone.task_in(started)) is not None:
+            if (served := self._worker.tasks.get(task.name)) is None or is_stub(served):
+                self._worker.serve(task.declared)
+            finish(standalone.prepare(self._client, started))
+
     @overload
-    def run(self, workflow: WorkflowFunction[..., Coroutine[Any, Any, R]], id: str | UUID) -> "Run[R]": ...
+    def run(self, workflow: Startable[Coroutine[Any, Any, R]], id: str | UUID) -> "Run[R]": ...
     @overload
-    def run(self, workflow: WorkflowFunction[..., R], id: str | UUID) -> "Run[R]": ...
-    def run(self, workflow: WorkflowFunction[..., Any], id: str | UUID) -> "Run[Any]":
+    def run(self, workflow: Startable[R], id: str | UUID) -> "Run[R]": ...
+    def run(self, workflow: Startable[Any], id: str | UUID) -> "Run[Any]":
         """Returns the handle of a workflow's run. Raises NotFound if none has the id, or WorkflowError."""
-        require_workflow(workflow)
-        return self._handle(workflow, require_run_of(workflow, finish(self._client.get_wf_run(id))).id)
+        require_workflow(typed := standalone.typed(workflow))
+        return self._handle(typed, require_run_of(typed, finish(self._client.get_wf_run(id))).id)
 
     @overload
-    def schedule(self, workflow: WorkflowFunction[..., Coroutine[Any, Any, R]], id: str) -> Schedule[R]: ...
+    def schedule(self, workflow: Startable[Coroutine[Any, Any, R]], id: str) -> Schedule[R]: ...
     @overload
-    def schedule(self, workflow: WorkflowFunction[..., R], id: str) -> Schedule[R]: ...
-    def schedule(self, workflow: WorkflowFunction[..., Any], id: str) -> Schedule[Any]:
+    def schedule(self, workflow: Startable[R], id: str) -> Schedule[R]: ...
+    def schedule(self, workflow: Startable[Any], id: str) -> Schedule[Any]:
         """Returns the handle of a workflow's schedule."""
-        finish(warn_of_other_workflow(self._client, id, workflow))
-        return self._schedule(workflow, workflow.name, id)
+        finish(warn_of_other_workflow(self._client, id, typed := standalone.typed(workflow)))
+        return self._schedule(typed, typed.name, id)
 
-    def schedules(self, workflow: WorkflowFunction[..., Any] | None = None) -> list[ScheduleStatus]:
+    def schedules(self, workflow: Startable[Any] | None = None) -> list[ScheduleStatus]:
         """Returns the status of each schedule of the workflow, or of all workflows, in the order of their ids."""
         return finish(self._client.schedules(workflow))
 
@@ -326,7 +351,8 @@ class Cluster:
     def _handle(self, workflow: TypedWorkflow | None, id: WfRunId) -> "Run[Any]":
         if workflow is None:
             return Run(self.engine, id, work=self._work)
-        places = cast(WorkflowFunction[..., Any], workflow).compiled.places
+        is_task = isinstance(workflow, standalone.TaskWorkflow)
+        places: Mapping[str, str] = {} if is_task else cast(WorkflowFunction[..., Any], workflow).compiled.places
         return Run(self.engine, id, workflow.returns, places, workflow, work=self._work)
 
     def run_wf(
@@ -337,13 +363,11 @@ class Cluster:
         return Run(self.engine, run.id, work=self._work)
 
     @overload
-    def runs(
-        self, workflow: WorkflowFunction[..., Coroutine[Any, Any, R]], **filters: Unpack[RunFilters]
-    ) -> "list[Run[R]]": ...
+    def runs(self, workflow: Startable[Coroutine[Any, Any, R]], **filters: Unpack[RunFilters]) -> "list[Run[R]]": ...
     @overload
-    def runs(self, workflow: WorkflowFunction[..., R], **filters: Unpack[RunFilters]) -> "list[Run[R]]": ...
+    def runs(self, workflow: Startable[R], **filters: Unpack[RunFilters]) -> "list[Run[R]]": ...
     @takes_options
-    def runs(self, workflow: WorkflowFunction[..., Any], **filters: Unpack[RunFilters]) -> "list[Run[Any]]":
+    def runs(self, workflow: Startable[Any], **filters: Unpack[RunFilters]) -> "list[Run[Any]]":
         """Returns the runs of a workflow, the latest first. See `Client.runs` for the filters.
 
         Runs that started without a `skip` between them have the same start time, and no defined order.
@@ -351,7 +375,7 @@ class Cluster:
 
         async def search() -> list[Run[Any]]:
             found = self._client.runs(workflow, **filters)
-            return [self._handle(workflow, id_of(run)) async for run in found]
+            return [self._handle(standalone.typed(workflow), id_of(run)) async for run in found]
 
         return finish(search())
 
@@ -429,7 +453,7 @@ class Cluster:
         self._work()
         return answer
 
-    def incidents(self, workflow: WorkflowFunction[..., Any] | str | None = None) -> list[Incident]:
+    def incidents(self, workflow: Startable[Any] | str | None = None) -> list[Incident]:
         """Returns the failed and retrying runs, grouped by workflow, step and error. The largest group is first.
 
         Raises WorkflowError if the workflow is not registered and has no incidents.
@@ -487,7 +511,7 @@ class Cluster:
             )
         )
 
-    def step_counts(self, workflow: WorkflowFunction[..., Any] | str) -> list[StepCount]:
+    def step_counts(self, workflow: Startable[Any] | str) -> list[StepCount]:
         """Returns how many runs wait, retry or have failed at each step of the workflow."""
         return finish(self._client.step_counts(workflow))
 
@@ -512,13 +536,3 @@ def _by_name(definitions: Iterable[Named]) -> list[Named]:
     for each in definitions:
         first.setdefault(each.name, each)
     return list(first.values())
-
-
-def _without_retries(request: PutWfSpecRequest) -> PutWfSpecRequest:
-    """Returns a copy of the WfSpec in which no task is retried."""
-    changed = copy.deepcopy(request)
-    for call in (call for node in nodes_of(changed) for call in task_calls(node)):
-        call.retries, call.unlimited_retries = 0, False
-        call.ClearField("retries_from")
-        call.ClearField("exponential_backoff")
-    return changed

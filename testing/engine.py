@@ -1,7 +1,7 @@
 """Drives a state machine directly, with a simulated clock and a simulated worker."""
 
 import threading
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from google.protobuf.message import Message
@@ -110,6 +110,8 @@ class Engine:
         self.tenant = "default"
         self.principal = "anonymous"
         self.tickets = 0
+        self.adapt: Callable[[Message], Message] = lambda request: request
+        """Returns the request that `call` applies in place of the given one."""
         self.streams = Streams()
         self.deliveries: list[Delivery] = []
         self.effects: list[Effect] = []
@@ -157,7 +159,7 @@ class Engine:
         self, method: str, request: Message, response: type[Message] | None = None, client_id: ClientId | None = None
     ) -> Any:
         with self.lock:
-            result = self.answer(method, request, client_id)
+            result = self.answer(method, self.adapt(request), client_id)
             if self.unexpected:
                 raise self.unexpected.pop()
         if result.code is not Code.OK:

@@ -51,6 +51,9 @@ FEED_FILTERS: Final = 4
 STARTS: Final = 4
 """The first version of the state machine that has delayed starts, batches of starts, and intervals."""
 
+STANDALONE_TASKS: Final = 4
+"""The first version of the state machine that starts a task without a workflow."""
+
 LANGUAGE: Final = 4
 """The newest language version. A language version has the number of the state machine that introduced it."""
 

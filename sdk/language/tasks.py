@@ -3,22 +3,26 @@
 import copy
 import functools
 import inspect
+import math
 import typing
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Mapping
 from contextlib import contextmanager, suppress
 from contextvars import copy_context
 from dataclasses import dataclass, replace
-from datetime import timedelta
-from typing import Any, Generic, Self, TypedDict, TypeVar, Unpack, overload
+from datetime import datetime, timedelta
+from typing import Any, Generic, Literal, Self, TypedDict, TypeVar, Unpack, overload
+from uuid import UUID
+from zoneinfo import ZoneInfo
 
-from konik.api.pb.expressions_pb2 import VariableDef
+from konik.api.pb.expressions_pb2 import TaskNode, VariableDef
 from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
 from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.api.pb.values_pb2 import ReturnType
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import TaskSignatureError, ValueConversionError
 from konik.sdk.language import rehearsal, source_files
-from konik.sdk.language.limits import Limits, Permit, checked_queue, permits_of
+from konik.sdk.language.class_paths import class_path
+from konik.sdk.language.limits import RANGES, Limits, Permit, checked_queue, permits_of
 from konik.sdk.language.retries import ExceptionClasses, Retries, RetryPolicy
 from konik.sdk.language.task_context import TaskContext
 from konik.sdk.names import is_a_name, prefixed
@@ -36,7 +40,7 @@ Decorated = TypeVar("Decorated", bound=Callable[..., Any])
 
 
 class StepOptions(TypedDict, total=False):
-    """The options that apply where a workflow calls a task. `task` describes them."""
+    """The options of a call of a task, by a workflow or by a client. `task` describes them."""
 
     retries: Retries | None
     timeout: timedelta | None
@@ -47,6 +51,14 @@ class StepOptions(TypedDict, total=False):
     non_retryable: ExceptionClasses | None
     limit: Limits | None
     queue: str | None
+
+
+class StartOptions(StepOptions, total=False):
+    """The further options of a task that a client starts. `WorkflowFunction.options` describes them."""
+
+    id: str | UUID | None
+    if_exists: Literal["use", "use-running", "fail", "replace"]
+    delay: timedelta | datetime | None
 
 
 @dataclass(frozen=True)
@@ -113,6 +125,12 @@ class Task(Generic[Function]):
         """What each attempt asks of its limits."""
         self.queue: str | None = None
         """Only workers that serve this queue get the task. None selects the default queue."""
+        self.plain: Task[Any] = self
+        """The task without any options."""
+        self.declared: Task[Any] = self
+        """The task as its decorator has made it."""
+        self.given_options: tuple[Mapping[str, Any], ...] = ()
+        """The arguments of each call of `options` since then. A standalone start takes the others from its worker."""
         self.is_async = inspect.iscoroutinefunction(self.function)
         hints = _hints(self.function)
         self.parameters = _parameters(self.function, hints)
@@ -148,13 +166,27 @@ class Task(Generic[Function]):
     def retries(self, retries: Retries | None) -> None:
         self.retry_policy = replace(self.retry_policy, retries=retries)
 
+    @overload
+    def options(self, **options: Unpack[StepOptions]) -> Self: ...  # type: ignore[overload-overlap]  # pyright: ignore[reportOverlappingOverload]
+    @overload
+    def options(self, **options: Unpack[StartOptions]) -> "TaskStart[Function]": ...
     @takes_options
-    def options(self, **options: Unpack[StepOptions]) -> Self:
-        """Returns a copy with other options, for one step of a workflow: `charge.options(retries=5)(order)`.
+    def options(self, **options: Unpack[StartOptions]) -> "Self | TaskStart[Function]":
+        """Returns a copy with other options, for one step or one start: `charge.options(retries=5)(order)`.
 
         The options are those of `@task`. In a workflow, a number of `retries`, the `timeout`, the `queue` and the
         arguments of a `limit` may be computed. A `limit` adds to the task's others, and replaces those with its name.
+
+        `id`, `if_exists` and `delay` are those of a workflow. They are only for `client.start`, so with one of them the
+        result cannot be called.
         """
+        given = {name: value for name, value in options.items() if value is not None}
+        start = {name: given.pop(name) for name in list(given) if name not in StepOptions.__annotations__}
+        other = self._changed(**typing.cast(StepOptions, given))
+        other.given_options = (*self.given_options, given) if given else self.given_options
+        return TaskStart(other, start) if start else other
+
+    def _changed(self, **options: Unpack[StepOptions]) -> Self:
         other, timeout = copy.copy(self), options.pop("timeout", None)
         limit, queue = options.pop("limit", None), options.pop("queue", None)
         with _naming(self.name):
@@ -165,6 +197,33 @@ class Task(Generic[Function]):
         other.permits = (*(each for each in self.permits if each.limit.name not in names), *given)
         other.timeout = self.timeout if timeout is None else timeout
         return other
+
+    def every(
+        self,
+        cron: str | timedelta,
+        *,
+        timezone: str | ZoneInfo = "UTC",
+        id: str | None = None,
+        overlap: Literal["allow", "skip", "queue", "replace"] = "allow",
+        catch_up: timedelta | None = None,
+    ) -> "RepeatedTask[Function]":
+        """Describes a schedule for `client.start`, like `WorkflowFunction.every`: `refresh.every("0 8 * * *")`."""
+        return RepeatedTask(self, cron, timezone, id, overlap, catch_up)
+
+    def node(self) -> TaskNode:
+        """The options as the cluster has them, for a call without a workflow."""
+        node = TaskNode(timeout_seconds=0 if self.timeout is None else math.ceil(self.timeout.total_seconds()))
+        # A start can add retries, so the backoff is written even without any.
+        self.retry_policy.write(node, _path_in_report, are_retries_computed=True)
+        if self.queue is not None:
+            node.queue.literal_value.str = self.queue
+        for permit in self.permits:
+            request, plain = node.permits.add(limit=permit.limit.name), Permit(permit.limit)
+            for name in ("key", "share", *RANGES):
+                if (value := getattr(permit, name)) != getattr(plain, name):
+                    kind = int if name in RANGES else str
+                    setattr(getattr(request, name).literal_value, kind.__name__, kind(value))
+        return node
 
     @property
     def types(self) -> list[Any]:
@@ -241,6 +300,31 @@ class Task(Generic[Function]):
                 parameters, result = arguments
                 arguments = Callable[parameters, result]
             return super().__class_getitem__(arguments)
+
+
+@dataclass(frozen=True, eq=False)
+class TaskStart(Generic[Function]):
+    """A task with the options of one start. `send.options(id=…)` returns it, and `client.start` takes it."""
+
+    task: Task[Function]
+    start_options: Mapping[str, Any]
+
+
+@dataclass(frozen=True)
+class RepeatedTask(Generic[Function]):
+    """A task with the times at which it runs. `refresh.every(…)` returns it, and `client.start` takes it."""
+
+    task: Task[Function]
+    when: str | timedelta
+    timezone: str | ZoneInfo
+    id: str | None
+    overlap: Literal["allow", "skip", "queue", "replace"]
+    catch_up: timedelta | None
+
+
+def _path_in_report(kind: type[Exception]) -> str:
+    """A report has the path of every class of its exception, except that of Exception."""
+    return kind.__name__ if kind is Exception else class_path(kind)
 
 
 @contextmanager
@@ -322,7 +406,7 @@ def task(
     def` function runs in the worker's event loop and must not block it. A plain function runs in a thread.
 
     One worker runs at most `concurrency` attempts of the task concurrently. The other options apply where a workflow
-    function calls the task. `timeout` limits each attempt (default 60 s).
+    function calls the task, or a client starts it. `timeout` limits each attempt (default 60 s).
 
     After an exception or a timeout, the task is retried up to `retries` times (default 3), or until it succeeds with
     `"unlimited"`. The first delay is `backoff` (1 s). Each further one is `backoff_factor` (2) times as long, up to
@@ -336,6 +420,8 @@ def task(
         return Task(function)
 
     def decorate(decorated: Callable[..., Any]) -> Task[Callable[..., Any]]:
-        return Task(decorated, name, description, concurrency=concurrency).options(**options)
+        made = Task(decorated, name, description, concurrency=concurrency).options(**options)
+        made.declared, made.given_options = made, ()
+        return made
 
     return decorate

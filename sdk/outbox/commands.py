@@ -8,12 +8,12 @@ import json
 import re
 import typing
 from abc import ABC, abstractmethod
-from collections.abc import Generator, Iterable, Mapping, Sequence
+from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from datetime import date
 from decimal import Decimal
 from enum import Enum
-from typing import Any, Final, Generic, TypeVar, cast
+from typing import Any, Final, Generic, ParamSpec, TypeAlias, TypeVar, cast
 from uuid import UUID, uuid4
 
 from google.protobuf.message import Message
@@ -24,12 +24,15 @@ from konik.api.pb.run_requests_pb2 import IF_EXISTS_USE, RunWfRequest
 from konik.api.pb.values_pb2 import Header, VariableValue
 from konik.sdk import tracing
 from konik.sdk.arguments import require_event, require_workflow
+from konik.sdk.client import standalone
 from konik.sdk.client.schedules import Repeated
-from konik.sdk.client.starts import WithOptions
+from konik.sdk.client.start_batches import with_options
+from konik.sdk.client.starts import WithOptions, items_of, naming_item
 from konik.sdk.errors import SettingError, ValueConversionError, WorkflowError, abridged
 from konik.sdk.ids import id_text
 from konik.sdk.language.interceptors import Interceptor, enter_start
 from konik.sdk.language.primitives import Event
+from konik.sdk.language.tasks import Task, TaskStart
 from konik.sdk.language.workflows import WorkflowFunction
 from konik.sdk.outbox.rows import NAME_CHARACTERS_MAX, Kind
 from konik.sdk.transport.sizes import RECEIVED_BYTES_MAX, too_large
@@ -50,6 +53,10 @@ JSON_ELEMENTS_MAX: Final = 600_000
 
 _RUN_ID: Final = re.compile(r"[-_/.:@+=]*[A-Za-z0-9][-_/.:@+=A-Za-z0-9]*")
 
+P = ParamSpec("P")
+Startable: TypeAlias = (
+    WorkflowFunction[P, Any] | WithOptions[P, Any] | Task[Callable[P, Any]] | TaskStart[Callable[P, Any]]
+)
 Columns = dict[str, Any]
 Request = TypeVar("Request", bound=Message)
 
@@ -86,12 +93,13 @@ class Start(Command[RunWfRequest]):
 
     def __init__(
         self,
-        workflow: WorkflowFunction[..., Any] | WithOptions[..., Any],
+        started: Startable[...],
         args: tuple[Any, ...],
         kwargs: dict[str, Any],
         interceptors: Iterable[Interceptor],
         tenant: str,
     ) -> None:
+        workflow: WorkflowFunction[..., Any] | WithOptions[..., Any] = standalone.startable(started)
         require_workflow(workflow)
         if isinstance(typing.cast(object, workflow), Repeated):
             raise WorkflowError("the outbox starts runs, not schedules; pass the schedule to client.start")
@@ -117,6 +125,8 @@ class Start(Command[RunWfRequest]):
         request = self._workflow.request(*self._args, **self._kwargs)
         if not request.HasField("id"):
             request.id, request.if_exists = self.id, IF_EXISTS_USE
+        if request.delay_ms:  # The delay counts from the application's call, not from the relay's.
+            request.delay_from.GetCurrentTime()
         if request.HasField("event_def_id") and not request.event_guid:
             request.event_guid = uuid4().hex
         arguments = {f"the argument {name}": value for name, value in request.variables.items()}
@@ -134,6 +144,15 @@ class Start(Command[RunWfRequest]):
             if (size := request.ByteSize()) > RECEIVED_BYTES_MAX:
                 raise ValueConversionError(too_large(request.DESCRIPTOR.name, size))
             yield _columns("start", request.wf_spec_name, request.id, request)
+
+
+def starts_of(workflow: Any, items: Iterable[object], interceptors: Iterable[Interceptor], tenant: str) -> list[Start]:
+    """Checks the items of `start_many`."""
+    starts = list[Start]()
+    for index, (options, args) in enumerate(items_of(with_options(workflow), items)):
+        with naming_item(index):
+            starts.append(Start(options, args, {}, interceptors, tenant))
+    return starts
 
 
 _KEYS: Final = (str, int, float, Decimal, UUID, Enum, date, tuple)

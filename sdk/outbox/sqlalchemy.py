@@ -13,13 +13,11 @@ from sqlalchemy.exc import IntegrityError
 from sqlalchemy.orm import Session, scoped_session
 
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.starts import WithOptions
 from konik.sdk.errors import SettingError
 from konik.sdk.language.interceptors import Interceptor
 from konik.sdk.language.primitives import Event
-from konik.sdk.language.workflows import WorkflowFunction
 from konik.sdk.outbox.base import POLL_S, BaseOutbox
-from konik.sdk.outbox.commands import Command, Send, Start
+from konik.sdk.outbox.commands import Command, Send, Start, Startable
 from konik.sdk.outbox.once import IGNORING, checked_answer, once_key, prune_before
 from konik.sdk.outbox.rows import NAME_CHARACTERS_MAX, ONCE_TABLE, OUTBOX_TABLE, Change, Row
 from konik.sdk.outbox.sqlalchemy_transactions import Database, require_transaction
@@ -34,7 +32,6 @@ T = TypeVar("T")
 
 Blocking: TypeAlias = "Session | scoped_session[Any] | sa.Connection"
 Async: TypeAlias = "AsyncSession | async_scoped_session[Any] | AsyncConnection"
-Startable: TypeAlias = WorkflowFunction[P, Any] | WithOptions[P, Any]
 
 _MYSQL_OPTIONS: Final[dict[str, Any]] = {
     f"{dialect}_{name}": value

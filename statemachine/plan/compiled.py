@@ -13,6 +13,7 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import TypeDefinition
 from konik.api.pb.wf_spec_pb2 import Edge, LegacyEdgeCondition, Node, ThreadSpec, ThreadVarDef, WfSpec
 from konik.statemachine import limits
+from konik.statemachine.names import is_task_name
 from konik.statemachine.plan.batches import CollectCall, batches_of
 from konik.statemachine.plan.checks.references import node_outputs_used
 from konik.statemachine.plan.programs import Programs
@@ -135,6 +136,8 @@ class Plan:
     def __init__(self, spec: WfSpec) -> None:
         self.spec = spec
         self.name = spec.id.name
+        self.is_task = is_task_name(self.name)
+        """Whether its runs are standalone tasks (`standalone.py`)."""
         self.threads = {name: _thread(spec.id, name, thread) for name, thread in sorted(spec.thread_specs.items())}
         self.entrypoint = self.threads[spec.entrypoint_thread_name]
         self.variables: dict[str, ThreadVarDef] = {}

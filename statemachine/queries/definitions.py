@@ -1,5 +1,7 @@
 """Reads and searches of definitions: WfSpecs, TaskDefs, StructDefs, the definitions of events, and migration plans."""
 
+from collections.abc import Iterator
+
 from konik.api.pb.external_event_pb2 import ExternalEventDef
 from konik.api.pb.ids_pb2 import (
     ExternalEventDefId,
@@ -37,9 +39,10 @@ from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
 from konik.statemachine.context import Reader
 from konik.statemachine.definitions import fingerprint_key, latest_key
 from konik.statemachine.indexing import indexes
+from konik.statemachine.names import TASK_PREFIX, is_task_name
 from konik.statemachine.plan.intake import admitted_schema
 from konik.statemachine.queries.shared.lookups import get, require_natural
-from konik.statemachine.queries.shared.pagination import beginning_with, everything, fill
+from konik.statemachine.queries.shared.pagination import Pair, Scan, beginning_with, everything, fill
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import not_found
 from konik.statemachine.storage import keys
@@ -81,16 +84,36 @@ def get_latest_wf_spec(reader: Reader, request: GetLatestWfSpecRequest) -> WfSpe
 
 @query("SearchWfSpec", SearchWfSpecRequest, (ACL_WORKFLOW, READ))
 def search_wf_spec(reader: Reader, request: SearchWfSpecRequest) -> WfSpecIdList:
-    """Finds WfSpecs, ordered by name and version. A search by TaskDef is ordered by creation time."""
+    """Finds WfSpecs, ordered by name and version. A search by TaskDef is ordered by creation time.
+
+    Those of standalone tasks are found only by their name, or by a prefix that starts with `task:`.
+    """
+    every = indexes.wf_specs(reader.tenant)
     if request.task_def_name:
         prefix = indexes.wf_specs_of_task_def(reader.tenant, request.task_def_name)
-    elif request.name:
-        prefix = indexes.wf_specs(reader.tenant) + keys.text(request.name)
-    else:
-        prefix = indexes.wf_specs(reader.tenant) + keys.text_prefix(request.prefix)
-        pick = beginning_with(request.prefix, WfSpecId.FromString)
-        return fill(reader, request, WfSpecIdList(), everything(prefix), pick=pick)
-    return fill(reader, request, WfSpecIdList(), everything(prefix))
+        return fill(reader, request, WfSpecIdList(), everything(prefix), pick=_unless_of_task)
+    if request.name:
+        return fill(reader, request, WfSpecIdList(), everything(every + keys.text(request.name)))
+    wanted = everything(every + keys.text_prefix(request.prefix))
+    scan = None if is_task_name(request.prefix) else _around(reader, every + keys.text_prefix(TASK_PREFIX))
+    pick = beginning_with(request.prefix, WfSpecId.FromString)
+    return fill(reader, request, WfSpecIdList(), wanted, scan=scan, pick=pick)
+
+
+def _unless_of_task(raw: bytes) -> bytes | None:
+    return None if is_task_name(WfSpecId.FromString(raw).name) else raw
+
+
+def _around(reader: Reader, prefix: bytes) -> Scan:
+    """Returns a scan that leaves out the keys with this prefix."""
+
+    def scan(start: bytes, stop: bytes) -> Iterator[Pair]:
+        ranges = [(start, min(stop, prefix)), (max(start, keys.after(prefix)), stop)]
+        for low, high in reversed(ranges) if reader.last_first else ranges:
+            if low < high:
+                yield from (reader.scan_back if reader.last_first else reader.scan)(low, high)
+
+    return scan
 
 
 @query("GetTaskDef", TaskDefId, (ACL_TASK, READ))

@@ -15,7 +15,7 @@ from konik.statemachine.entry import KeyChanged
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.events import correlation, guids, open_batches
-from konik.statemachine.runs.incidents import compensations, records
+from konik.statemachine.runs.incidents import compensations, membership, records
 from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.tasks import attempts
 from konik.statemachine.runs.tasks.task_runs import Task
@@ -142,10 +142,12 @@ def _on_delete_with_children(context: Context, begin: NodeRunId) -> None:
 def _delete_with_children(run: Run, begin: NodeRunId) -> None:
     """Deletes the awaited children of the NodeRuns from `begin` on, in portions, and then the run.
 
-    A run with a failed compensation stays, because its incident would go with it. Resolving that resumes the deletion.
+    A run with a failed compensation stays, because its incident would go with it. So does a failed standalone task,
+    whose retention nobody has chosen. Resolving the incident resumes the deletion.
     """
     context = run.context
-    if version.COMPENSATION_INCIDENTS.is_active(context.txn) and compensations.is_owed(run):
+    is_unseen = run.plan.is_task and records.incident_of(context, run.prefix, membership.FAILURE) is not None
+    if is_unseen or (version.COMPENSATION_INCIDENTS.is_active(context.txn) and compensations.is_owed(run)):
         run.wf_run.is_overdue_for_deletion = True
         run.save()
         return

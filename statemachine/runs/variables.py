@@ -11,7 +11,7 @@ from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.pb.wf_spec_pb2 import INHERITED_VAR, PRIVATE_VAR, ThreadVarDef
 from konik.statemachine.limits import VALUE_BYTES_MAX
-from konik.statemachine.names import INPUT
+from konik.statemachine.names import INPUT, TASK_OPTIONS
 from konik.statemachine.plan.compiled import EdgePlan, ThreadPlan
 from konik.statemachine.rejection import invalid
 from konik.statemachine.runs import variable_waiters, wf_runs
@@ -144,6 +144,8 @@ def check_input(plan: ThreadPlan, name: str, value: VariableValue, struct_defs: 
 def create(run: Run, thread: ThreadRun, inputs: Mapping[str, VariableValue]) -> None:
     """Creates the variables that the thread declares. Each holds its input, or else its default, or else NULL."""
     for name, declared in run.thread_plan(thread).variables.items():
+        if name == TASK_OPTIONS and run.plan.is_task and name not in inputs:
+            continue  # Most starts have no options, and save the write.
         if declared.access_level != INHERITED_VAR:
             _create(run, thread, declared, inputs.get(name))
 

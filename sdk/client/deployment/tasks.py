@@ -23,11 +23,13 @@ from konik.sdk.client.deployment.compatibility import Problem
 from konik.sdk.client.deployment.contracts import called_signatures
 from konik.sdk.client.deployment.descriptions import DetailedDescriber
 from konik.sdk.client.deployment.signatures import Signature, comparable
-from konik.sdk.client.deployment.specs import in_use, nodes_of, task_calls
+from konik.sdk.client.deployment.specs import in_use, live_runs, nodes_of, task_calls
+from konik.sdk.client.schedules import list_schedules
 from konik.sdk.errors import AlreadyExists, NotFound, PermissionDenied
 from konik.sdk.language.source_files import SourceLost, definitions_of
 from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
+from konik.sdk.names import TASK_PREFIX
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 
 log = logger(__name__)
@@ -104,6 +106,9 @@ async def register_task(
 
 
 async def _has_callers(client: ApiClient, name: str, replaced: Collection[str]) -> bool:
+    with suppress(PermissionDenied):
+        if await live_runs(client, TASK_PREFIX + name) or await list_schedules(client, TASK_PREFIX + name):
+            return True
     specs = (each.spec for each in await in_use(client, replaced, f"callers of {name}") if not each.is_idle)
     return any(call.task_def_id.name == name for spec in specs for node in nodes_of(spec) for call in task_calls(node))
 

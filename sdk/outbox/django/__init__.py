@@ -15,13 +15,11 @@ from django.db.models import Min
 from django.utils import timezone
 
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.starts import WithOptions
 from konik.sdk.errors import SettingError
 from konik.sdk.language.interceptors import Interceptor
 from konik.sdk.language.primitives import Event
-from konik.sdk.language.workflows import WorkflowFunction
 from konik.sdk.outbox.base import POLL_S, BaseOutbox
-from konik.sdk.outbox.commands import Command, Send, Start
+from konik.sdk.outbox.commands import Command, Send, Start, Startable
 from konik.sdk.outbox.once import IGNORING, checked_answer, once_key, prune_before
 from konik.sdk.outbox.rows import ONCE_TABLE, Change, Row
 
@@ -46,9 +44,7 @@ class Outbox(BaseOutbox):
         self._using = using
         super().__init__(_Store(using), interceptors, tenant)
 
-    def start(
-        self, workflow: WorkflowFunction[P, Any] | WithOptions[P, Any], /, *args: P.args, **kwargs: P.kwargs
-    ) -> str:
+    def start(self, workflow: Startable[P], /, *args: P.args, **kwargs: P.kwargs) -> str:
         """Starts a run like `client.start`, once the transaction has committed. Returns the run's id.
 
         Raises TypeError or ValueConversionError for arguments that do not fit the workflow.

@@ -5,6 +5,7 @@ from google.protobuf.empty_pb2 import Empty
 from konik.api.pb.metadata_requests_pb2 import DeleteTaskDefRequest, PutTaskDefRequest
 from konik.api.pb.security_pb2 import ACL_TASK, WRITE_METADATA
 from konik.api.pb.task_def_pb2 import TaskDef
+from konik.statemachine.commands.definitions import standalone_tasks
 from konik.statemachine.commands.definitions.task_def_revisions import merge_masks, revise
 from konik.statemachine.commands.definitions.usage import Definition, require_unused
 from konik.statemachine.context import Context, Reader
@@ -78,6 +79,7 @@ def delete_task_def(context: Context, request: DeleteTaskDefRequest) -> Empty:
     """Deletes the TaskDef and its registered workers. Raises NOT_FOUND or FAILED_PRECONDITION."""
     _check_deletion(context, request)
     remove(context, request.id.name)
+    standalone_tasks.retire(context, request.id.name)
     return Empty()
 
 

@@ -19,6 +19,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.context import Reader
 from konik.statemachine.definitions import child_key, latest_key
 from konik.statemachine.indexing import indexes
+from konik.statemachine.names import is_task_name
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import DELETED_WF_SPECS, wf_spec_key
@@ -60,7 +61,9 @@ def require_unused(reader: Reader, request: DeleteRequest, deleted: Definition) 
     if request.force or not version.GUARDED_DELETION.is_active(reader.txn):
         return
     is_strict, seen = request.HasField("force"), set[bytes]()
-    versions = list(islice(_versions(reader, is_strict), limits.CHECKED_WF_SPECS_MAX + 1))
+    # Every served task has a WfSpec, so that alone does not show that anything needs the task or its definitions.
+    counted = (id for id in _versions(reader, is_strict) if not is_task_name(id.name) or _live_run(reader, id))
+    versions = list(islice(counted, limits.CHECKED_WF_SPECS_MAX + 1))
     if len(versions) > limits.CHECKED_WF_SPECS_MAX:
         raise failed_precondition(
             f"the tenant has more than {limits.CHECKED_WF_SPECS_MAX} WfSpec versions, too many to check whether runs "

@@ -14,7 +14,16 @@ from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.engines.python import early_switches, scheduler
-from konik.statemachine.engines.python.live import inputs, migration, mirror, races, rescue, results, timeouts
+from konik.statemachine.engines.python.live import (
+    inputs,
+    migration,
+    mirror,
+    races,
+    rescue,
+    results,
+    standalone,
+    timeouts,
+)
 from konik.statemachine.engines.python.live.control import abort, failure_holds, pause, termination
 from konik.statemachine.engines.python.live.evaluation import evaluator
 from konik.statemachine.engines.python.retrace import assignments, cleanups, inspection, moves, rewinds, workspace
@@ -65,6 +74,7 @@ class PythonEngine(Engine):
             termination.end_other_threads(run, failure)
 
     def migrate(self, run: Run) -> None:
+        standalone.require_code(run.plan)
         migration.check(run)
 
     def is_rescuable(self, thread: ThreadRun) -> bool:
@@ -87,6 +97,7 @@ class PythonEngine(Engine):
         rescue.on_child_rescued(child)
 
     def repair(self, run: Run, action: RepairAction, *, is_of_job: bool = False) -> RepairResult:
+        standalone.require_code(run.plan)
         if run.wf_run.has_earlier_heap:
             raise failed_precondition("it has not finished a restart; try again")
         fuel = limits.FUEL_PER_RETRACED_SLICE // limits.JOB_SLICES_PER_SLICE if is_of_job else 0
@@ -108,11 +119,13 @@ class PythonEngine(Engine):
     def preview(self, reader: Reader, id: WfRunId, plan: Plan, request: RepairAction.Migrate) -> RepairResult:
         with reader.as_context() as context:
             run = wf_runs.require(context, id)
+            standalone.require_code(run.plan)
             return workspace.in_query(run, request, plan, partial(moves.preview, run, plan, request))
 
     def variables_at(self, reader: Reader, id: NodeRunId) -> StepVariables:
         with reader.as_context() as context:
             run = wf_runs.require(context, id.wf_run_id)
+            standalone.require_code(run.plan)
             return workspace.in_query(run, id, None, partial(inspection.variables_at, run, id))
 
     def evaluate(self, run: Run, thread: int, assignment: VariableAssignment) -> VariableValue:
@@ -123,7 +136,7 @@ class PythonEngine(Engine):
         return mirror.current(reader, plan, stored)
 
     def check_inputs(self, context: Context, plan: Plan, given: Mapping[str, VariableValue]) -> None:
-        inputs.check(context, plan, given)
+        (standalone.check_start if plan.is_task else inputs.check)(context, plan, given)
 
     def reads_alike(
         self, context: Context, plan: Plan, pairs: Mapping[str, tuple[VariableValue, VariableValue]]

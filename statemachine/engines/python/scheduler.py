@@ -179,6 +179,8 @@ def _on_at_step(turn: ThreadTurn) -> Next:
         node_runs.complete(at)
         if at.plan.kind == "exit":
             return _end(at) if at.work is None else _restart(at)
+        if at.run.plan.is_task and at.plan.kind == "task" and not at.thread.HasField("pending_failure"):
+            return _end(at)  # Its EXIT is only needed to raise an abort that has come too late for the task.
         if at.plan.kind == "entrypoint" and at.node_run.HasField("continuation"):
             continuations.follow(at)
         else:

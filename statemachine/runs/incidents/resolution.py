@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from itertools import islice
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
-from konik.api.pb.ids_pb2 import TaskRunId
+from konik.api.pb.ids_pb2 import NodeRunId, TaskRunId
 from konik.api.pb.incidents_pb2 import Incident, IncidentRun, ResolveIncidentRequest
 from konik.api.pb.internal_pb2 import BulkBatchResult, IncidentAction, IncidentMembership, IncidentOutcome
 from konik.statemachine import limits, messages, version
@@ -76,6 +76,8 @@ def _on_action(context: Context, action: IncidentAction) -> None:
             _retry_now(run, request.id)
     elif is_abort:
         records.leave(context, run.prefix, membership.FAILURE)
+        if run.plan.is_task and run.wf_run.is_overdue_for_deletion:
+            context.send(wf_runs.DELETE_WITH_CHILDREN, NodeRunId(wf_run_id=run.wf_run.id))
     else:
         engine_of(run.plan).rescue(run, None, skip=request.action == ResolveIncidentRequest.SKIP)
     _conclude(context, outcome)

@@ -14,7 +14,7 @@ from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
-from konik.statemachine.engines.python.live import blocks
+from konik.statemachine.engines.python.live import blocks, standalone
 from konik.statemachine.engines.python.live.steps.step import StepType, optional_int
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed
@@ -29,6 +29,8 @@ _NAMES: Final = {TASK_OUTPUT_SERDE_ERROR: "VAR_MUTATION_ERROR", TASK_INPUT_VAR_S
 
 
 def _arrive(at: At) -> None:
+    if at.run.plan.is_task:
+        at = standalone.with_request(at)
     node, task_run = at.plan.node.task, _with_policy(at)
     creation.create(at.run, task_run, node, Scope(at.run, at.thread))
     at.node_run.task.task_run_id.CopyFrom(task_run.id)
@@ -170,6 +172,8 @@ def _failure(at: At, task: Task) -> Failure:
 
 def _output(at: At) -> VariableValue:
     task: Task = at.work
+    if at.run.plan.is_task:
+        standalone.keep_result(at, task.attempt.output, is_masked=task.task_run.masked)
     return task.attempt.output
 
 

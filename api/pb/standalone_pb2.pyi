@@ -1,0 +1,28 @@
+from konik.api.pb import expressions_pb2 as _expressions_pb2
+from google.protobuf.internal import containers as _containers
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
+
+DESCRIPTOR: _descriptor.FileDescriptor
+
+class PutStandaloneTaskRequest(_message.Message):
+    __slots__ = ("task", "inputs", "fingerprint", "is_of_caller")
+    TASK_FIELD_NUMBER: _ClassVar[int]
+    INPUTS_FIELD_NUMBER: _ClassVar[int]
+    FINGERPRINT_FIELD_NUMBER: _ClassVar[int]
+    IS_OF_CALLER_FIELD_NUMBER: _ClassVar[int]
+    task: _expressions_pb2.TaskNode
+    inputs: _containers.RepeatedCompositeFieldContainer[_expressions_pb2.VariableDef]
+    fingerprint: str
+    is_of_caller: bool
+    def __init__(self, task: _Optional[_Union[_expressions_pb2.TaskNode, _Mapping]] = ..., inputs: _Optional[_Iterable[_Union[_expressions_pb2.VariableDef, _Mapping]]] = ..., fingerprint: _Optional[str] = ..., is_of_caller: bool = ...) -> None: ...
+
+class TaskOptions(_message.Message):
+    __slots__ = ("task", "fields")
+    TASK_FIELD_NUMBER: _ClassVar[int]
+    FIELDS_FIELD_NUMBER: _ClassVar[int]
+    task: _expressions_pb2.TaskNode
+    fields: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, task: _Optional[_Union[_expressions_pb2.TaskNode, _Mapping]] = ..., fields: _Optional[_Iterable[str]] = ...) -> None: ...

@@ -1,0 +1,84 @@
+"""Registers how a task is started without a workflow: its parameters, its options and its limits.
+
+Every worker does so for the tasks that it serves, so that a caller needs neither their code nor a deploy. A caller that
+comes first does it in the worker's place.
+"""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Any
+
+from konik.api.pb.limits_pb2 import LimitDef, PutLimitRequest
+from konik.api.pb.queries_pb2 import SearchWfSpecRequest, WfSpecIdList
+from konik.api.pb.standalone_pb2 import PutStandaloneTaskRequest
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.sdk.client.deployment.signatures import Signature
+from konik.sdk.client.deployment.specs import in_use, nodes_of, task_calls
+from konik.sdk.client.machine_version import STANDALONE_TASKS, require_version
+from konik.sdk.errors import KonikError, PermissionDenied, WorkflowError
+from konik.sdk.language.limits import Limit
+from konik.sdk.language.tasks import Parameter, Task
+from konik.sdk.logs import logger
+from konik.sdk.transport.interfaces import ApiClient
+from konik.sdk.values.conversion import to_value
+from konik.sdk.values.schema import holds_envelope, is_masked
+
+log = logger(__name__)
+
+
+async def register_for_worker(client: ApiClient, tasks: Sequence[Task[Any]], revisions: Sequence[int]) -> None:
+    """Does nothing on a cluster that is too old, whose workflows the worker must still serve."""
+    try:
+        await require_version(client, "a standalone task", needed=STANDALONE_TASKS)
+    except WorkflowError:
+        return
+    for limit in dict.fromkeys(permit.limit for task in tasks for permit in task.permits):
+        with suppress(PermissionDenied):  # A start that lacks its limit is refused, and gives the reason.
+            if not await declare(client, limit) and not await _is_used_by_workflow(client, limit.name):
+                await client.call("PutLimit", limit.definition(), LimitDef)
+    for task, revision in zip(tasks, revisions, strict=True):
+        await put(client, task, revision, is_of_caller=False)
+
+
+async def declare(client: ApiClient, limit: Limit) -> bool:
+    """Creates the limit unless it exists. Returns whether it has these settings."""
+    request = PutLimitRequest(name=limit.name, settings=limit.definition().settings, unless_known=True)
+    return (await client.call("PutLimit", request, LimitDef)).declared == request.settings
+
+
+async def _is_used_by_workflow(client: ApiClient, limit: str) -> bool:
+    """Only a deploy changes such a limit. Raises PermissionDenied, where `in_use` would find no workflow."""
+    await client.call("SearchWfSpec", SearchWfSpecRequest(limit=0), WfSpecIdList)
+    nodes = [node for each in await in_use(client, (), f"users of the limit {limit}") for node in nodes_of(each.spec)]
+    steps = [*(node.acquire for node in nodes), *(call for node in nodes for call in task_calls(node))]
+    return any(permit.limit == limit for step in steps for permit in step.permits)
+
+
+async def put(client: ApiClient, task: Task[Any], revision: int, *, is_of_caller: bool) -> WfSpec:
+    """Registers a task whose TaskDef has its signature as that revision."""
+    request = PutStandaloneTaskRequest(task=task.node(), fingerprint=fingerprint(task), is_of_caller=is_of_caller)
+    request.task.task_def_id.name, request.task.task_def_revision = task.name, revision
+    for parameter in task.parameters:
+        if (variable := parameter.variable) is not None:
+            variable.name = parameter.name
+            if (default := public_default(parameter)) is not None:
+                variable.default_value.CopyFrom(default)
+            request.inputs.append(variable)
+    return await client.call("PutStandaloneTask", request, WfSpec)
+
+
+def fingerprint(task: Task[Any]) -> str:
+    return Signature.of(task).detailed_fingerprint
+
+
+def public_default(parameter: Parameter) -> VariableValue | None:
+    """Returns the default, if the cluster may hold it for all callers. Any other one is sent with each start."""
+    default, annotation = parameter.default, parameter.annotation
+    if not parameter.has_default or default is ...:
+        return None
+    if is_masked(annotation) or holds_envelope(annotation):
+        return VariableValue() if default is None else None
+    with suppress(KonikError):  # A start that leaves the parameter out reports it.
+        return to_value(default, annotation)
+    return None

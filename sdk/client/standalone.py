@@ -1,0 +1,164 @@
+"""Presents a task to the client as the workflow `task:NAME`, so that it is started and found like any other.
+
+Each function passes anything that is not a task through.
+"""
+
+import inspect
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from functools import lru_cache, partial
+from types import FunctionType
+from typing import TYPE_CHECKING, Any, Final, cast
+from weakref import WeakKeyDictionary
+
+from konik.api.pb.run_requests_pb2 import RunWfRequest
+from konik.api.pb.standalone_pb2 import TaskOptions
+from konik.sdk.client.deployment import standalone
+from konik.sdk.client.deployment.registration import _register_structs  # pyright: ignore[reportPrivateUsage]
+from konik.sdk.client.deployment.specs import latest_version
+from konik.sdk.client.deployment.tasks import is_stub, register_call
+from konik.sdk.client.machine_version import STANDALONE_TASKS, require_version
+from konik.sdk.client.schedules import Repeated, Timing
+from konik.sdk.client.starts import WithOptions, start_options
+from konik.sdk.errors import PermissionDenied
+from konik.sdk.language.tasks import RepeatedTask, Task, TaskStart
+from konik.sdk.logs import logger
+from konik.sdk.names import TASK_OPTIONS, TASK_PREFIX
+from konik.sdk.values import losses
+from konik.sdk.values.typedefs import structs_in
+
+if TYPE_CHECKING:
+    from konik.sdk.transport.interfaces import MetadataClient
+
+log = logger(__name__)
+
+_FIELDS: Final = {
+    "retries": ("retries", "unlimited_retries"),
+    "timeout": ("timeout_seconds",),
+    "backoff": ("exponential_backoff.base_interval_ms",),
+    "backoff_factor": ("exponential_backoff.multiplier",),
+    "max_delay": ("exponential_backoff.max_delay_ms",),
+    "jitter": ("exponential_backoff.jitter",),
+    "non_retryable": ("non_retryable",),
+}
+"""The options that can be given without changing a TaskNode. Any other option is known by the field that it sets."""
+
+_LISTED: Final = frozenset(path.partition(".")[0] for paths in _FIELDS.values() for path in paths)
+
+_PREPARED: "WeakKeyDictionary[MetadataClient, set[object]]" = WeakKeyDictionary()
+"""The tasks and the names of the limits that each client has made sure of."""
+
+
+class TaskWorkflow:
+    """The `TypedWorkflow` of a task."""
+
+    def __init__(self, task: Task[Any]) -> None:
+        inputs = [each for each in task.parameters if not each.is_context]
+        self.name, self.returns = TASK_PREFIX + task.name, task.returns
+        self.variable_types: Mapping[str, Any] = {each.name: each.annotation for each in inputs}
+        declared = inspect.signature(task.function)
+        self._signature = declared.replace(parameters=[declared.parameters[name] for name in self.variable_types])
+        self.function = _declaration(task, self._signature, {**self.variable_types, "return": task.returns})
+        self.fingerprint = "" if is_stub(task) else standalone.fingerprint(task)
+        """Empty for a declaration, whose classes need not be the worker's."""
+        own = (each for each in inputs if each.has_default and standalone.public_default(each) is None)
+        self._sent_defaults = {each.name: each.default for each in own if each.default is not ...}
+
+    def request(self, options: bytes, /, *args: Any, **kwargs: Any) -> RunWfRequest:
+        given = self._sent_defaults | self._signature.bind(*args, **kwargs).arguments
+        variables = {
+            name: losses.sent(value, self.variable_types[name], f"the input {name} of {self.name}")
+            for name, value in given.items()
+        }
+        request = RunWfRequest(wf_spec_name=self.name, variables=variables, task_signature=self.fingerprint)
+        if options:
+            request.variables[TASK_OPTIONS].bytes = options
+        return request
+
+
+def _declaration(task: Task[Any], signature: inspect.Signature, hints: dict[str, Any]) -> Callable[..., Any]:
+    """Returns a function of the task's module that has the parameters which a caller passes, so no TaskContext."""
+    written = inspect.unwrap(getattr(task.function, "__func__", task.function))
+    function = FunctionType((lambda: None).__code__, getattr(written, "__globals__", {}), task.__name__)
+    vars(function)["__signature__"], function.__annotations__ = signature, hints
+    return function
+
+
+_workflow_of = lru_cache(maxsize=1_024)(TaskWorkflow)
+
+
+def task_in(given: object) -> Task[Any] | None:
+    found = cast(Any, given).task if isinstance(given, TaskStart | RepeatedTask) else given
+    return cast("Task[Any]", found) if isinstance(found, Task) else None
+
+
+def typed(given: Any) -> Any:
+    """Returns the TypedWorkflow of a task."""
+    task = task_in(given)
+    return given if task is None else _workflow_of(task.plain)
+
+
+def startable(given: Any) -> Any:
+    """Returns the WithOptions of a task or of its `options`, or the Repeated of its `every`."""
+    if (task := task_in(given)) is None:
+        return given
+    workflow = _workflow_of(task.plain)
+    request = partial(workflow.request, _options_of(task))
+    if isinstance(given, RepeatedTask):
+        timing = Timing(given.when, str(given.timezone), given.overlap, given.catch_up)
+        return Repeated[..., Any](request, timing, given.id, workflow)
+    return WithOptions[..., Any](workflow, request, start_options(**getattr(given, "start_options", {})))
+
+
+def _only_given(task: Task[Any]) -> Task[Any]:
+    """Returns the task with the options of `.options(…)`, but not those of its decorator."""
+    found = task.plain
+    for options in task.given_options:
+        found = found.options(**options)
+    return found
+
+
+def _options_of(task: Task[Any]) -> bytes:
+    if not task.given_options:
+        return b""
+    node = _only_given(task).node()
+    fields = {path for options in task.given_options for name in options for path in _FIELDS.get(name, ())}
+    fields.update(field.name for field, _ in node.ListFields() if field.name not in _LISTED)
+    return TaskOptions(task=node, fields=sorted(fields)).SerializeToString(deterministic=True)
+
+
+async def prepare(client: "MetadataClient", given: object) -> None:
+    """Registers a task that no worker has registered yet, and the limits of its start, if the client may.
+
+    Without the permission, the cluster refuses a start that needed them. Raises WorkflowError for an older cluster.
+    """
+    if (task := task_in(given)) is None:
+        return
+    prepared = _PREPARED.setdefault(client, set())
+    if task.plain not in prepared:
+        await require_version(client, f"starting the task {task.name} without a workflow", needed=STANDALONE_TASKS)
+        with suppress(PermissionDenied):
+            await _register(client, task.declared)
+        if _workflow_of(task.plain).fingerprint:  # The test kit serves it, unless it has another function.
+            client._on_tasks_registered([task.declared], by_worker=True)  # pyright: ignore[reportPrivateUsage]
+        prepared.add(task.plain)
+    for limit in (each.limit for each in task.permits if each.limit.name not in prepared):
+        with suppress(PermissionDenied):
+            if not await standalone.declare(client, limit) and limit not in (x.limit for x in task.declared.permits):
+                log.warning(
+                    "The limit %s keeps its settings, not those of %r. See `konik limit set`", limit.name, limit
+                )
+        prepared.add(limit.name)
+
+
+async def _register(client: "MetadataClient", task: Task[Any]) -> None:
+    workflow, latest = _workflow_of(task.plain), None
+    with suppress(PermissionDenied):
+        latest = await latest_version(client, workflow.name, workflow.fingerprint)
+    if latest is not None and (latest.id.major_version or not workflow.fingerprint):  # Workers have major version 1.
+        return
+    await _register_structs(client, structs_in(task.types), unless_known=True)
+    revision = await register_call(client, task, force=False, replaced=())
+    await standalone.put(client, task, revision, is_of_caller=True)
+    if not workflow.fingerprint and latest is None:
+        log.warning("Until a Python worker registers the task %s, its starts have the declaration's options", task.name)

@@ -1,0 +1,62 @@
+"""Where a standalone task differs from a step of a workflow: its request, and its result.
+
+It has no code around its step, and therefore no heap. `plan/standalone.py` describes its WfSpec.
+"""
+
+from collections.abc import Mapping
+from copy import deepcopy
+from dataclasses import replace
+
+from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine.context import Context
+from konik.statemachine.engines.python.kernel import requests
+from konik.statemachine.names import TASK_OPTIONS
+from konik.statemachine.plan.compiled import Plan, fresh_task_run
+from konik.statemachine.plan.standalone import call_of, with_options
+from konik.statemachine.rejection import failed_precondition, not_found
+from konik.statemachine.runs.node_type import At
+from konik.statemachine.storage.tables import LIMIT_DEFS, VARIABLES, limit_def_key, variable_part
+from konik.statemachine.values.value import is_null
+
+
+def check_start(context: Context, plan: Plan, given: Mapping[str, VariableValue]) -> None:
+    """Raises INVALID_ARGUMENT for invalid options, and NOT_FOUND for a limit under which the task could not run."""
+    if not plan.has_limits and TASK_OPTIONS not in given:
+        return
+    call = call_of(plan.spec)
+    if TASK_OPTIONS in given:
+        call = with_options(call, given[TASK_OPTIONS].bytes)
+    for permit in call.permits:
+        if context.definition(LIMIT_DEFS, limit_def_key(context.tenant, permit.limit)) is None:
+            raise not_found(
+                f"the task {call.task_def_id.name} needs the limit {permit.limit}, which is not declared. Start its "
+                "worker or this caller with the permission to declare limits, which is that to register workflows"
+            )
+
+
+def with_request(at: At) -> At:
+    """Returns the thread at a step that has the options of the run's start."""
+    run = at.run
+    options = run.context.load(VARIABLES, run.prefix + variable_part(0, TASK_OPTIONS))
+    if options is None:
+        return at
+    request = deepcopy(at.plan.node)
+    request.task.CopyFrom(with_options(request.task, options.value.bytes))
+    step = requests.as_step(at.plan, request)
+    step.fresh_task = fresh_task_run(request.task, run.wf_run.wf_spec_id)
+    return replace(at, plan=step)
+
+
+def keep_result(at: At, result: VariableValue, *, is_masked: bool) -> None:
+    """No code of a workflow has chosen to publish the result, so it is masked whenever the TaskRun's is."""
+    at.run.require_capacity(result.ByteSize())
+    at.thread.output.CopyFrom(result)
+    at.thread.output_masked = is_masked and not is_null(result)
+
+
+def require_code(plan: Plan) -> None:
+    """Raises FAILED_PRECONDITION for a standalone task."""
+    if plan.is_task:
+        raise failed_precondition(
+            "a standalone task has no code to migrate, rewind or assign to. Rescue it, or start the task again"
+        )
