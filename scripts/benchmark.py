@@ -14,8 +14,8 @@ from rich.markdown import Markdown
 
 from konik.bench.cluster import own_packages_only, run_measurement
 from konik.bench.comparison import servers, tables
-from konik.bench.comparison.schedule import Settings, compare
-from konik.bench.comparison.servers import Subject
+from konik.bench.comparison.schedule import LONG_ROUNDS_MAX, Part, Settings, compare
+from konik.bench.comparison.servers import Subject, in_turn
 from konik.bench.report import progress
 from konik.bench.scaling import benchmark as scaling
 from konik.bench.workers import Protocol
@@ -26,7 +26,9 @@ ROOT = Path(__file__).parents[1]
 PAGE, README = ROOT / "docs" / "performance.md", ROOT / "README.md"
 OUTPUT = ROOT / "build" / "benchmark"
 KEY_WRITES = ROOT / "tests" / "engine" / "key_writes.py"
-SCALING = scaling.Settings([1, 2, 4], Protocol.KONIK, in_flight=256, seconds=15.0, share=0.08, runs=60, kills=0)
+SCALING = scaling.Settings(
+    [1, 2, 4], Protocol.KONIK, in_flight=256, seconds=Settings.seconds, share=0.08, runs=60, kills=0
+)
 
 
 def key_writes(python: str) -> float:
@@ -40,19 +42,25 @@ def write_manual(sections: dict[str, str]) -> None:
         page.write_text(tables.rewritten(page.read_text(), name, text))
 
 
-def compare_partitions(console: Console, write: bool) -> None:
+def compare_partitions(console: Console, rounds: int, seconds: float, write: bool) -> None:
     OUTPUT.mkdir(parents=True, exist_ok=True)
-    with progress(console) as shown:
-        results = run_measurement(scaling.measure(OUTPUT, False, SCALING, shown))
-    results.show(console)
+    found = []
+    for number in range(rounds):
+        settings = replace(SCALING, partitions=list(in_turn(SCALING.partitions, number)), seconds=seconds)
+        with progress(console) as shown:
+            found.append(run_measurement(scaling.measure(OUTPUT, False, settings, shown)))
+        found[-1].show(console)
+    sections = tables.partitions_for_manual(found)
+    console.print(Markdown(sections["partitions"]))
     if write:
-        write_manual(tables.partitions_for_manual(results))
+        write_manual(sections)
 
 
 def main(
     release: Annotated[str, typer.Option(help="The commit to compare with.")] = history.LAST_RELEASE,
-    rounds: Annotated[int, typer.Option(min=1, help="Samples of each cluster.")] = Settings.rounds,
+    rounds: Annotated[int, typer.Option(min=1, help="Rounds; at most 3, except in `steps`.")] = Settings.rounds,
     seconds: Annotated[float, typer.Option(min=1, help="Seconds of full load per sample.")] = Settings.seconds,
+    part: Annotated[list[Part] | None, typer.Option(help="Run only this part. Repeatable.")] = None,
     littlehorse: Annotated[str, typer.Option(metavar="HOST:PORT,…", help="LittleHorse servers on this machine.")] = "",
     pids: Annotated[str, typer.Option(metavar="PID,…", help="The processes of LittleHorse and Kafka.")] = "",
     warm_up_minutes: Annotated[float, typer.Option(min=0.1, help="The longest warm-up of LittleHorse.")] = 20,
@@ -64,13 +72,15 @@ def main(
     console = Console()
     try:
         if partitions:
-            return compare_partitions(console, write)
+            return compare_partitions(console, min(rounds, LONG_ROUNDS_MAX), seconds, write)
         reference = servers.running(littlehorse, pids)
         if only_littlehorse and reference is None:
             raise SettingError("--only-littlehorse needs --littlehorse and --pids")
         name, python = history.NAMES.get(release, release), str(history.release(release).python)
         settings = Settings(name, python, OUTPUT, reference, warm_up_minutes * 60, rounds, seconds, only_littlehorse)
-        writes = {Subject.RELEASE: key_writes(python), Subject.CHECKOUT: key_writes(sys.executable)}
+        settings = replace(settings, parts=[Part.SIZES] if only_littlehorse else part or settings.parts)
+        pythons = {Subject.RELEASE: python, Subject.CHECKOUT: sys.executable}
+        writes = {subject: key_writes(each) for subject, each in pythons.items()}
         with progress(console) as shown:
             results = replace(run_measurement(compare(settings, shown)), key_writes=writes)
         (OUTPUT / "results.json").write_text(json.dumps(asdict(results), indent=2) + "\n")

@@ -8,16 +8,14 @@ import shutil
 import subprocess
 import tempfile
 import time
-from collections import defaultdict
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from contextlib import asynccontextmanager, contextmanager
 from importlib import metadata
 from pathlib import Path
 from statistics import median
-from typing import Annotated, NamedTuple
+from typing import Annotated, Any, NamedTuple, TypeVar
 
-import psutil
 import typer
 import uvloop
 from dbos import DBOS
@@ -27,7 +25,8 @@ from rich.markdown import Markdown
 from konik.bench import machine
 from konik.bench.cluster import free_ports, run_measurement, started
 from konik.bench.comparison import tables
-from konik.bench.comparison.servers import in_turn
+from konik.bench.comparison.jobs import cpu_s
+from konik.bench.comparison.schedule import alternate
 from konik.bench.load import STEPS
 from konik.bench.report import progress
 from konik.bench.workloads import Order, next_order, order, orders
@@ -39,7 +38,9 @@ SUBJECTS = {"DBOS": 0, "Konik, one node": 1, "Konik, three nodes": 3}
 LINES = (5, 1000)
 IN_FLIGHT = 32
 RUNS_ALONE = 20
+APPLICATION_RATIO_MAX = 1.0
 
+T = TypeVar("T")
 RunOnce = Callable[[Order], Awaitable[object]]
 
 
@@ -88,13 +89,6 @@ async def _konik_application(addresses: Sequence[str]) -> AsyncIterator[RunOnce]
             yield run
 
 
-def _cpu_s(pids: Sequence[int]) -> float:
-    """Includes child processes, also those that have exited. PostgreSQL has one for each connection."""
-    parents = [psutil.Process(pid) for pid in pids]
-    processes = [*parents, *(child for parent in parents for child in parent.children())]
-    return sum(sum(process.cpu_times()[:4]) for process in processes)
-
-
 async def _load(run: RunOnce, pids: Sequence[int], lines: int, seconds: float) -> Figures:
     async def timed_s() -> float:
         value, start = order(secrets.token_hex(8), lines), time.monotonic()
@@ -110,24 +104,29 @@ async def _load(run: RunOnce, pids: Sequence[int], lines: int, seconds: float) -
 
     await asyncio.gather(*(timed_s() for _ in range(IN_FLIGHT)))  # Opens the connections.
     alone_s = median([await timed_s() for _ in range(RUNS_ALONE)])
-    start, servers_s, own_s = time.monotonic(), _cpu_s(pids), time.process_time()
+    start, servers_s, own_s = time.monotonic(), cpu_s(pids), time.process_time()
     tasks = STEPS * sum(await asyncio.gather(*(keep_running(start + seconds) for _ in range(IN_FLIGHT))))
-    passed_s, servers_s, own_s = time.monotonic() - start, _cpu_s(pids) - servers_s, time.process_time() - own_s
+    passed_s, servers_s, own_s = time.monotonic() - start, cpu_s(pids) - servers_s, time.process_time() - own_s
     return Figures(tasks / passed_s, 1000 * servers_s / tasks, 1000 * own_s / tasks, 1000 * alone_s / STEPS)
 
 
-def _application(is_konik: bool, addresses: list[str], pids: list[int], lines: int, seconds: float) -> Figures:
-    """Runs in a new process, so that its CPU time is that of one system's library."""
+async def _application(is_konik: bool, addresses: list[str], pids: list[int], lines: int, seconds: float) -> Figures:
+    async with (_konik_application if is_konik else _dbos_application)(addresses) as run:
+        return await _load(run, pids, lines, seconds)
 
-    async def measure() -> Figures:
-        async with (_konik_application if is_konik else _dbos_application)(addresses) as run:
-            return await _load(run, pids, lines, seconds)
 
-    return uvloop.run(measure())
+def _run(application: Callable[..., Any], *arguments: Any) -> Any:
+    return uvloop.run(application(*arguments))
+
+
+async def in_new_process(application: Callable[..., Awaitable[T]], *arguments: Any) -> T:
+    """The CPU time of a new process is that of one system's library."""
+    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
+        return await asyncio.wrap_future(process.submit(_run, application, *arguments))
 
 
 @contextmanager
-def _postgres(programs: Path) -> Iterator[tuple[str, int]]:
+def postgres(programs: Path) -> Iterator[tuple[str, int]]:
     """Starts a new server with default settings, and yields its URL and its process id. It refuses to run as root."""
     user, port = "postgres" if os.geteuid() == 0 else None, free_ports(1)
     with tempfile.TemporaryDirectory(prefix="postgres-", dir=OUTPUT) as data:
@@ -148,24 +147,21 @@ def _postgres(programs: Path) -> Iterator[tuple[str, int]]:
 
 
 async def _sample(nodes: int, programs: Path, lines: int, seconds: float) -> Figures:
-    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
+    if not nodes:
+        with postgres(programs) as (url, pid):
+            return await in_new_process(_application, False, [url], [pid], lines, seconds)
+    async with started(nodes, OUTPUT) as cluster:
+        pids = [node.pid for node in (await cluster.figures()).values()]
+        return await in_new_process(_application, True, list(cluster.client.servers.addresses), pids, lines, seconds)
 
-        def measure(addresses: list[str], pids: list[int]) -> Awaitable[Figures]:
-            return asyncio.wrap_future(process.submit(_application, nodes > 0, addresses, pids, lines, seconds))
 
-        if not nodes:
-            with _postgres(programs) as (url, pid):
-                return await measure([url], [pid])
-        async with started(nodes, OUTPUT) as cluster:
-            pids = [node.pid for node in (await cluster.figures()).values()]
-            return await measure(list(cluster.client.servers.addresses), pids)
+def conditions(programs: Path) -> str:
+    version = subprocess.check_output([programs / "postgres", "--version"], text=True).split()[2]
+    return f"{machine.conditions(machine.file_system(OUTPUT))} DBOS {metadata.version('dbos')}, PostgreSQL {version}."
 
 
 def _text(found: dict[tuple[int, str], list[Figures]], programs: Path) -> str:
-    postgres = subprocess.check_output([programs / "postgres", "--version"], text=True).split()[2]
-    parts = [
-        f"{machine.conditions(machine.file_system(OUTPUT))} DBOS {metadata.version('dbos')}, PostgreSQL {postgres}."
-    ]
+    parts = [conditions(programs)]
     for lines in LINES:
         medians = [[median(rounds) for rounds in zip(*found[lines, name], strict=True)] for name in SUBJECTS]
         rows = zip(ROWS, FORMATS, *medians, strict=True)
@@ -182,16 +178,17 @@ def main(
 ) -> None:
     """Measure Konik, and DBOS on a new local PostgreSQL."""
     OUTPUT.mkdir(parents=True, exist_ok=True)
-    console, found = Console(), defaultdict[tuple[int, str], list[Figures]](list)
-    order_of_round = [(lines, name) for lines in LINES for name in SUBJECTS]
-    samples = [each for number in range(rounds) for each in in_turn(order_of_round, number)]
+    console, subjects = Console(), [(lines, name) for lines in LINES for name in SUBJECTS]
+
+    def sample(subject: tuple[int, str]) -> Awaitable[Figures]:
+        return _sample(SUBJECTS[subject[1]], programs, subject[0], seconds)
+
     with progress(console) as shown:
-        bar = shown.add_task("Konik and DBOS", total=len(samples), now="")
-        for lines, name in samples:
-            shown.update(bar, now=f"{name}, {lines} lines")
-            found[lines, name].append(run_measurement(_sample(SUBJECTS[name], programs, lines, seconds)))
-            shown.advance(bar)
+        found = run_measurement(alternate("Konik and DBOS", subjects, rounds, sample, shown))
     console.print(Markdown(text := _text(found, programs)))
+    dbos, konik, _ = ([each.application_cpu_ms for each in found[LINES[-1], name]] for name in SUBJECTS)
+    row = tables.Row(f"Application CPU per task, {LINES[-1]:,} lines", "{:.1f} ms", konik, dbos, APPLICATION_RATIO_MAX)
+    console.print(Markdown(tables.table(("Konik, one node", "DBOS"), [row])))
     if write:
         write_manual({"dbos": text})
 

@@ -64,12 +64,6 @@ class Sample:
     result: ResultLatency | None = None
     """Measured only for this checkout."""
 
-    def __str__(self) -> str:
-        latency = f"latency p50 {self.latency_p50_ms:.1f} ms, p99 {self.latency_p99_ms:.1f} ms"
-        if self.result is not None:
-            latency += f", result() p50 {self.result.result_ms:.1f} ms"
-        return f"{self.cpu_ms_per_task:.2f} ms of CPU per task, {self.tasks_per_s:.0f} tasks/s, {latency}"
-
 
 async def register(servers: Servers, workload: Workload) -> None:
     """Registers the benchmark's task and workflow, and waits until they can be used."""

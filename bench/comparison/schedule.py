@@ -1,25 +1,34 @@
-"""Runs the comparison: alternating rounds of samples, instruction counts, a saga and a fail-over."""
+"""Runs the comparison: alternating rounds of samples, instruction counts, sagas, jobs and a failover."""
 
 import asyncio
+import json
 import sys
-from collections import defaultdict
-from collections.abc import Sequence
+from asyncio.subprocess import PIPE
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from contextlib import AsyncExitStack
 from dataclasses import dataclass, field, replace
+from enum import StrEnum
+from functools import partial
 from pathlib import Path
+from typing import Any, TypeVar
 
 from rich.progress import Progress
 
 from konik.bench import machine
-from konik.bench.cluster import started
-from konik.bench.comparison import sampling, sizes
+from konik.bench.cluster import own_packages_only, started
+from konik.bench.comparison import jobs, sampling, sizes
+from konik.bench.comparison.jobs import Figures, Way
 from konik.bench.comparison.sampling import Sample, Window
 from konik.bench.comparison.servers import NODES, Security, Servers, Subject, in_turn, new_cluster
 from konik.bench.comparison.sizes import Series
 from konik.bench.report import Report
-from konik.bench.scenarios import failover, instructions, saga
+from konik.bench.scenarios import failover, instructions
 from konik.bench.workers import Protocol
 from konik.bench.workloads import Style, Workload
+from konik.sdk.errors import KonikError
+
+K = TypeVar("K")
+T = TypeVar("T")
 
 COLD_RAMP_UP_S = 60.0
 """A cold LittleHorse lets task claims time out if the full load arrives at once."""
@@ -29,6 +38,23 @@ WARM_UP_MIN_S = 300.0
 
 SECURITY = {Subject.CERTIFICATES: Security.CERTIFICATES, Subject.TOKENS: Security.TOKENS}
 KONIK = (Subject.RELEASE, Subject.CHECKOUT, *SECURITY)
+VERSIONS = (Subject.RELEASE, Subject.CHECKOUT)
+RELEASED_WRAPPER = "wrapper on the release"
+
+LONG_ROUNDS_MAX = 3
+SAGAS_PER_S = 40
+"""The sagas of a sample, for each of `Settings.seconds`."""
+
+
+class Part(StrEnum):
+    """A part of the comparison that can run alone."""
+
+    SIZES = "sizes"
+    STEPS = "steps"
+    INSTRUCTIONS = "instructions"
+    SAGA = "saga"
+    JOBS = "jobs"
+    FAILOVER = "failover"
 
 
 @dataclass(frozen=True)
@@ -44,19 +70,19 @@ class Settings:
     seconds: float = 6.0
     only_littlehorse: bool = False
     latency_runs: int = 40
-    instruction_rounds: int = 3
     instruction_runs: int = 64
     kills: int = 5
-    size_rounds: int = 3
-    sagas: int = 1000
+    parts: Collection[Part] = tuple(Part)
+
+    @property
+    def long_rounds(self) -> int:
+        """The rounds of every part but `STEPS`."""
+        return min(self.rounds, LONG_ROUNDS_MAX)
 
 
 @dataclass(frozen=True)
 class Results:
-    """The raw results. The lists in `samples` and `million_instructions` have one item per round.
-
-    `failover` and `saga` are None, and there are only `sizes`, if only LittleHorse was compared.
-    """
+    """The raw results. The lists in the dicts have one item per round. A part that did not run is empty or None."""
 
     samples: dict[Subject, list[Sample]]
     million_instructions: dict[Subject, list[float]]
@@ -65,27 +91,53 @@ class Results:
     key_writes: dict[Subject, float] = field(default_factory=dict)
     """Per task. The count is deterministic, so it has no rounds."""
     sizes: list[Series] = field(default_factory=list)
-    saga: Report | None = None
+    sagas: dict[Subject, list[Report]] = field(default_factory=dict)
+    jobs: dict[str, list[Figures]] = field(default_factory=dict)
+    """By `Way` on this checkout, and `RELEASED_WRAPPER`."""
 
 
 async def compare(settings: Settings, progress: Progress) -> Results:
-    """Runs all measurements. Raises KonikError if one of them cannot be completed."""
-    if not settings.only_littlehorse:
+    """Runs the parts of the settings. Raises KonikError if one of them cannot be completed."""
+    parts, rounds = settings.parts, settings.long_rounds
+    if Part.INSTRUCTIONS in parts:
         instructions.require_valgrind()
     settings.directory.mkdir(parents=True, exist_ok=True)
     machine.file_system(settings.directory)
-    warm_up = await _warm_up(settings.littlehorse, settings.warm_up_max_s, progress) if settings.littlehorse else []
-    by_size = await _size_rounds(settings, progress)
-    if settings.only_littlehorse:
-        return Results({}, {}, None, warm_up, sizes=by_size)
-    samples = await _sample_rounds(settings, progress)
-    counts = await _count_instructions(settings, progress)
-    async with started(len(NODES), settings.directory) as cluster:
-        sagas = await saga.measure(cluster, saga.Settings(settings.sagas), progress)
+    found = Results({}, {}, None, [])
+    if Part.SIZES in parts:
+        if settings.littlehorse:
+            found.warm_up.extend(await _warm_up(settings.littlehorse, settings.warm_up_max_s, progress))
+        found.sizes.extend(await _size_rounds(settings, progress))
+    if Part.STEPS in parts:
+        found.samples.update(await alternate(Part.STEPS, KONIK, settings.rounds, partial(_sample, settings), progress))
+    if Part.INSTRUCTIONS in parts:
+        found.million_instructions.update(await _count_instructions(settings, progress))
+    if Part.SAGA in parts:
+        found.sagas.update(await alternate(Part.SAGA, VERSIONS, rounds, partial(_saga, settings), progress))
+    if Part.JOBS in parts:
+        names = (RELEASED_WRAPPER, *Way)
+        found.jobs.update(await alternate(Part.JOBS, names, rounds, partial(_jobs, settings), progress))
+    if Part.FAILOVER not in parts:
+        return found
     async with started(len(NODES), settings.directory) as cluster:
         killing = failover.Settings(settings.kills, rate=200.0, callers=8, graceful=False)
-        killed = await failover.measure(cluster, killing, progress)
-    return Results(samples, counts, killed, warm_up, sizes=by_size, saga=sagas)
+        return replace(found, failover=await failover.measure(cluster, killing, progress))
+
+
+async def alternate(
+    title: str, subjects: Sequence[K], rounds: int, measure: Callable[[K], Awaitable[T]], progress: Progress
+) -> dict[K, list[T]]:
+    """Measures each subject once in every round, and returns its results by round."""
+    bar = progress.add_task(title, total=rounds * len(subjects), now="")
+    found: dict[K, list[T]] = {subject: [] for subject in subjects}
+    for number in range(rounds):
+        for subject in in_turn(subjects, number):
+            progress.update(bar, now=(now := f"round {number + 1}: {subject}"))
+            if not progress.console.is_terminal:  # The bars are drawn only at the end then.
+                progress.console.print(f"{title}, {now}", highlight=False)
+            found[subject].append(await measure(subject))
+            progress.advance(bar)
+    return found
 
 
 async def _warm_up(servers: Servers, max_s: float, progress: Progress) -> list[Window]:
@@ -112,7 +164,7 @@ async def _size_rounds(settings: Settings, progress: Progress) -> list[Series]:
     own = [Subject.CHECKOUT] if settings.only_littlehorse else [Subject.CHECKOUT, Subject.RELEASE]
     servers = {Subject.LITTLEHORSE: settings.littlehorse} if settings.littlehorse else {}
     series = sizes.series_of([*servers, *own])
-    for _ in range(min(settings.rounds, settings.size_rounds)):
+    for _ in range(settings.long_rounds):
         async with AsyncExitStack() as stack:
             for subject in own:
                 cluster = new_cluster(_python(subject, settings), Security.PLAIN, settings.directory)
@@ -121,20 +173,7 @@ async def _size_rounds(settings: Settings, progress: Progress) -> list[Series]:
     return series
 
 
-async def _sample_rounds(settings: Settings, progress: Progress) -> dict[Subject, list[Sample]]:
-    bar = progress.add_task("CPU and latency", total=settings.rounds * len(KONIK), now="")
-    samples = defaultdict[Subject, list[Sample]](list)
-    for number in range(settings.rounds):
-        for subject in in_turn(KONIK, number):
-            progress.update(bar, now=f"round {number + 1}: {subject}")
-            taken = await _sample(subject, settings)
-            samples[subject].append(taken)
-            progress.console.print(f"round {number + 1}, {subject}: {taken}", highlight=False)
-            progress.advance(bar)
-    return dict(samples)
-
-
-async def _sample(subject: Subject, settings: Settings) -> Sample:
+async def _sample(settings: Settings, subject: Subject) -> Sample:
     protocol, workload = Protocol.KONIK, Workload()
     security = SECURITY.get(subject, Security.PLAIN)
     async with new_cluster(_python(subject, settings), security, settings.directory) as servers:
@@ -147,26 +186,57 @@ async def _sample(subject: Subject, settings: Settings) -> Sample:
 
 async def _count_instructions(settings: Settings, progress: Progress) -> dict[Subject, list[float]]:
     """Counts both versions concurrently. Timers add instructions as time passes, so both must see the same machine."""
-    subjects = (Subject.RELEASE, Subject.CHECKOUT)
-    bar = progress.add_task("instructions", total=settings.instruction_rounds, now="starting nodes under valgrind")
-    counts: dict[Subject, list[float]] = {subject: [] for subject in subjects}
-    ready = asyncio.Barrier(len(subjects))
+    bar = progress.add_task("instructions", total=settings.long_rounds, now="starting nodes under valgrind")
+    counts: dict[Subject, list[float]] = {subject: [] for subject in VERSIONS}
+    ready = asyncio.Barrier(len(VERSIONS))
 
     async def count(subject: Subject) -> None:
-        async with instructions.counted_node(settings.directory, Workload(), python=_python(subject, settings)) as node:
-            for number in range(settings.instruction_rounds):
+        python = _python(subject, settings)
+        async with instructions.counted_node(settings.directory, Workload(lines=0), python=python) as node:
+            for number in range(settings.long_rounds):
                 await ready.wait()
                 progress.update(bar, completed=number, now=f"round {number + 1}")
                 counts[subject].append(await node.millions_per_task(settings.instruction_runs))
 
     try:
         async with asyncio.TaskGroup() as group:
-            for subject in subjects:
+            for subject in VERSIONS:
                 group.create_task(count(subject))
     except ExceptionGroup as errors:
         raise errors.exceptions[0] from None
-    progress.update(bar, completed=settings.instruction_rounds)
+    progress.update(bar, completed=settings.long_rounds)
     return counts
+
+
+async def _saga(settings: Settings, subject: Subject) -> Report:
+    """Each version runs its own `konik bench saga`, and so its own SDK."""
+    file, runs = settings.directory / "saga.json", round(SAGAS_PER_S * settings.seconds)
+    options = ("--runs", runs, "--data-dir", settings.directory, "--json", file)
+    await _output(_python(subject, settings), "-m", "konik.sdk.cli", "bench", "saga", *options)
+    return Report(**json.loads(file.read_text()))
+
+
+async def _jobs(settings: Settings, name: str) -> Figures:
+    subject, way = (Subject.RELEASE, Way.WRAPPER) if name == RELEASED_WRAPPER else (Subject.CHECKOUT, Way(name))
+    python = _python(subject, settings)
+    async with new_cluster(python, Security.PLAIN, settings.directory) as servers:
+        arguments = json.dumps([way, servers.addresses, servers.pids, settings.seconds])
+        return Figures(**json.loads(await _output(python, jobs.__file__, arguments)))
+
+
+async def _output(*command: Any) -> bytes:
+    """Runs a program and returns its output. Raises KonikError if it fails."""
+    words = list(map(str, command))
+    process = await asyncio.create_subprocess_exec(*words, stdout=PIPE, stderr=PIPE, env=own_packages_only())
+    try:
+        output, errors = await process.communicate()
+    finally:
+        if process.returncode is None:
+            process.terminate()
+            await process.wait()
+    if process.returncode:
+        raise KonikError(f"`{' '.join(words)}` failed: {errors.decode()}")
+    return output
 
 
 def _python(subject: Subject, settings: Settings) -> str:

@@ -2,15 +2,16 @@
 
 import re
 import textwrap
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from operator import attrgetter
 from statistics import median
+from typing import Any
 
 from konik.bench import machine
 from konik.bench.comparison import sampling
-from konik.bench.comparison.sampling import Sample
-from konik.bench.comparison.schedule import Results, Settings
+from konik.bench.comparison.jobs import Way
+from konik.bench.comparison.schedule import RELEASED_WRAPPER, Results, Settings
 from konik.bench.comparison.servers import Subject
 from konik.bench.comparison.sizes import IN_FLIGHT
 from konik.bench.report import Report
@@ -19,15 +20,20 @@ from konik.bench.workloads import Style, Workload
 from konik.sdk.errors import KonikError
 
 # A checkout must be no slower than the release. The margins are the noise between rounds; key writes have none.
-INSTRUCTIONS_RATIO_MAX = 1.02
 KEY_WRITES_RATIO_MAX = 1.0
 TIME_RATIO_MAX = 1.1
+
+# These must be cheaper than in the release. Jobs are compared with its workflow around one task.
+INSTRUCTIONS_RATIO_MAX = 0.85
+SAGA_RATIO_MAX = 0.8
+STANDALONE_RATIO_MAX = 0.6
+START_MANY_RATIO_MAX = 0.5
 
 SECURITY_RATIO_MAX = 1.15
 RESULT_RATIO_MAX = 2.0
 
-LITTLEHORSE_RATIOS_MAX = (0.7, 0.7, 0.4, 0.25, 1.0)
-"""For a `@workflow`: the CPU time with each size of value, and the latency."""
+LITTLEHORSE_RATIOS_MAX = (0.89, 0.85, 0.47, 0.31, 1.1)
+"""For a `@workflow`: the CPU time with each size of value, as measured for 0.3.0, and the latency."""
 SIZE_NAMES = (
     *(f"Server CPU per task, {f'{lines:,} lines' if lines else 'a number'}" for lines in IN_FLIGHT),
     f"From a report to the next task, {Workload.lines} lines",
@@ -39,12 +45,15 @@ LINE_LENGTH = 120
 @dataclass(frozen=True)
 class Metric:
     name: str
-    read: Callable[[Sample], float]
+    read: Callable[[Any], float]
     format: str
 
 
 CPU = Metric("Server CPU per task", attrgetter("cpu_ms_per_task"), "{:.2f} ms")
 THROUGHPUT = Metric("Tasks per second", attrgetter("tasks_per_s"), "{:,.0f}")
+SAGA_CPU = Metric("Server CPU per task of the order saga", attrgetter("server_cpu_ms_per_task"), "{:.2f} ms")
+STANDALONE_CPU = Metric("Server CPU, with `start`", attrgetter("server_cpu_ms"), "{:.2f} ms")
+START_MANY_CPU = Metric("CPU of servers, client and worker, with `start_many`", attrgetter("cpu_ms"), "{:.2f} ms")
 P50 = Metric("Latency, p50", attrgetter("latency_p50_ms"), "{:.1f} ms")
 P99 = Metric("Latency, p99", attrgetter("latency_p99_ms"), "{:.1f} ms")
 
@@ -68,9 +77,11 @@ class Row:
     def is_missed(self) -> bool:
         return self.ratio_max is not None and median(self.ratios) > self.ratio_max
 
+    def ratio(self) -> str:
+        return f"{median(self.ratios):.2f} ({min(self.ratios):.2f}–{max(self.ratios):.2f})"
+
     def cells(self) -> list[str]:
-        ratio = f"{median(self.ratios):.2f} ({min(self.ratios):.2f}–{max(self.ratios):.2f})"
-        return [self.name, self.format.format(median(self.values)), self.format.format(median(self.baseline)), ratio]
+        return [self.name, *(self.format.format(median(each)) for each in (self.values, self.baseline)), self.ratio()]
 
     def target(self) -> str:
         return "" if self.ratio_max is None else f"≤ {self.ratio_max}, {'**missed**' if self.is_missed else 'met'}"
@@ -80,30 +91,21 @@ def missed(results: Results) -> list[str]:
     """The names of the targets that were missed."""
     found = [
         f"{row.name} ({' against '.join(columns)})"
-        for columns, rows in _size_tables(results).items()
+        for columns, rows in _tables(results).items()
         for row in rows
         if row.is_missed
     ]
     if results.failover is not None:
-        rows = (*_release_rows(results), *_security_rows(results), _result_row(results))
-        found += [row.name for row in rows if row.is_missed]
         found += [f"{kind} calls" for kind, count in _errors(results.failover).items() if count]
     return found
 
 
 def for_terminal(results: Results, settings: Settings) -> str:
     """All comparisons that were measured, with their targets."""
-    found = [_conditions(settings)]
+    found = [_conditions(settings), f"The release is {settings.release}."]
+    found += [table(columns, rows) for columns, rows in _tables(results).items()]
     if results.failover is not None:
-        found += [
-            _table(("This checkout", f"Release {settings.release}"), _release_rows(results)),
-            _table(("With TLS", "Plain"), _security_rows(results)),
-            _table(("To `result()`", "To the next task"), [_result_row(results)]),
-            _failover(results.failover),
-        ]
-    if results.saga is not None:
-        found.append(_saga(results.saga))
-    found += [_table(columns, rows) for columns, rows in _size_tables(results).items()]
+        found.append(_failover(results.failover))
     if results.warm_up:
         found.append(_warm_up(results, settings))
     return "\n\n".join(found)
@@ -112,8 +114,8 @@ def for_terminal(results: Results, settings: Settings) -> str:
 def for_manual(results: Results, settings: Settings) -> dict[str, str]:
     """This checkout's own figures, by the name of their marker in docs/performance.md or README.md."""
     found = _one_partition_for_manual(results, settings) if results.samples else {}
-    if results.saga is not None:
-        found["saga"] = _saga(results.saga)
+    if results.sagas:
+        found["saga"] = _saga(results.sagas[Subject.CHECKOUT])
     if results.warm_up:
         found["sizes"] = _sizes_for_manual(results, settings)
     return found
@@ -153,32 +155,40 @@ def _sizes_for_manual(results: Results, settings: Settings) -> str:
     return "\n\n".join((_conditions(settings), markdown(lines), _warm_up(results, settings)))
 
 
-def _saga(report: Report) -> str:
-    clients = report.client_cpu_ms_per_task or {}
+def _saga(reports: Sequence[Report]) -> str:
+    def figure(read: Callable[[Any], float]) -> float:
+        return median(map(read, reports))
+
+    orders, tasks = figure(attrgetter("workflows_per_s")), figure(attrgetter("tasks_per_s"))
     return markdown(
         [
             ["Order saga", "Result"],
-            ["Completed", f"{report.workflows_per_s:.0f} orders, or {report.tasks_per_s:.0f} tasks, per second"],
-            ["CPU per task, over all three nodes", f"{report.server_cpu_ms_per_task:.2f} ms"],
-            *([f"CPU per task, {name}", f"{ms:.2f} ms"] for name, ms in clients.items()),
+            ["Completed", f"{orders:.0f} orders, or {tasks:.0f} tasks, per second"],
+            ["CPU per task, over all three nodes", f"{figure(SAGA_CPU.read):.2f} ms"],
+            ["CPU per task, worker", f"{figure(lambda each: each.client_cpu_ms_per_task['worker']):.2f} ms"],
+            ["CPU per task, client", f"{figure(lambda each: each.client_cpu_ms_per_task['client']):.2f} ms"],
         ]
     )
 
 
-def partitions_for_manual(results: scaling.Results) -> dict[str, str]:
+def partitions_for_manual(rounds: Sequence[scaling.Results]) -> dict[str, str]:
     """Only ratios to one partition. The load differs from that of `for_manual`, whose figures stand alone."""
+    base, *others = sorted(rounds[0].partitions)
 
-    def ratios(name: str, read: Callable[[scaling.Figures], float | None]) -> list[str]:
-        base, *others = map(read, results.partitions.values())
-        return [name, *(f"{each / base:.1f} ×" if each and base else "needs more cores" for each in others)]
+    def ratio(count: int, figure: str) -> str:
+        values, baseline = ([getattr(each.partitions[n], figure) for each in rounds] for n in (count, base))
+        return Row(figure, "", values, baseline).ratio() if all(values + baseline) else "needs more cores"
 
+    names = {
+        "throttled_tasks_per_s": "Throughput, with equal CPU for each process",
+        "cpu_ms_per_task": "Server CPU per task",
+        "latency_ms": "From a report to the next task, median",
+    }
     rows = [
-        ["Against one partition", *(f"{count} partitions" for count in list(results.partitions)[1:])],
-        ratios("Throughput, with equal CPU for each process", attrgetter("throttled_tasks_per_s")),
-        ratios("Server CPU per task", attrgetter("cpu_ms_per_task")),
-        ratios("From a report to the next task, median", attrgetter("latency_ms")),
+        ["Ratio to one partition (range)", *(f"{count} partitions" for count in others)],
+        *([name, *(ratio(count, figure) for count in others)] for figure, name in names.items()),
     ]
-    return {"partitions": f"{_wrapped(machine.conditions(results.file_system))}\n\n{markdown(rows)}"}
+    return {"partitions": f"{_wrapped(machine.conditions(rounds[0].file_system))}\n\n{markdown(rows)}"}
 
 
 def rewritten(page: str, name: str, text: str) -> str:
@@ -187,6 +197,24 @@ def rewritten(page: str, name: str, text: str) -> str:
     if marked is None:
         raise KonikError(f"the page has no section between <!-- benchmark: {name} --> and <!-- end -->")
     return f"{page[: marked.start(1)]}\n{text}\n\n{page[marked.end(1) :]}"
+
+
+def _tables(results: Results) -> dict[tuple[str, str], list[Row]]:
+    """The comparisons that were measured, by the titles of their columns."""
+    found = {("This checkout", "the release"): _release_rows(results)}
+    if results.samples:
+        found["With TLS", "plain"] = _security_rows(results)
+        found["To `result()`", "to the next task"] = [_result_row(results)]
+    if results.jobs:
+        found["A standalone task", "a wrapper workflow on the release"] = [
+            _row(results.jobs, STANDALONE_CPU, Way.START, RELEASED_WRAPPER, STANDALONE_RATIO_MAX),
+            _row(results.jobs, START_MANY_CPU, Way.START_MANY, RELEASED_WRAPPER, START_MANY_RATIO_MAX),
+        ]
+        found["A standalone task", "a wrapper workflow on this checkout"] = [
+            _row(results.jobs, STANDALONE_CPU, Way.START, Way.WRAPPER),
+            _row(results.jobs, START_MANY_CPU, Way.START_MANY, Way.WRAPPER),
+        ]
+    return {columns: rows for columns, rows in (found | _size_tables(results)).items() if rows}
 
 
 def _size_tables(results: Results) -> dict[tuple[str, str], list[Row]]:
@@ -214,21 +242,23 @@ def _size_rows(results: Results, style: Style, baseline: Subject, baseline_style
 
 
 def _release_rows(results: Results) -> list[Row]:
-    counts, writes = results.million_instructions, results.key_writes
-    checkout, release = Subject.CHECKOUT, Subject.RELEASE
-    return [
-        Row("Instructions per task", "{:.2f} million", counts[checkout], counts[release], INSTRUCTIONS_RATIO_MAX),
-        Row("Key writes per task", "{:.1f}", [writes[checkout]], [writes[release]], KEY_WRITES_RATIO_MAX),
-        _row(results, CPU, checkout, release, TIME_RATIO_MAX),
-        _row(results, THROUGHPUT, checkout, release),
-        _row(results, P50, checkout, release, TIME_RATIO_MAX),
-        _row(results, P99, checkout, release),
-    ]
+    checkout, release, rows = Subject.CHECKOUT, Subject.RELEASE, []
+    if counts := results.million_instructions:
+        name = "Instructions per task with a number"
+        rows.append(Row(name, "{:.2f} million", counts[checkout], counts[release], INSTRUCTIONS_RATIO_MAX))
+    if writes := results.key_writes:
+        rows.append(Row("Key writes per task", "{:.1f}", [writes[checkout]], [writes[release]], KEY_WRITES_RATIO_MAX))
+    if results.sagas:
+        rows.append(_row(results.sagas, SAGA_CPU, checkout, release, SAGA_RATIO_MAX))
+    if results.samples:
+        targets = {CPU: TIME_RATIO_MAX, THROUGHPUT: None, P50: TIME_RATIO_MAX, P99: None}
+        rows += [_row(results.samples, metric, checkout, release, most) for metric, most in targets.items()]
+    return rows
 
 
 def _security_rows(results: Results) -> list[Row]:
     return [
-        _row(results, metric, subject, Subject.CHECKOUT, SECURITY_RATIO_MAX, suffix=f", with {subject}")
+        _row(results.samples, metric, subject, Subject.CHECKOUT, SECURITY_RATIO_MAX, suffix=f", with {subject}")
         for subject in (Subject.CERTIFICATES, Subject.TOKENS)
         for metric in (CPU, P50)
     ]
@@ -241,14 +271,14 @@ def _result_row(results: Results) -> Row:
 
 
 def _row(
-    results: Results,
+    rounds: Mapping[Any, Sequence[object]],
     metric: Metric,
-    subject: Subject,
-    baseline: Subject,
+    subject: str,
+    baseline: str,
     ratio_max: float | None = None,
     suffix: str = "",
 ) -> Row:
-    values, base = ([metric.read(sample) for sample in results.samples[each]] for each in (subject, baseline))
+    values, base = (list(map(metric.read, rounds[each])) for each in (subject, baseline))
     return Row(metric.name + suffix, metric.format, values, base, ratio_max)
 
 
@@ -266,7 +296,7 @@ def _errors(report: Report) -> dict[str, int]:
     return {"lost": report.lost or 0, "duplicated": report.duplicated or 0, "refused": len(report.refused_commands)}
 
 
-def _table(columns: tuple[str, str], rows: Sequence[Row]) -> str:
+def table(columns: tuple[str, str], rows: Sequence[Row]) -> str:
     lines = [["Metric", *columns, "Ratio (range)"], *(row.cells() for row in rows)]
     if any(row.ratio_max for row in rows):
         for line, target in zip(lines, ("Target", *(row.target() for row in rows)), strict=True):

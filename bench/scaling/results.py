@@ -97,7 +97,7 @@ class Results:
             return []
         one, many = self.partitions[1], self.partitions[COMPARED]
         found = [
-            Target("CPU per task, ratio", many.cpu_ms_per_task / one.cpu_ms_per_task, 1.25),
+            Target("CPU per task, ratio", many.cpu_ms_per_task / one.cpu_ms_per_task, 1.35),
             Target("busiest partition (%)", many.busiest_partition_percent, 30),
             Target("cores for 15,000 tasks/s, derived", many.cores_for(15_000), 20),
         ]

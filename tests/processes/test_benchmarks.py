@@ -83,7 +83,8 @@ def test_the_comparison_measures_the_last_release_and_every_kind_of_authenticati
     results = json.loads((ROOT / "build" / "benchmark" / "results.json").read_text())
     rounds = {subject: len(samples) for subject, samples in results["samples"].items()}
     assert rounds == {"release": 1, "checkout": 1, "certificates": 1, "tokens": 1}
-    assert set(results["million_instructions"]) == {"release", "checkout"}
+    assert set(results["million_instructions"]) == set(results["sagas"]) == {"release", "checkout"}
+    assert set(results["jobs"]) == {"wrapper on the release", "wrapper", "start", "start_many"}
     failover = results["failover"]
     assert (failover["lost"], failover["duplicated"], failover["refused_commands"]) == (0, 0, [])
 

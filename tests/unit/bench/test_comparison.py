@@ -7,8 +7,9 @@ from pathlib import Path
 import pytest
 
 from konik.bench.comparison import sampling, servers, tables
+from konik.bench.comparison.jobs import Figures, Way
 from konik.bench.comparison.sampling import ResultLatency, Sample, Window
-from konik.bench.comparison.schedule import Results, Settings
+from konik.bench.comparison.schedule import RELEASED_WRAPPER, Results, Settings
 from konik.bench.comparison.servers import Subject, in_turn
 from konik.bench.comparison.sizes import series_of
 from konik.bench.load import STEPS
@@ -33,7 +34,7 @@ def cpu(*ms_per_task):
     return [Sample(each, 1000, 3, 8, ResultLatency(4, 3)) for each in ms_per_task]
 
 
-def results(samples=(), instructions=2.0, lost=0, warm_up=(), key_writes=24):
+def results(samples=(), instructions=1.6, lost=0, warm_up=(), key_writes=24):
     return Results(
         dict.fromkeys(KONIK, cpu(1, 1, 1)) | dict(samples),
         {Subject.RELEASE: [2.0], Subject.CHECKOUT: [instructions]},
@@ -53,7 +54,7 @@ def test_ratios_are_taken_within_a_round_and_shown_with_their_range():
 @pytest.mark.parametrize(
     ("changes", "target"),
     [
-        ({"instructions": 2.06}, "Instructions per task"),
+        ({"instructions": 1.72}, "Instructions per task with a number"),
         ({"key_writes": 25}, "Key writes per task"),
         ({"samples": {Subject.RELEASE: cpu(0.85, 0.85, 1)}}, "Server CPU per task"),
         ({"samples": {Subject.RELEASE: [Sample(1, 1000, 2.5, 8)] * 3}}, "Latency, p50"),
@@ -67,7 +68,26 @@ def test_ratios_are_taken_within_a_round_and_shown_with_their_range():
     ],
 )
 def test_each_target_can_be_missed(changes, target):
-    assert tables.missed(results(**changes)) == [target]
+    (missed,) = tables.missed(results(**changes))
+    assert missed.partition(" (")[0] == target
+
+
+def test_jobs_have_targets_against_the_release_and_start_many_counts_the_application():
+    cpu_ms = {RELEASED_WRAPPER: (10, 2), Way.WRAPPER: (8, 2), Way.START: (6, 9), Way.START_MANY: (4, 2.6)}
+    found = Results({}, {}, None, [], jobs={name: [Figures(100, *each, 5)] for name, each in cpu_ms.items()})
+    text = tables.for_terminal(found, SETTINGS)
+    assert "| 6.00 ms | 10.00 ms | 0.60 (0.60–0.60) | ≤ 0.6, met |" in text and "| 8.00 ms | 0.75 (0.75–0.75) |" in text
+    assert "| 6.60 ms | 12.00 ms | 0.55 (0.55–0.55) | ≤ 0.5, **missed** |" in text and len(tables.missed(found)) == 1
+
+
+def test_the_saga_is_compared_with_the_release_and_written_as_medians():
+    def sagas(*cpu_ms):
+        clients = {"worker": 1, "client": 2}
+        return [Report("saga", {}, 70, 10, each, client_cpu_ms_per_task=clients) for each in cpu_ms]
+
+    found = Results({}, {}, None, [], sagas={Subject.RELEASE: sagas(9, 9, 9), Subject.CHECKOUT: sagas(7, 9, 8)})
+    assert tables.missed(found) == ["Server CPU per task of the order saga (This checkout against the release)"]
+    assert "| CPU per task, over all three nodes | 8.00 ms |" in tables.for_manual(found, SETTINGS)["saga"]
 
 
 def test_every_second_round_is_reversed():
@@ -126,9 +146,12 @@ def test_partitions_are_shown_as_ratios_to_one():
     def figures(cpu_ms, throttled):
         return scaling.Figures(1000, cpu_ms, {}, {}, 100, throttled, next_task_ms={"p50": 4})
 
-    found = scaling.Results({}, {1: figures(2, 100), 2: figures(3, 190), 4: figures(4, None)}, "ext4")
+    found = [
+        scaling.Results({}, {4: figures(4, None), 2: figures(3, 190), 1: figures(ms, 100)}, "ext4") for ms in (2, 1, 3)
+    ]
     new = tables.rewritten(PAGE.read_text(), "partitions", tables.partitions_for_manual(found)["partitions"])
-    assert "each process | 1.9 × | needs more cores |" in new and "| Server CPU per task | 1.5 × | 2.0 × |" in new
+    assert "each process | 1.90 (1.90–1.90) | needs more cores |" in new
+    assert "| Server CPU per task | 1.50 (1.00–3.00) | 2.00 (1.33–4.00) |" in new
 
 
 def test_littlehorse_is_given_by_lists_with_commas_or_spaces():

@@ -1,0 +1,147 @@
+"""Measures background jobs: tasks that an application starts one by one, and whose results are stored.
+
+The comparison also runs this file with the last release's interpreter, so it may import only what that release has.
+"""
+
+import asyncio
+import json
+import os
+import random
+import sys
+import tempfile
+import time
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import asdict, dataclass
+from enum import StrEnum
+from functools import partial
+from statistics import median
+from typing import Any
+
+import psutil
+import uvloop
+
+from konik.sdk.client.async_client import Client
+from konik.sdk.language.tasks import task
+from konik.sdk.language.workflows import workflow
+from konik.sdk.worker.worker import Worker
+
+CALLERS = 32
+JOBS_PER_S = 300
+"""The jobs of a sample, for each of its nominal seconds."""
+WARM_UP_JOBS = 100
+LATENCY_JOBS, LATENCY_PAUSE_MAX_S = 30, 0.1
+POLL_INTERVAL_S = 0.01
+FINISH_MAX_S = 300.0
+
+Arguments = tuple[str, float]
+StartAll = Callable[[list[Arguments]], Awaitable[Sequence[Any]]]
+"""Starts a job for each item, and returns their handles."""
+
+
+class Way(StrEnum):
+    """How Konik's jobs are started."""
+
+    WRAPPER = "wrapper"
+    START = "start"
+    START_MANY = "start_many"
+
+
+@dataclass(frozen=True)
+class Figures:
+    """The application is the callers and the worker. `latency_ms` is the median time from a start to the task."""
+
+    tasks_per_s: float
+    server_cpu_ms: float
+    application_cpu_ms: float
+    latency_ms: float
+
+    @property
+    def cpu_ms(self) -> float:
+        return self.server_cpu_ms + self.application_cpu_ms
+
+
+def job(tally: str, started_at: float) -> float:
+    """Returns the seconds since its start. It appends a byte to a file, so that counting costs the servers nothing."""
+    waited_s = time.monotonic() - started_at
+    with open(tally, "ab", buffering=0) as file:
+        file.write(b".")
+    return waited_s
+
+
+konik_job = task(name="bench-job")(job)
+
+
+@workflow(name="bench-wrapper")
+def wrapper(tally: str, started_at: float) -> float:
+    return konik_job(tally, started_at)
+
+
+def cpu_s(pids: Sequence[int]) -> float:
+    """Includes child processes, also those that have exited. PostgreSQL has one for each connection."""
+    parents = [psutil.Process(pid) for pid in pids]
+    processes = [*parents, *(child for parent in parents for child in parent.children(recursive=True))]
+    return sum(sum(process.cpu_times()[:4]) for process in processes)
+
+
+def one_by_one(start: Callable[[str, float], Awaitable[Any]]) -> StartAll:
+    """Shares the starts among concurrent callers, as a web application's requests do."""
+
+    async def start_all(items: list[Arguments]) -> list[Any]:
+        handles, left = [], iter(items)
+
+        async def call() -> None:
+            for item in left:
+                handles.append(await start(*item))
+
+        await asyncio.gather(*(call() for _ in range(min(CALLERS, len(items)))))
+        return handles
+
+    return start_all
+
+
+async def measure(
+    start_all: StartAll, result: Callable[[Any], Awaitable[float]], pids: Sequence[int], seconds: float
+) -> Figures:
+    """Measures the servers with these ids, and this process with its children. Raises TimeoutError if a job is lost."""
+
+    def spent_s() -> tuple[float, ...]:
+        return time.monotonic(), cpu_s(pids), cpu_s([os.getpid()])
+
+    with tempfile.NamedTemporaryFile() as tally:
+        async with asyncio.timeout(FINISH_MAX_S):
+            for handle in await start_all([(tally.name, time.monotonic())] * WARM_UP_JOBS):
+                await result(handle)
+            alone, pauses = list[Any](), random.Random(0)
+            for _ in range(LATENCY_JOBS):
+                # Starting after the previous result would be in step with a system that polls.
+                await asyncio.sleep(pauses.uniform(LATENCY_PAUSE_MAX_S / 2, LATENCY_PAUSE_MAX_S))
+                alone += await start_all([(tally.name, time.monotonic())])
+            latency_ms = 1000 * median([await result(handle) for handle in alone])
+
+            count, started = round(JOBS_PER_S * seconds), spent_s()
+            handles = await start_all([(tally.name, time.monotonic())] * count)
+            while os.path.getsize(tally.name) < WARM_UP_JOBS + LATENCY_JOBS + count:
+                await asyncio.sleep(POLL_INTERVAL_S)
+            await result(handles[-1])
+            passed_s, servers_s, own_s = (now - then for now, then in zip(spent_s(), started, strict=True))
+            for handle in handles[::CALLERS]:  # These reads would time out if results were not stored.
+                await result(handle)
+    return Figures(count / passed_s, 1000 * servers_s / count, 1000 * own_s / count, latency_ms)
+
+
+async def with_konik(way: str, addresses: Sequence[str], pids: Sequence[int], seconds: float) -> Figures:
+    """Runs the callers and the worker in this process."""
+    async with Client(addresses) as client, Worker(client, [konik_job], concurrency=CALLERS):
+        start_all: StartAll
+        if way == Way.WRAPPER:
+            await wrapper.register(client)
+            start_all = one_by_one(partial(client.start, wrapper))
+        elif way == Way.START:
+            start_all = one_by_one(partial(client.start, konik_job))
+        else:
+            start_all = partial(client.start_many, konik_job)
+        return await measure(start_all, lambda run: run.result(), pids, seconds)
+
+
+if __name__ == "__main__":
+    print(json.dumps(asdict(uvloop.run(with_konik(*json.loads(sys.argv[1]))))))
