@@ -27,6 +27,7 @@ from konik.sdk.client.deployment import (
     limit_settings,
     meanings,
     schedule_inputs,
+    standalone,
 )
 from konik.sdk.client.deployment.contracts import Contract, retention_of
 from konik.sdk.client.deployment.signatures import Signature, digest
@@ -273,6 +274,7 @@ async def register_served(client: MetadataClient, tasks: Sequence[Task[Any]]) ->
         with suppress(PermissionDenied, WorkflowError):  # A block that lacks its limit fails, and gives the reason.
             await require_version(client, "a Limit in the body of a task", needed=TASK_PERMITS)
             await client.call("PutLimit", request, LimitDef)
+    await standalone.register_for_worker(client, tasks, revisions)
     client._on_tasks_registered(tasks, by_worker=True)  # pyright: ignore[reportPrivateUsage]
     return revisions
 
