@@ -8,7 +8,7 @@ from konik.sdk.errors import ValueConversionError
 from konik.sdk.values import transfers
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.enclosure import adopted
-from konik.sdk.values.codec.messages import document_of, message_of
+from konik.sdk.values.codec.messages import document_of, message_of, rendered
 from konik.sdk.values.codec.shape import Dialect, Document
 from konik.sdk.values.codec.tags import Tagged
 from konik.sdk.values.narrowing import class_of, is_plain_dict
@@ -69,9 +69,12 @@ def within_json(value: object, declared: Any) -> VariableValue:
 
 def _encode(value: object, declared: Any, dialect: Dialect) -> VariableValue:
     try:
-        shape = shape_of(declared, dialect)
-        document = shape.write_constant(value) if transfers.is_defining() else shape.write(value)
-        return adopted(message_of(document, is_in_struct=dialect is Dialect.STRUCT), transfers.task_inputs())
+        shape, is_in_struct = shape_of(declared, dialect), dialect is Dialect.STRUCT
+        if transfers.is_defining():
+            message = message_of(shape.write_constant(value), is_in_struct=is_in_struct)
+        elif is_in_struct or (message := rendered(shape, value)) is None:
+            message = message_of(shape.write(value), is_in_struct=is_in_struct)
+        return adopted(message, transfers.task_inputs())
     except RecursionError:
         raise ValueConversionError("the value contains itself, or is nested too deeply for JSON") from None
     except UnicodeEncodeError:

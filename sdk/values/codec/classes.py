@@ -12,7 +12,7 @@ from typing import Any, NamedTuple, Union
 
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.annotations import bare, may_be_none
-from konik.sdk.values.codec.scalars import Integer, Plain
+from konik.sdk.values.codec import generated
 from konik.sdk.values.codec.secrecy import declares_sealed
 from konik.sdk.values.codec.shape import (
     IS_PROBING,
@@ -20,6 +20,8 @@ from konik.sdk.values.codec.shape import (
     Describer,
     Dialect,
     Document,
+    Reader,
+    Renderer,
     Shape,
     TypeJson,
     type_name,
@@ -103,6 +105,21 @@ class RecordShape(Shape):
                 warnings.warn(f"{subclass.name} may not arrive as it is sent: {subclass.first_problem}", stacklevel=1)
             return {CLASS_KEY: kind.__qualname__, **document}
         return document
+
+    @cached_property
+    def renderer(self) -> Renderer | None:
+        with suppress(NameError):  # `write` raises it, but only for a value of the class.
+            if type(self) is RecordShape and not self.is_native and not self._has_validator:
+                return generated.record_renderer(self, self.slots, self.tag)
+        return None
+
+    @cached_property
+    def reader(self) -> Reader:
+        with suppress(NameError):
+            has_only_fields = not self.tag and {CLASS_KEY, FINAL_KEY}.isdisjoint(self.slots)
+            if type(self) is RecordShape and has_only_fields and self._takes_all_fields:
+                return generated.record_reader(self, self.slots, self._read_field, self._refusal)
+        return self.read
 
     def is_sealed_by(self, other: Shape) -> bool:
         if not isinstance(other, RecordShape):
@@ -217,30 +234,22 @@ class RecordShape(Shape):
 
     def _read_field(self, slot: Slot, document: Document, exact: bool) -> Any:
         try:
-            return slot.shape.read(document, exact)
+            return slot.shape.reader(document, exact)
         except ValueConversionError as error:
             raise ValueConversionError(f"{self.name}.{slot.field.name}: {error}") from None
 
     @cached_property
-    def _arguments(self) -> list[tuple[str, str, Slot, type | None]] | None:
-        """For each field: its key, its keyword, its slot, and the class of documents that need no conversion.
-
-        None unless the constructor takes every field.
-        """
-        if not self.is_sendable or not all(slot.field.is_given for slot in self.slots.values()):
-            return None
-        return [
-            (key, slot.field.argument, slot, slot.shape.kind if type(slot.shape) in (Plain, Integer) else None)
-            for key, slot in self.slots.items()
-        ]
+    def _takes_all_fields(self) -> bool:
+        return self.is_sendable and all(slot.field.is_given for slot in self.slots.values())
 
     def _build(self, document: Mapping[str, Document], exact: bool) -> Any:
-        if self._arguments is None or not self.slots.keys() <= document.keys():
+        if not self._takes_all_fields or not self.slots.keys() <= document.keys():
             return self._build_from_some(document, exact)
         arguments: dict[str, Any] = {}
-        for key, keyword, slot, kind in self._arguments:
+        for key, slot in self.slots.items():
             item = document[key]
-            arguments[keyword] = item if type(item) is kind else self._read_field(slot, item, exact)
+            is_verbatim = type(item) in slot.shape.verbatim
+            arguments[slot.field.argument] = item if is_verbatim else self._read_field(slot, item, exact)
         return self._construct(arguments)
 
     def _build_from_some(self, document: Mapping[str, Document], exact: bool) -> Any:
@@ -258,7 +267,10 @@ class RecordShape(Shape):
         try:
             return self.kind(**arguments)
         except (TypeError, ValueError) as error:
-            raise ValueConversionError(f"{self.name} refuses its fields: {error}") from error
+            raise self._refusal(error) from error
+
+    def _refusal(self, error: Exception) -> ValueConversionError:
+        return ValueConversionError(f"{self.name} refuses its fields: {error}")
 
     def describe(self, describer: Describer) -> TypeJson:
         options: dict[str, Any] = {}

@@ -10,6 +10,7 @@ from typing import Any
 
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.annotations import substituted, type_bindings
+from konik.sdk.values.codec import generated
 from konik.sdk.values.codec.scalars import escaped
 from konik.sdk.values.codec.secrecy import declares_sealed, evaluated
 from konik.sdk.values.codec.shape import (
@@ -17,6 +18,7 @@ from konik.sdk.values.codec.shape import (
     Describer,
     Dialect,
     Document,
+    Renderer,
     Shape,
     TypeJson,
     opaque,
@@ -90,6 +92,10 @@ class Array(Shape):
     def write(self, value: Any) -> Document:
         return self.dump(value) if type(value) in (list, tuple, set, frozenset) else super().write(value)
 
+    @cached_property
+    def renderer(self) -> Renderer | None:
+        return generated.array_renderer(self.item)
+
     def dump(self, value: Iterable[Any]) -> Document:
         items = list(map(self.item.write, value))
         return _sorted(items) if isinstance(value, set | frozenset) else items
@@ -100,7 +106,8 @@ class Array(Shape):
     def read(self, document: Document, exact: bool) -> Any:
         if not is_plain_list(document):
             return self.read_other(document, exact)
-        items = [self.item.read(item, exact) for item in document]
+        read, verbatim = self.item.reader, self.item.verbatim
+        items = [item if type(item) in verbatim else read(item, exact) for item in document]
         try:
             return items if self.kind is list else self.kind(items)
         except TypeError:
@@ -211,7 +218,7 @@ class Dictionary(Shape):
     def read(self, document: Document, exact: bool) -> Any:
         if not is_plain_dict(document):
             return self.read_other(document, exact)
-        return {self._read_key(key, item, exact): self.item.read(item, exact) for key, item in document.items()}
+        return {self._read_key(key, item, exact): self.item.reader(item, exact) for key, item in document.items()}
 
     def _read_key(self, key: Any, item: Document, exact: bool) -> Any:
         if isinstance(item, Tagged) and item.name == "key" and not isinstance(self.key, Untyped):

@@ -6,9 +6,9 @@ from datetime import UTC, datetime, timedelta
 from konik.api.pb.ids_pb2 import StructDefId, WfRunId
 from konik.api.pb.values_pb2 import Array, Map, Struct, VariableValue
 from konik.sdk.errors import ValueConversionError
-from konik.sdk.values.codec import times
+from konik.sdk.values.codec import generated, times
 from konik.sdk.values.codec.classes import NativeStruct
-from konik.sdk.values.codec.shape import Document
+from konik.sdk.values.codec.shape import Document, Shape
 from konik.sdk.values.codec.tags import Tagged, join, split
 from konik.sdk.values.narrowing import class_of, is_dict, is_list
 
@@ -41,6 +41,16 @@ def message_of(document: Document, *, is_in_struct: bool) -> VariableValue:
             return VariableValue(map=Map(entries=[Map.Entry(key=key, value=item) for key, item in pairs]))
         case _:
             return _json(document)
+
+
+def rendered(shape: Shape, value: object) -> VariableValue | None:
+    """Returns the message of `shape.write(value)` outside a struct, if the shape has a quicker way to it."""
+    deferred: list[Document] = []
+    if shape.renderer is None or (text := shape.renderer(value, deferred)) is None:
+        return None
+    if deferred:
+        return _json(generated.document_with(text, deferred))
+    return VariableValue(json_arr=text) if text.startswith("[") else VariableValue(json_obj=text)
 
 
 def _json(document: Document) -> VariableValue:

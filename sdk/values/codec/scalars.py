@@ -43,6 +43,10 @@ def has_escape(document: Document) -> bool:
 class Scalar(Shape):
     """A shape whose description is its class's name."""
 
+    def __init__(self, kind: type, dialect: Dialect, compile: Compiler) -> None:
+        super().__init__(kind, dialect, compile)
+        self.verbatim = (kind,) if kind in (NoneType, bool, str, int, float) else ()
+
     def describe(self, describer: Describer) -> TypeJson:
         return "none" if self.kind is NoneType else self.kind.__name__.lower()
 

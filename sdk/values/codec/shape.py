@@ -55,6 +55,9 @@ class Describer(Protocol):
 
 
 Compiler: TypeAlias = Callable[[Any, Dialect], "Shape"]
+Renderer: TypeAlias = Callable[[Any, list[Document]], str | None]
+"""Returns the JSON text of a value and appends its deferred parts, or returns None at once. See `generated.py`."""
+Reader: TypeAlias = Callable[[Document, bool], Any]
 
 
 class Shape(ABC):
@@ -73,6 +76,8 @@ class Shape(ABC):
     """False if `problem` concerns every value."""
     is_decoded = True
     """Whether `read` gives the value. Otherwise pydantic makes the value from what `read` gives."""
+    verbatim: Sequence[type] = ()
+    """The built-in classes whose values are their own documents, unless a number needs an escape."""
 
     def __init__(self, kind: Any, dialect: Dialect, compile: Compiler) -> None:
         self.kind, self.dialect, self.compile = kind, dialect, compile
@@ -80,6 +85,16 @@ class Shape(ABC):
     def write(self, value: object) -> Document:
         """The document of a value. Python does not enforce annotations, so a value of another class is written too."""
         return self.dump(value) if type(value) is self.kind else self.write_undeclared(value)
+
+    @cached_property
+    def renderer(self) -> Renderer | None:
+        """A quicker way to the JSON text of `write`, which records and their lists have."""
+        return None
+
+    @cached_property
+    def reader(self) -> Reader:
+        """The quickest equivalent of `read`."""
+        return self.read
 
     def write_constant(self, value: object) -> Document:
         """Like `write`, but without tags unless they change what is read. They would change a fingerprint."""

@@ -13,7 +13,17 @@ from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.containers import Array, Dictionary, TypedDictionary, Untyped
 from konik.sdk.values.codec.libraries import RootModelShape
 from konik.sdk.values.codec.scalars import has_escape
-from konik.sdk.values.codec.shape import Compiler, Describer, Dialect, Document, Shape, TypeJson, type_name, walk
+from konik.sdk.values.codec.shape import (
+    Compiler,
+    Describer,
+    Dialect,
+    Document,
+    Renderer,
+    Shape,
+    TypeJson,
+    type_name,
+    walk,
+)
 from konik.sdk.values.codec.tags import Tagged
 from konik.sdk.values.codec.wrappers import Converted, unwrapped
 from konik.sdk.values.narrowing import is_plain_dict
@@ -34,6 +44,15 @@ class Alternatives(Shape):
         super().__init__(None, dialect, compile)
         self._declared = members
         self._shadowed: dict[Shape, bool] = {}
+        others = [each for each in members if each.verbatim != (NoneType,)]
+        self._optional = others[0] if (len(members), len(others)) == (2, 1) else None
+        """The `T` of `T | None`, which never needs a tag."""
+        if self._optional is not None:
+            self.verbatim = (*self._optional.verbatim, NoneType)
+
+    @cached_property
+    def renderer(self) -> Renderer | None:
+        return None if self._optional is None else self._optional.renderer
 
     @cached_property
     def members(self) -> list[Shape]:

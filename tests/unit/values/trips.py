@@ -109,7 +109,7 @@ def details(value):
         parts = msgspec.structs.asdict(value)
     elif dataclasses.is_dataclass(value) or attrs.has(type(value)):
         names = attrs.fields(type(value)) if attrs.has(type(value)) else dataclasses.fields(value)
-        parts = {each.name: getattr(value, each.name) for each in names}
+        parts = {each.name: getattr(value, each.name, ...) for each in names}
     elif isinstance(value, dict):
         parts = value
     elif isinstance(value, list | tuple):
