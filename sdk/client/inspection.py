@@ -11,6 +11,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.sdk.errors import ValueAccessError, ValueConversionError
+from konik.sdk.names import TASK_OPTIONS
 from konik.sdk.values.conversion import from_value
 
 if TYPE_CHECKING:
@@ -35,7 +36,7 @@ def values_of(variables: Iterable[Variable], types: Mapping[str, Any]) -> dict[s
     A value that does not fit is returned as JSON would give it. That happens to masked values, to values from
     another version of the workflow, and to envelopes that this process cannot open.
     """
-    own = (each for each in variables if each.id.thread_run_number == 0)
+    own = (each for each in variables if each.id.thread_run_number == 0 and each.id.name != TASK_OPTIONS)
     return {each.id.name: value_of(each.value, each.masked, types.get(each.id.name, object)) for each in own}
 
 

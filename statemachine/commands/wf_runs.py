@@ -94,7 +94,8 @@ def _start(context: Context, request: RunWfRequest, plan: Plan, wf_run: WfRun, e
         termination.replace(wf_runs.require(context, id))
         memory.set_received(context, keys.wf_run(context.tenant, id), received)
     delays.schedule(context, request, wf_run)
-    starts.start_wf_run(context, plan, wf_run, inputs, is_id_generated=existing is None and not request.HasField("id"))
+    is_id_generated, at_task = existing is None and not request.HasField("id"), plan.is_task and not wf_run.is_delayed
+    starts.start_wf_run(context, plan, wf_run, inputs, is_id_generated=is_id_generated, at_task=at_task)
     if inherited:
         successors.inherit(wf_runs.require(context, id), request, inherited)
     return len(inherited)

@@ -140,6 +140,8 @@ class Plan:
         """Whether its runs are standalone tasks (`standalone.py`)."""
         self.threads = {name: _thread(spec.id, name, thread) for name, thread in sorted(spec.thread_specs.items())}
         self.entrypoint = self.threads[spec.entrypoint_thread_name]
+        self.task_node = next((x for x in self.entrypoint.nodes.values() if self.is_task and x.kind == "task"), None)
+        """The step of a standalone task."""
         self.variables: dict[str, ThreadVarDef] = {}
         for thread in self.threads.values():
             self.variables.update(thread.variables)

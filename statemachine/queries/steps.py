@@ -50,7 +50,8 @@ def count_each(reader: Reader, request: CountStepsRequest) -> tuple[list[tuple[b
             return counted, key
         wf_run = reader.load(WF_RUNS, wf_run_key(reader.tenant, WfRunId.FromString(id)))
         assert wf_run is not None, "an index entry without its WfRun"
-        counted.append((key, _count(reader, wf_run, described)))
+        is_of_version = wf_run.wf_spec_id == spec  # The versions of a standalone task share their index.
+        counted.append((key, _count(reader, wf_run, described) if is_of_version else []))
     return counted, None
 
 

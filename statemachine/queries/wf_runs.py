@@ -12,6 +12,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_ENTRIES_MIN, PAGE_LOOKUPS_MIN, PAGE_MISSES_MAX, PAGE_SKIPPED_IDS_MAX
+from konik.statemachine.names import is_task_name
 from konik.statemachine.queries import switch_previews
 from konik.statemachine.queries.shared.input_filters import groups_of
 from konik.statemachine.queries.shared.intersections import Condition, intersection
@@ -147,6 +148,8 @@ def _check(request: SearchWfRunRequest) -> None:
     major, revision = request.HasField("wf_spec_major_version"), request.HasField("wf_spec_revision")
     if (major or revision) and not request.wf_spec_name:
         raise invalid("a wf_spec_major_version or wf_spec_revision needs the wf_spec_name")
+    if major and is_task_name(request.wf_spec_name):
+        raise invalid("the runs of a standalone task are not indexed by version; search without one")
     if revision and not major:
         raise invalid("a wf_spec_revision needs the wf_spec_major_version")
     if len(request.statuses) > len(LHStatus.values()):

@@ -47,6 +47,10 @@ class Engine(ABC):
         A needless call is harmless, but a missing one leaves the run stuck.
         """
 
+    def start_task(self, run: Run) -> None:
+        """Starts the step at which a new standalone task stands. Raises Rejection if it cannot."""
+        raise AssertionError("a standalone task has Python's semantics")
+
     @abstractmethod
     def deliver(self, run: Run, event: ExternalEvent) -> None:
         """Passes a stored event to an interrupt handler, or to a thread that waits for it."""

@@ -11,6 +11,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.metrics import counters
 from konik.statemachine.plan.compiled import NodePlan, Plan, ThreadPlan
 from konik.statemachine.runs import ids, indexed_inputs, variables
+from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.events import external_events
 from konik.statemachine.runs.wf_runs import Run, wake
 from konik.statemachine.storage import keys
@@ -25,10 +26,12 @@ def start_wf_run(
     *,
     is_id_generated: bool = False,
     passed: Mapping[str, bool] | None = None,
+    at_task: bool = False,
 ) -> None:
     """Stores a new WfRun, which already has its id, with its entrypoint thread. It advances after this transaction.
 
-    A generated id never repeats, so it needs no incarnation, and its idempotency keys stay short.
+    A generated id never repeats, so it needs no incarnation, and its idempotency keys stay short. With `at_task`, a
+    standalone task begins at its TASK node, and in this transaction, which saves a NodeRun and a message.
     """
     if plan.semantics.has_incarnations and version.INCARNATIONS.is_in(active := version.active(context.txn)):
         wf_run.machine_version = active
@@ -42,12 +45,15 @@ def start_wf_run(
     if version.EARLIER_EVENTS.is_in(wf_run.machine_version):
         wf_run.start_arrival = context.next_arrival()
         external_events.drop_early(run)
-    launch(run, new_thread(run, plan.entrypoint, ENTRYPOINT, None), inputs)
+    launch(run, new_thread(run, plan.entrypoint, ENTRYPOINT, None), inputs, plan.task_node if at_task else None)
     if plan.spec.input_index.fields:
         indexed_inputs.update(run)
     run.save()
     counters.wf_run_changed(context, wf_run, "started", wf_run.start_time)
-    wake(context, wf_run.id)
+    if at_task:
+        engine_of(plan).start_task(run)
+    else:
+        wake(context, wf_run.id)
 
 
 def record_passed(wf_run: WfRun, plan: Plan, inputs: Container[str], known: Mapping[str, bool] | None = None) -> None:
@@ -74,15 +80,17 @@ def new_thread(run: Run, plan: ThreadPlan, type: ThreadType, parent: ThreadRun |
     return thread
 
 
-def launch(run: Run, created: ThreadRun, inputs: Mapping[str, VariableValue]) -> ThreadRun:
-    """Adds a new thread to the WfRun, at its ENTRYPOINT node."""
+def launch(
+    run: Run, created: ThreadRun, inputs: Mapping[str, VariableValue], node: NodePlan | None = None
+) -> ThreadRun:
+    """Adds a new thread to the WfRun, at `node` or else at its ENTRYPOINT node."""
     thread = run.wf_run.thread_runs.add()
     thread.CopyFrom(created)
     thread.status = RUNNING
     set_timestamp(thread.start_time, run.now_ms)
     run.add(thread)
     plan = run.thread_plan(thread)
-    new_node_run(run, thread, plan.nodes[plan.entrypoint])
+    new_node_run(run, thread, node or plan.nodes[plan.entrypoint])
     variables.create(run, thread, inputs)
     return thread
 

@@ -26,6 +26,7 @@ from konik.statemachine.engines.python.live import (
 )
 from konik.statemachine.engines.python.live.control import abort, failure_holds, pause, termination
 from konik.statemachine.engines.python.live.evaluation import evaluator
+from konik.statemachine.engines.python.live.steps.task import TASK
 from konik.statemachine.engines.python.retrace import assignments, cleanups, inspection, moves, rewinds, workspace
 from konik.statemachine.plan.compiled import PYTHON, Plan
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
@@ -34,6 +35,7 @@ from konik.statemachine.runs.engine import Engine
 from konik.statemachine.runs.node_type import at_node, current_node
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.tables import wf_spec_key
+from konik.statemachine.values.errors import EvaluationError
 
 
 class PythonEngine(Engine):
@@ -41,6 +43,12 @@ class PythonEngine(Engine):
 
     def wake(self, run: Run, thread: int | None) -> None:
         scheduler.wake(run, thread or 0)
+
+    def start_task(self, run: Run) -> None:
+        try:
+            TASK.arrive(current_node(run, run.threads[0]))
+        except (failures.NodeFailure, EvaluationError) as error:
+            raise invalid(f"the task cannot start: {failures.of(error, run.plan).message}") from None
 
     def deliver(self, run: Run, event: ExternalEvent) -> None:
         scheduler.on_event(run, event)
