@@ -28,7 +28,7 @@ from konik.sdk import (
     WorkflowFunction,
 )
 from konik.sdk.arguments import require_event, require_workflow
-from konik.sdk.client import jobs, migrations, open_forms, owners, repetitions, standalone
+from konik.sdk.client import async_client, jobs, migrations, open_forms, owners, repetitions, standalone
 from konik.sdk.client.deployment import rollouts
 from konik.sdk.client.deployment.registration import register_served, register_workflows
 from konik.sdk.client.deployment.tasks import is_stub
@@ -40,6 +40,7 @@ from konik.sdk.client.repairs import Step
 from konik.sdk.client.runs import TypedWorkflow, namespace_of, require_run_of
 from konik.sdk.client.schedules import Repeated, ScheduleStatus, put_schedule, schedule_request, warn_of_other_workflow
 from konik.sdk.client.searches import RunFilters, every_page
+from konik.sdk.client.start_batches import workflow_of
 from konik.sdk.ids import wf_run_id
 from konik.sdk.language.forms import form_name
 from konik.sdk.language.interceptors import Interceptor, checked_interceptors
@@ -315,6 +316,24 @@ class Cluster:
             return self._schedule(workflow.workflow, created.wf_spec_id.name, created.id.id)
         run = self._do(workflow.start(self._client, *args, **kwargs))
         return self._handle(workflow.workflow if isinstance(workflow, WithOptions) else workflow, id_of(run))
+
+    @overload
+    def start_many(
+        self, workflow: async_client.Startable[Coroutine[Any, Any, R]], items: Iterable[tuple[Any, ...]], /
+    ) -> "list[Run[R]]": ...
+    @overload
+    def start_many(
+        self, workflow: async_client.Startable[R], items: Iterable[tuple[Any, ...]], /
+    ) -> "list[Run[R]]": ...
+    def start_many(self, workflow: Any, items: Iterable[tuple[Any, ...]], /) -> "list[Run[Any]]":
+        """Starts one run for each tuple of arguments, like `Client.start_many`, and advances them."""
+        self._prepare(workflow)
+        try:
+            runs: list[sdk.Run[Any]] = finish(self._client.start_many(workflow, items))
+        finally:
+            self._work()  # After StartsFailed, some runs exist.
+        typed = workflow_of(workflow)
+        return [self._handle(typed, id_of(run)) for run in runs]
 
     def _prepare(self, started: object) -> None:
         """Serves a standalone task, unless the kit has a function for its name."""

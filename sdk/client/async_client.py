@@ -1,10 +1,10 @@
 """`Client`, the async client. It adds typed methods for definitions, runs and events to a `Connection`."""
 
 import random
-from collections.abc import AsyncGenerator, AsyncIterator, Coroutine, Iterable, Mapping, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterable, Mapping, Sequence
 from datetime import timedelta
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar, Unpack, overload
+from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeAlias, TypeVar, Unpack, overload
 from uuid import UUID
 
 import grpc
@@ -38,6 +38,7 @@ from konik.sdk.client import (
     open_forms,
     owners,
     repetitions,
+    standalone,
     start_batches,
 )
 from konik.sdk.client.changes import Change, Kind, SubscriptionStatus
@@ -62,6 +63,8 @@ from konik.sdk.errors import AlreadyExists, ValueConversionError, WorkflowError
 from konik.sdk.ids import id_text, wf_run_id
 from konik.sdk.language.interceptors import Interceptor, checked_interceptors
 from konik.sdk.language.limits import Limit, Rate
+from konik.sdk.language.tasks import RepeatedTask, Task, TaskStart
+from konik.sdk.language.workflows import WorkflowFunction
 from konik.sdk.logs import logger
 from konik.sdk.options import takes_options
 from konik.sdk.transport import stream_calls
@@ -71,8 +74,6 @@ from konik.sdk.values.conversion import to_value
 
 if TYPE_CHECKING:
     from konik.sdk.language.primitives import Event
-    from konik.sdk.language.tasks import Task
-    from konik.sdk.language.workflows import WorkflowFunction
     from konik.sdk.transport.tokens import Token
 
 log = logger(__name__)
@@ -80,6 +81,9 @@ log = logger(__name__)
 P = ParamSpec("P")
 R = TypeVar("R")
 T = TypeVar("T")
+
+Runnable: TypeAlias = WorkflowFunction[..., R] | Task[Callable[..., R]]
+Startable: TypeAlias = Runnable[R] | WithOptions[..., R] | TaskStart[Callable[..., R]]
 
 
 class Client(Connection):
@@ -362,32 +366,44 @@ class Client(Connection):
     async def start(
         self, workflow: "WorkflowFunction[P, R] | WithOptions[P, R]", /, *args: P.args, **kwargs: P.kwargs
     ) -> "Run[R]": ...
+    @overload
+    async def start(
+        self, task: RepeatedTask[Callable[P, Coroutine[Any, Any, R]]], /, *args: P.args, **kwargs: P.kwargs
+    ) -> Schedule[R]: ...
+    @overload
+    async def start(self, task: RepeatedTask[Callable[P, R]], /, *args: P.args, **kwargs: P.kwargs) -> Schedule[R]: ...
+    @overload
     async def start(
         self,
-        workflow: "WorkflowFunction[P, Any] | WithOptions[P, Any] | Repeated[P, Any]",
+        task: Task[Callable[P, Coroutine[Any, Any, R]]] | TaskStart[Callable[P, Coroutine[Any, Any, R]]],
         /,
         *args: P.args,
         **kwargs: P.kwargs,
-    ) -> "Run[Any] | Schedule[Any]":
-        """Starts a run of a workflow function with these arguments, and returns without waiting for it.
+    ) -> Run[R]: ...
+    @overload
+    async def start(
+        self, task: Task[Callable[P, R]] | TaskStart[Callable[P, R]], /, *args: P.args, **kwargs: P.kwargs
+    ) -> Run[R]: ...
+    async def start(self, workflow: Any, /, *args: Any, **kwargs: Any) -> "Run[Any] | Schedule[Any]":
+        """Starts a run of a workflow or a task with these arguments, and returns without waiting for it.
 
         `buy.options(id=…, if_exists=…, delay=…)` chooses the run's id, or delays it. With `buy.every("0 8 * * *")`, it
         creates or updates a schedule instead.
         """
-        require_workflow(workflow)
-        return await workflow.start(self, *args, **kwargs)
+        started: WithOptions[..., Any] | Repeated[..., Any] = standalone.startable(workflow)
+        require_workflow(started)
+        await standalone.prepare(self, workflow)
+        return await started.start(self, *args, **kwargs)
 
     @overload
     async def start_many(
         self,
-        workflow: "WorkflowFunction[..., Coroutine[Any, Any, R]] | WithOptions[..., Coroutine[Any, Any, R]]",
+        workflow: Startable[Coroutine[Any, Any, R]],
         items: Iterable[tuple[Any, ...]],
         /,
     ) -> list[Run[R]]: ...
     @overload
-    async def start_many(
-        self, workflow: "WorkflowFunction[..., R] | WithOptions[..., R]", items: Iterable[tuple[Any, ...]], /
-    ) -> list[Run[R]]: ...
+    async def start_many(self, workflow: Startable[R], items: Iterable[tuple[Any, ...]], /) -> list[Run[R]]: ...
     async def start_many(self, workflow: Any, items: Iterable[tuple[Any, ...]], /) -> list[Run[Any]]:
         """Starts one run for each tuple of arguments, in few requests, and returns the handles in the same order.
 
@@ -401,50 +417,51 @@ class Client(Connection):
 
     @overload
     def runs(
-        self, workflow: "WorkflowFunction[..., Coroutine[Any, Any, R]]", **filters: Unpack[RunFilters]
+        self, workflow: Runnable[Coroutine[Any, Any, R]], **filters: Unpack[RunFilters]
     ) -> AsyncIterator[Run[R]]: ...
     @overload
-    def runs(self, workflow: "WorkflowFunction[..., R]", **filters: Unpack[RunFilters]) -> AsyncIterator[Run[R]]: ...
+    def runs(self, workflow: Runnable[R], **filters: Unpack[RunFilters]) -> AsyncIterator[Run[R]]: ...
     @takes_options
-    def runs(self, workflow: "WorkflowFunction[..., Any]", **filters: Unpack[RunFilters]) -> AsyncIterator[Run[Any]]:
+    def runs(self, workflow: Runnable[Any], **filters: Unpack[RunFilters]) -> AsyncIterator[Run[Any]]:
         """Yields the runs of a workflow, the latest first: `client.runs(buy, where={"order.customer": "Ada"})`.
 
         `status` "failed" means ERROR or EXCEPTION. `where` has the values of searchable inputs, as the run was started
         with them. `since` and `until` bound the start time. A filter that cannot be applied raises InvalidArgument, or
         FailedPrecondition if an earlier version did not index the input.
         """
-        require_workflow(workflow)
-        require_searchable(workflow, filters.get("where") or ())
+        require_workflow(typed := standalone.typed(workflow))
+        require_searchable(typed, filters.get("where") or ())
         if where := filters.get("where"):
-            filters["where"] = with_members(workflow.function, where)
-        request = search_request(workflow.name, **filters)
-        returns = workflow.returns
-        return (Run(self, id, returns, workflow) async for id in matching_ids(self, request))
+            filters["where"] = with_members(typed.function, where)
+        request = search_request(typed.name, **filters)
+        returns = typed.returns
+        return (Run(self, id, returns, typed) async for id in matching_ids(self, request))
 
     @overload
-    def run(self, workflow: "WorkflowFunction[..., Coroutine[Any, Any, R]]", id: str | UUID) -> "Run[R]": ...
+    def run(self, workflow: Runnable[Coroutine[Any, Any, R]], id: str | UUID) -> "Run[R]": ...
     @overload
-    def run(self, workflow: "WorkflowFunction[..., R]", id: str | UUID) -> "Run[R]": ...
-    def run(self, workflow: "WorkflowFunction[..., Any]", id: str | UUID) -> "Run[Any]":
+    def run(self, workflow: Runnable[R], id: str | UUID) -> "Run[R]": ...
+    def run(self, workflow: Runnable[Any], id: str | UUID) -> "Run[Any]":
         """Returns the handle of a workflow's run, without calling the cluster.
 
         The handle's methods raise NotFound if no run has the id, and WorkflowError if it is a run of another workflow.
         """
-        require_workflow(workflow)
-        return Run(self, wf_run_id(id), workflow.returns, workflow, is_checked=False)
+        require_workflow(typed := standalone.typed(workflow))
+        return Run(self, wf_run_id(id), typed.returns, typed, is_checked=False)
 
     @overload
-    def schedule(self, workflow: "WorkflowFunction[..., Coroutine[Any, Any, R]]", id: str) -> Schedule[R]: ...
+    def schedule(self, workflow: Runnable[Coroutine[Any, Any, R]], id: str) -> Schedule[R]: ...
     @overload
-    def schedule(self, workflow: "WorkflowFunction[..., R]", id: str) -> Schedule[R]: ...
-    def schedule(self, workflow: "WorkflowFunction[..., Any]", id: str) -> Schedule[Any]:
+    def schedule(self, workflow: Runnable[R], id: str) -> Schedule[R]: ...
+    def schedule(self, workflow: Runnable[Any], id: str) -> Schedule[Any]:
         """Returns the handle of a workflow's schedule, without calling the cluster."""
-        return Schedule(self, id, workflow)
+        return Schedule(self, id, standalone.typed(workflow))
 
-    async def schedules(self, workflow: "WorkflowFunction[..., Any] | None" = None) -> list[ScheduleStatus]:
+    async def schedules(self, workflow: Runnable[Any] | None = None) -> list[ScheduleStatus]:
         """Returns the status of each schedule of the workflow, or of all workflows, in the order of their ids."""
         await require_version(self, "listing schedules with their counts")
-        return [status_of(each) for each in await list_schedules(self, "" if workflow is None else workflow.name)]
+        name = "" if workflow is None else standalone.typed(workflow).name
+        return [status_of(each) for each in await list_schedules(self, name)]
 
     async def send(self, event: "Event[T]", key: object, content: T, *, id: str | UUID | None = None) -> None:
         """Publishes an event to the runs that wait for it with this key, now or later.
@@ -500,12 +517,12 @@ class Client(Connection):
     def _read_stream(self, request: ReadStreamRequest, timeout_s: float) -> AsyncGenerator[StreamPieces]:
         return stream_calls.read(self, request, timeout_s, self._timeout_s)
 
-    async def incidents(self, workflow: "WorkflowFunction[..., Any] | str | None" = None) -> list[Incident]:
+    async def incidents(self, workflow: Runnable[Any] | str | None = None) -> list[Incident]:
         """Returns the failed and retrying runs, grouped by workflow, step and error. The largest group is first.
 
         Raises WorkflowError if the workflow is not registered and has no incidents.
         """
-        return await incidents.list_incidents(self, workflow)
+        return await incidents.list_incidents(self, standalone.typed(workflow))
 
     async def incident_runs(self, incident: Incident, limit: int = 1_000) -> list[str]:
         """Returns the ids of the runs that the incident has now, oldest first."""
@@ -558,9 +575,9 @@ class Client(Connection):
         action = await incidents.repair_action(self, incident, set, rewind, compensate, migrate, accept)
         return await incidents.repair(self, incident, action, on_progress)
 
-    async def step_counts(self, workflow: "WorkflowFunction[..., Any] | str") -> list[StepCount]:
+    async def step_counts(self, workflow: Runnable[Any] | str) -> list[StepCount]:
         """Returns how many runs wait, retry or have failed at each step of the workflow."""
-        return await incidents.step_counts(self, workflow)
+        return await incidents.step_counts(self, standalone.typed(workflow))
 
     def changes(self, name: str, *, follow: bool = True) -> AsyncGenerator[Change]:
         """Yields the changes of a subscription that are not acknowledged: at least once, and in order for each run.
@@ -576,7 +593,7 @@ class Client(Connection):
         name: str,
         kinds: Iterable[Kind] | None = None,
         *,
-        workflows: "Iterable[WorkflowFunction[..., Any] | str] | None" = None,
+        workflows: Iterable[Runnable[Any] | str] | None = None,
         statuses: Iterable[Status] | None = None,
         max_bytes: int | None = None,
     ) -> None:

@@ -14,7 +14,7 @@ from konik.api.pb.enums_pb2 import LHStatus
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.output_topic_pb2 import MetadataOutputTopicRecord, OutputTopicRecord
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk.client import change_values, owners
+from konik.sdk.client import change_values, owners, standalone
 from konik.sdk.client.deployment.specs import latest_version
 from konik.sdk.client.machine_version import CHANGE_FEED, FEED_FILTERS, require_version
 from konik.sdk.client.searches import STATUSES, Status
@@ -261,7 +261,7 @@ async def subscribe(
     name: str,
     kinds: Iterable[Kind] | None,
     max_bytes: int | None,
-    workflows: "Iterable[WorkflowFunction[..., Any] | str] | None" = None,
+    workflows: Iterable[object] | None = None,
     statuses: Iterable[Status] | None = None,
 ) -> None:
     if max_bytes is not None and (type(max_bytes) is not int or not 0 < max_bytes < 2**64):
@@ -289,7 +289,7 @@ def _listed(parameter: str, given: Iterable[T]) -> list[T]:
 
 async def _workflow_name(client: ApiClient, workflow: object) -> str:
     """A misspelled name would silently select nothing. A function need not be deployed yet."""
-    if isinstance(workflow, Callee):
+    if isinstance(workflow := standalone.typed(workflow), Callee | standalone.TaskWorkflow):
         return workflow.name
     if not isinstance(workflow, str):
         raise WorkflowError(f"{abridged(repr(workflow))} is neither a @workflow function nor a workflow's name")

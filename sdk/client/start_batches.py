@@ -7,7 +7,8 @@ longer than an id lasts, so a throttled one that has never reached a log moves o
 
 import random
 from collections import deque
-from collections.abc import Iterable, Sequence
+from collections.abc import Generator, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from functools import partial
 from typing import Any, Final, Protocol, TypeVar, cast
 
@@ -18,11 +19,11 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.starts_pb2 import RunWfsRequest, RunWfsResponse
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.arguments import require_workflow
-from konik.sdk.client import repetitions
+from konik.sdk.client import repetitions, standalone
 from konik.sdk.client.machine_version import STARTS, require_version
-from konik.sdk.client.runs import Run
+from konik.sdk.client.runs import Run, TypedWorkflow
 from konik.sdk.client.schedules import Repeated
-from konik.sdk.client.starts import WithOptions, for_start, items_of, naming_item, starting
+from konik.sdk.client.starts import WithOptions, for_start, starting
 from konik.sdk.errors import (
     ClientClosed,
     DeadlineExceeded,
@@ -37,8 +38,9 @@ from konik.sdk.errors import (
     WorkflowError,
 )
 from konik.sdk.ids import wf_run_id_text
+from konik.sdk.language.tasks import Task, TaskStart
 from konik.sdk.transport.failover import backoffs
-from konik.sdk.transport.interfaces import ApiClient
+from konik.sdk.transport.interfaces import MetadataClient
 from konik.sdk.transport.statuses import from_status
 
 STARTS_MAX: Final = 500
@@ -69,7 +71,7 @@ _HOPELESS: Final = (NotFound, PermissionDenied, Unauthenticated, Unimplemented, 
 Response = TypeVar("Response", RunWfsResponse, WfRun)
 
 
-class BatchClient(ApiClient, Protocol):
+class BatchClient(MetadataClient, Protocol):
     """Lets its caller repeat a command. `Client` implements it."""
 
     _timeout_s: float
@@ -82,20 +84,65 @@ class BatchClient(ApiClient, Protocol):
     async def _call_once(self, name: str, request: Any, answer: type[Response], request_id: str) -> Response: ...
 
 
-def with_options(workflow: Any) -> WithOptions[..., Any]:
-    """Returns the first argument of `start_many` in one form. Raises WorkflowError."""
-    require_workflow(workflow)
+def items_of(
+    workflow: object, items: Iterable[object]
+) -> Iterator[tuple[object, WithOptions[..., Any], tuple[Any, ...]]]:
+    """Yields for each item what `start` would get, that as a `WithOptions`, and the arguments. Raises WorkflowError."""
+    shared, task = _with_options(workflow), standalone.task_in(workflow)
+    name = shared.workflow.name
+    has_options = bool(shared._options.ByteSize() or (task and task.given_options))  # pyright: ignore[reportPrivateUsage]
+    if shared.id is not None:
+        raise WorkflowError("the runs of start_many cannot share an id. Begin each item with its own options(id=…)")
+    for index, item in enumerate(items):
+        if not isinstance(item, tuple):
+            raise WorkflowError(
+                f"item {index} of start_many is {type(item).__name__}, not a tuple of arguments. Write (value,)"
+            )
+        args = cast("tuple[Any, ...]", item)
+        if not args or not isinstance(args[0], (WithOptions, Task, TaskStart)):
+            yield workflow, shared, args
+            continue
+        own = _with_options(args[0])
+        if own.workflow.name != name:
+            raise WorkflowError(f"item {index} of start_many has the options of {own.workflow.name}, not of {name}")
+        if has_options:
+            raise WorkflowError(
+                f"item {index} of start_many has its own options, which would replace the shared ones. "
+                "Pass the function without options, and give each item all of them"
+            )
+        yield args[0], own, args[1:]
+
+
+def _with_options(given: object) -> WithOptions[..., Any]:
+    require_workflow(workflow := standalone.startable(given))
     if isinstance(workflow, Repeated):
         raise WorkflowError("start_many starts runs, not schedules; pass each schedule to client.start")
     return cast("WithOptions[..., Any]", workflow if isinstance(workflow, WithOptions) else workflow.options())
 
 
-async def start_many(client: BatchClient, workflow: Any, items: Iterable[tuple[Any, ...]]) -> list[Run[Any]]:
+def workflow_of(given: object) -> TypedWorkflow:
+    """Returns the types of the runs that `start_many` starts."""
+    return _with_options(given).workflow
+
+
+@contextmanager
+def naming_item(index: int) -> Generator[None]:
+    """Adds the item's index to an error, whose class stays that of a single start."""
+    try:
+        yield
+    except Exception as error:
+        error.add_note(f"This is item {index} of start_many. No run was started.")
+        raise
+
+
+async def start_many(client: BatchClient, workflow: object, items: Iterable[object]) -> list[Run[Any]]:
     """Converts all items before it sends any, so that a bad argument starts nothing."""
-    shared = with_options(workflow)
+    typed, requests = workflow_of(workflow), list[bytes]()
     await require_version(client, "start_many", ", or call start for each run", needed=STARTS)
-    requests = list[bytes]()
-    for index, (options, args) in enumerate(items_of(shared, items)):
+    await standalone.prepare(client, workflow)
+    for index, (given, options, args) in enumerate(items_of(workflow, items)):
+        if given is not workflow:
+            await standalone.prepare(client, given)
         with naming_item(index):
             request = await for_start(client, options.id, partial(options.request, *args))
             async with starting(client, request):
@@ -105,7 +152,7 @@ async def start_many(client: BatchClient, workflow: Any, items: Iterable[tuple[A
             await client.clock.sleep(0)  # The event loop has other work.
     sender = _Sender(client, requests)
     await sender.send()
-    ids, typed = sender.started, shared.workflow
+    ids = sender.started
     if len(ids) < len(requests):
         raise sender.failure(typed.name) from sender.errors[min(sender.errors)]
     returns = typed.returns

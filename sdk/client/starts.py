@@ -1,7 +1,7 @@
 """Starts runs: their options, and the call that carries the caller's trace."""
 
-from collections.abc import AsyncGenerator, Callable, Generator, Iterable, Iterator
-from contextlib import ExitStack, asynccontextmanager, contextmanager
+from collections.abc import AsyncGenerator, Callable
+from contextlib import ExitStack, asynccontextmanager
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Generic, Literal, ParamSpec, TypeVar, cast
@@ -203,40 +203,3 @@ class WithOptions(Generic[P, R]):
         request = await for_start(client, self.id or None, lambda: self.request(*args, **kwargs))
         started = await start_run(client, request)
         return Run(client, started.id, self.workflow.returns, self.workflow)
-
-
-def items_of(
-    shared: WithOptions[..., Any], items: Iterable[object], options_in: Callable[[object], object] = lambda first: first
-) -> Iterator[tuple[WithOptions[..., Any], tuple[Any, ...]]]:
-    """Yields the options and the arguments of each item of `start_many`. Raises WorkflowError."""
-    name = shared.workflow.name
-    if shared.id is not None:
-        raise WorkflowError("the runs of start_many cannot share an id. Begin each item with its own options(id=…)")
-    for index, item in enumerate(items):
-        if not isinstance(item, tuple):
-            raise WorkflowError(
-                f"item {index} of start_many is {type(item).__name__}, not a tuple of arguments. Write (value,)"
-            )
-        args = cast("tuple[Any, ...]", item)
-        if not args or not isinstance(own := options_in(args[0]), WithOptions):
-            yield shared, args
-            continue
-        options = cast("WithOptions[..., Any]", own)
-        if options.workflow.name != name:
-            raise WorkflowError(f"item {index} of start_many has the options of {options.workflow.name}, not of {name}")
-        if shared._options.ByteSize():  # pyright: ignore[reportPrivateUsage]
-            raise WorkflowError(
-                f"item {index} of start_many has its own options, which would replace the shared ones. "
-                "Pass the function without options, and give each item all of them"
-            )
-        yield options, args[1:]
-
-
-@contextmanager
-def naming_item(index: int) -> Generator[None]:
-    """Adds the item's index to an error, whose class stays that of a single start."""
-    try:
-        yield
-    except Exception as error:
-        error.add_note(f"This is item {index} of start_many. No run was started.")
-        raise

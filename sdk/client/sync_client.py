@@ -1,6 +1,6 @@
 """A blocking client for programs without an event loop. It runs a `Client` in a background thread."""
 
-from collections.abc import AsyncIterator, Coroutine, Iterable, Iterator, Mapping
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterable, Iterator, Mapping
 from contextlib import suppress
 from datetime import datetime, timedelta
 from types import TracebackType
@@ -9,9 +9,9 @@ from uuid import UUID
 
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk.arguments import require_event, require_workflow
+from konik.sdk.arguments import require_event
 from konik.sdk.client import migrations
-from konik.sdk.client.async_client import Client
+from konik.sdk.client.async_client import Client, Runnable, Startable
 from konik.sdk.client.changes import Kind, SubscriptionStatus, SyncChange
 from konik.sdk.client.deployment import rollouts
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
@@ -31,7 +31,7 @@ from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.language.limits import Limit, Rate
 from konik.sdk.language.primitives import Event, Request, WorkflowEvent
 from konik.sdk.language.streams import Stream
-from konik.sdk.language.tasks import Task
+from konik.sdk.language.tasks import RepeatedTask, Task, TaskStart
 from konik.sdk.language.workflows import WorkflowFunction
 from konik.sdk.options import takes_options
 
@@ -215,33 +215,41 @@ class SyncClient:
     def start(
         self, workflow: WorkflowFunction[P, R] | WithOptions[P, R], /, *args: P.args, **kwargs: P.kwargs
     ) -> "SyncRun[R]": ...
+    @overload
+    def start(
+        self, task: RepeatedTask[Callable[P, Coroutine[Any, Any, R]]], /, *args: P.args, **kwargs: P.kwargs
+    ) -> "SyncSchedule[R]": ...
+    @overload
+    def start(self, task: RepeatedTask[Callable[P, R]], /, *args: P.args, **kwargs: P.kwargs) -> "SyncSchedule[R]": ...
+    @overload
     def start(
         self,
-        workflow: WorkflowFunction[P, Any] | WithOptions[P, Any] | Repeated[P, Any],
+        task: Task[Callable[P, Coroutine[Any, Any, R]]] | TaskStart[Callable[P, Coroutine[Any, Any, R]]],
         /,
         *args: P.args,
         **kwargs: P.kwargs,
-    ) -> "SyncRun[Any] | SyncSchedule[Any]":
-        """Starts a run of a workflow function with these arguments, and returns without waiting for it.
+    ) -> "SyncRun[R]": ...
+    @overload
+    def start(
+        self, task: Task[Callable[P, R]] | TaskStart[Callable[P, R]], /, *args: P.args, **kwargs: P.kwargs
+    ) -> "SyncRun[R]": ...
+    def start(self, workflow: Any, /, *args: Any, **kwargs: Any) -> "SyncRun[Any] | SyncSchedule[Any]":
+        """Starts a run of a workflow or a task with these arguments, and returns without waiting for it.
 
         With `buy.every("0 8 * * *")`, it creates or updates a schedule instead.
         """
-        require_workflow(workflow)
-        if isinstance(workflow, Repeated):
-            return SyncSchedule(self, self.wait_for(workflow.start(self._client, *args, **kwargs)))
-        return SyncRun(self, self.wait_for(workflow.start(self._client, *args, **kwargs)))
+        started: Run[Any] | Schedule[Any] = self.wait_for(self._client.start(workflow, *args, **kwargs))
+        return SyncSchedule(self, started) if isinstance(started, Schedule) else SyncRun(self, started)
 
     @overload
     def start_many(
         self,
-        workflow: WorkflowFunction[..., Coroutine[Any, Any, R]] | WithOptions[..., Coroutine[Any, Any, R]],
+        workflow: Startable[Coroutine[Any, Any, R]],
         items: Iterable[tuple[Any, ...]],
         /,
     ) -> "list[SyncRun[R]]": ...
     @overload
-    def start_many(
-        self, workflow: WorkflowFunction[..., R] | WithOptions[..., R], items: Iterable[tuple[Any, ...]], /
-    ) -> "list[SyncRun[R]]": ...
+    def start_many(self, workflow: Startable[R], items: Iterable[tuple[Any, ...]], /) -> "list[SyncRun[R]]": ...
     def start_many(self, workflow: Any, items: Iterable[tuple[Any, ...]], /) -> "list[SyncRun[Any]]":
         """Starts one run for each tuple of arguments, in few requests, like `Client.start_many`."""
         # The items are read in this thread, because a generator may use its database connection.
@@ -250,33 +258,33 @@ class SyncClient:
 
     @overload
     def runs(
-        self, workflow: WorkflowFunction[..., Coroutine[Any, Any, R]], **filters: Unpack[RunFilters]
+        self, workflow: Runnable[Coroutine[Any, Any, R]], **filters: Unpack[RunFilters]
     ) -> "Iterator[SyncRun[R]]": ...
     @overload
-    def runs(self, workflow: WorkflowFunction[..., R], **filters: Unpack[RunFilters]) -> "Iterator[SyncRun[R]]": ...
+    def runs(self, workflow: Runnable[R], **filters: Unpack[RunFilters]) -> "Iterator[SyncRun[R]]": ...
     @takes_options
-    def runs(self, workflow: WorkflowFunction[..., Any], **filters: Unpack[RunFilters]) -> "Iterator[SyncRun[Any]]":
+    def runs(self, workflow: Runnable[Any], **filters: Unpack[RunFilters]) -> "Iterator[SyncRun[Any]]":
         """Yields the runs of a workflow, the latest first. See `Client.runs` for the filters."""
         found = self._client.runs(workflow, **filters)
         return (SyncRun(self, run) for run in self.iterate(found))
 
     @overload
-    def run(self, workflow: WorkflowFunction[..., Coroutine[Any, Any, R]], id: str | UUID) -> "SyncRun[R]": ...
+    def run(self, workflow: Runnable[Coroutine[Any, Any, R]], id: str | UUID) -> "SyncRun[R]": ...
     @overload
-    def run(self, workflow: WorkflowFunction[..., R], id: str | UUID) -> "SyncRun[R]": ...
-    def run(self, workflow: WorkflowFunction[..., Any], id: str | UUID) -> "SyncRun[Any]":
+    def run(self, workflow: Runnable[R], id: str | UUID) -> "SyncRun[R]": ...
+    def run(self, workflow: Runnable[Any], id: str | UUID) -> "SyncRun[Any]":
         """Returns the handle of a workflow's run, without calling the cluster."""
         return SyncRun(self, self._client.run(workflow, id))
 
     @overload
-    def schedule(self, workflow: WorkflowFunction[..., Coroutine[Any, Any, R]], id: str) -> "SyncSchedule[R]": ...
+    def schedule(self, workflow: Runnable[Coroutine[Any, Any, R]], id: str) -> "SyncSchedule[R]": ...
     @overload
-    def schedule(self, workflow: WorkflowFunction[..., R], id: str) -> "SyncSchedule[R]": ...
-    def schedule(self, workflow: WorkflowFunction[..., Any], id: str) -> "SyncSchedule[Any]":
+    def schedule(self, workflow: Runnable[R], id: str) -> "SyncSchedule[R]": ...
+    def schedule(self, workflow: Runnable[Any], id: str) -> "SyncSchedule[Any]":
         """Returns the handle of a workflow's schedule, without calling the cluster."""
         return SyncSchedule(self, self._client.schedule(workflow, id))
 
-    def schedules(self, workflow: WorkflowFunction[..., Any] | None = None) -> list[ScheduleStatus]:
+    def schedules(self, workflow: Runnable[Any] | None = None) -> list[ScheduleStatus]:
         """Returns the status of each schedule of the workflow, or of all workflows, in the order of their ids."""
         return self.wait_for(self._client.schedules(workflow))
 
@@ -304,7 +312,7 @@ class SyncClient:
         """Finishes the task that has handed out this token, like `Client.complete`."""
         self.wait_for(self._client.complete(token, result, task=task))
 
-    def incidents(self, workflow: WorkflowFunction[..., Any] | str | None = None) -> list[Incident]:
+    def incidents(self, workflow: Runnable[Any] | str | None = None) -> list[Incident]:
         """Returns the failed and retrying runs, grouped by workflow, step and error. The largest group is first.
 
         Raises WorkflowError if the workflow is not registered and has no incidents.
@@ -362,7 +370,7 @@ class SyncClient:
             )
         )
 
-    def step_counts(self, workflow: WorkflowFunction[..., Any] | str) -> list[StepCount]:
+    def step_counts(self, workflow: Runnable[Any] | str) -> list[StepCount]:
         """Returns how many runs wait, retry or have failed at each step of the workflow."""
         return self.wait_for(self._client.step_counts(workflow))
 
@@ -375,7 +383,7 @@ class SyncClient:
         name: str,
         kinds: Iterable[Kind] | None = None,
         *,
-        workflows: Iterable[WorkflowFunction[..., Any] | str] | None = None,
+        workflows: Iterable[Runnable[Any] | str] | None = None,
         statuses: Iterable[Status] | None = None,
         max_bytes: int | None = None,
     ) -> None:

@@ -26,8 +26,8 @@ from konik.sdk import tracing
 from konik.sdk.arguments import require_event, require_workflow
 from konik.sdk.client import standalone
 from konik.sdk.client.schedules import Repeated
-from konik.sdk.client.start_batches import with_options
-from konik.sdk.client.starts import WithOptions, items_of, naming_item
+from konik.sdk.client.start_batches import items_of, naming_item
+from konik.sdk.client.starts import WithOptions
 from konik.sdk.errors import SettingError, ValueConversionError, WorkflowError, abridged
 from konik.sdk.ids import id_text
 from konik.sdk.language.interceptors import Interceptor, enter_start
@@ -146,10 +146,12 @@ class Start(Command[RunWfRequest]):
             yield _columns("start", request.wf_spec_name, request.id, request)
 
 
-def starts_of(workflow: Any, items: Iterable[object], interceptors: Iterable[Interceptor], tenant: str) -> list[Start]:
+def starts_of(
+    workflow: object, items: Iterable[object], interceptors: Iterable[Interceptor], tenant: str
+) -> list[Start]:
     """Checks the items of `start_many`."""
     starts = list[Start]()
-    for index, (options, args) in enumerate(items_of(with_options(workflow), items)):
+    for index, (_, options, args) in enumerate(items_of(workflow, items)):
         with naming_item(index):
             starts.append(Start(options, args, {}, interceptors, tenant))
     return starts

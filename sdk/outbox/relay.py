@@ -30,7 +30,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.machine_version import HEADERS, require_version
-from konik.sdk.client.starts import serving_id
+from konik.sdk.client.starts import require_delays, serving_id
 from konik.sdk.errors import (
     AlreadyExists,
     DeadlineExceeded,
@@ -46,6 +46,7 @@ from konik.sdk.errors import (
     Throttled,
     Unauthenticated,
     Unavailable,
+    WorkflowError,
     abridged,
 )
 from konik.sdk.logs import logger
@@ -70,7 +71,7 @@ STOP_S: Final = 3.0
 """How long a relay that is being stopped may take to finish its batch."""
 
 _REFUSALS: Final = (AlreadyExists, FailedPrecondition, InternalError, InvalidArgument, NotFound)
-_NOT_ADMITTED: Final = (PermissionDenied, Throttled, Unauthenticated, Unavailable)
+_NOT_ADMITTED: Final = (PermissionDenied, Throttled, Unauthenticated, Unavailable, WorkflowError)
 """The command has had no effect. These say nothing about the row, or about what an earlier attempt has done."""
 _SINCE: Final = re.compile(r" \[since attempt (\d+)]$")
 """Ends the error of a row that is being refused. The table has no column for it, and an upgrade must add none."""
@@ -187,6 +188,7 @@ class Relay:
             return None
         start = RunWfRequest.FromString(row.request)
         self._require_own_objects(start.event_content, *start.variables.values())
+        await require_delays(self._client, start)
         try:
             await call("RunWf", start, WfRun, row.request_id)
         except OutcomeUnknown:

@@ -17,7 +17,7 @@ from konik.sdk.errors import SettingError
 from konik.sdk.language.interceptors import Interceptor
 from konik.sdk.language.primitives import Event
 from konik.sdk.outbox.base import POLL_S, BaseOutbox
-from konik.sdk.outbox.commands import Command, Send, Start, Startable
+from konik.sdk.outbox.commands import Command, Send, Start, Startable, starts_of
 from konik.sdk.outbox.once import IGNORING, checked_answer, once_key, prune_before
 from konik.sdk.outbox.rows import NAME_CHARACTERS_MAX, ONCE_TABLE, OUTBOX_TABLE, Change, Row
 from konik.sdk.outbox.sqlalchemy_transactions import Database, require_transaction
@@ -81,7 +81,20 @@ class Outbox(BaseOutbox):
         Raises TypeError or ValueConversionError for arguments that do not fit the workflow.
         """
         start = Start(workflow, args, kwargs, self._interceptors, self._tenant)
-        return self._add(session, start, start.id)
+        return self._add(session, [start], start.id)
+
+    @overload
+    def start_many(
+        self, session: Blocking, workflow: Startable[...], items: Iterable[tuple[Any, ...]], /
+    ) -> list[str]: ...
+    @overload
+    def start_many(
+        self, session: Async, workflow: Startable[...], items: Iterable[tuple[Any, ...]], /
+    ) -> Coroutine[Any, Any, list[str]]: ...
+    def start_many(self, session: Any, workflow: Startable[...], items: Iterable[tuple[Any, ...]], /) -> Any:
+        """Like `start`, for each item of `client.start_many`. All are checked before a row is written."""
+        starts = starts_of(workflow, items, self._interceptors, self._tenant)
+        return self._add(session, starts, [each.id for each in starts])
 
     @overload
     def send(
@@ -93,7 +106,7 @@ class Outbox(BaseOutbox):
     ) -> Coroutine[Any, Any, None]: ...
     def send(self, session: Any, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> Any:
         """Sends an event like `client.send`, once the session's transaction has committed, and in order for its key."""
-        return self._add(session, Send(event, key, content, id, self._tenant), None)
+        return self._add(session, [Send(event, key, content, id, self._tenant)], None)
 
     @overload
     def once(self, session: Blocking, part: str = "") -> bool: ...
@@ -137,18 +150,20 @@ class Outbox(BaseOutbox):
         self._database.require_own_connection(is_concurrent=False)
         return await super().flush(client)
 
-    def _add(self, session: Any, command: Command[Any], result: str | None) -> Any:
-        def insert(request: Any, connection: sa.Connection) -> str | None:
+    def _add(self, session: Any, commands: Sequence[Command[Any]], result: object) -> Any:
+        def insert(requests: list[Any], connection: sa.Connection) -> object:
             self._database.require_relayed(connection)
-            with command.writing(request) as columns:
-                connection.execute(self._rows.insert(), columns)
+            for command, request in zip(commands, requests, strict=True):
+                with command.writing(request) as columns:
+                    connection.execute(self._rows.insert(), columns)
             return result
 
         async def add() -> Any:
-            return await self._in_transaction(session, self._rows, partial(insert, await command.request_async()))
+            requests = [await each.request_async() for each in commands]
+            return await self._in_transaction(session, self._rows, partial(insert, requests))
 
         if isinstance(session := _unscoped(session), Session | sa.Connection):
-            return self._in_transaction(session, self._rows, partial(insert, command.request()))
+            return self._in_transaction(session, self._rows, partial(insert, [each.request() for each in commands]))
         return add()
 
     def _record(self, key: str, connection: sa.Connection) -> bool:

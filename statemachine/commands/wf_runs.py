@@ -1,6 +1,7 @@
 """RunWf and DeleteWfRun."""
 
 import re
+from collections.abc import Collection
 from typing import Final
 
 from google.protobuf.empty_pb2 import Empty
@@ -23,11 +24,11 @@ from konik.statemachine import limits, version
 from konik.statemachine.commands import events, repetitions
 from konik.statemachine.context import Context
 from konik.statemachine.definitions import latest_key
-from konik.statemachine.names import is_name
+from konik.statemachine.names import is_name, is_task_name
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.registry import StoredAnswer, Traits, command
 from konik.statemachine.rejection import Rejection, already_exists, failed_precondition, invalid, not_found
-from konik.statemachine.runs import delays, deletion, ids, starts, termination, variables, wf_runs
+from konik.statemachine.runs import delays, deletion, ids, standalone, starts, termination, variables, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.events import memory, successors
 from konik.statemachine.runs.incidents import compensations
@@ -214,11 +215,20 @@ def _plan(context: Context, request: RunWfRequest) -> Plan:
     """Returns the requested version: an exact one, the latest of a major version, or the latest of all."""
     major = request.major_version if request.HasField("major_version") and request.major_version >= 0 else None
     revision = request.revision if major is not None and request.HasField("revision") else None
-    key = latest_key(context, request.wf_spec_name, major, revision)
-    plan = None if key is None else context.plan(key)
+    plan = plan_to_start(context, request.wf_spec_name, major, revision, request.variables, request.task_signature)
     if plan is None:
         raise not_found(f"Couldn't find specified WfSpec {request.wf_spec_name}")
     return plan
+
+
+def plan_to_start(
+    context: Context, name: str, major: int | None, revision: int | None, inputs: Collection[str], signature: str = ""
+) -> Plan | None:
+    """Returns None if the version does not exist. For a task without any, it raises NOT_FOUND with advice."""
+    if major is None and is_task_name(name) and version.STANDALONE_TASKS.is_active(context.txn):
+        return context.plan(standalone.version_key(context, name, inputs, signature))
+    key = latest_key(context, name, major, revision)
+    return None if key is None else context.plan(key)
 
 
 @command("DeleteWfRun", DeleteWfRunRequest, (ACL_WORKFLOW, WRITE_METADATA), "id")

@@ -320,3 +320,16 @@ def test_an_older_cluster_does_not_drop_the_delay():
     client._clock = type("Clock", (), {"monotonic": iter(range(0, 1000, 100)).__next__})()
     with pytest.raises(WorkflowError, match="a delayed start needs Konik 0.4.0"):
         finish(client.start(LATER, "a"))
+
+
+def test_a_standalone_task_waits_and_can_be_cancelled():
+    cluster = Cluster(now=NOON)
+    kept, aborted, paused = (cluster.start(record.options(delay=HOUR), text) for text in ("kept", "aborted", "paused"))
+    cluster.abort(aborted)
+    cluster.pause(paused)
+    cluster.skip(HOUR - MS)
+    assert (cluster.calls, aborted.failure, kept.status) == ([], "aborted", "RUNNING")
+    cluster.skip(MS)
+    assert (cluster.calls, kept.result, kept.read().is_delayed) == ([("record", "kept")], "kept", False)
+    cluster.resume(paused)
+    assert paused.result == "paused"

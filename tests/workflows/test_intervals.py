@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from konik.api.pb.run_requests_pb2 import ScheduleWfRequest
-from konik.sdk import SCHEDULED_TIME, WorkflowError, sleep, workflow
+from konik.sdk import SCHEDULED_TIME, WorkflowError, sleep, task, workflow
 from konik.testing import Cluster
 
 NOON = datetime(2027, 3, 1, 12, tzinfo=UTC)
@@ -88,3 +88,16 @@ def test_the_sdk_refuses_a_bad_interval(when, zone, message):
 def test_the_cluster_refuses_a_bad_interval(fields):
     refusal = Cluster(tick).engine.refusal("ScheduleWf", ScheduleWfRequest(wf_spec_name="tick", **fields))
     assert (refusal.code.name, "interval" in refusal.message) == ("INVALID_ARGUMENT", True)
+
+
+def test_a_standalone_task_fires_at_an_interval():
+    @task
+    def refresh(time: datetime) -> int:
+        return time.second
+
+    cluster = Cluster(now=NOON)
+    schedule = cluster.sync_client().start(refresh.every(20 * SECOND), SCHEDULED_TIME)
+    cluster.skip(45 * SECOND)
+    schedule.delete()
+    cluster.skip(45 * SECOND)
+    assert [run.result() for run in cluster.sync_client().runs(refresh)] == [40, 20]

@@ -19,7 +19,7 @@ from konik.sdk.errors import SettingError
 from konik.sdk.language.interceptors import Interceptor
 from konik.sdk.language.primitives import Event
 from konik.sdk.outbox.base import POLL_S, BaseOutbox
-from konik.sdk.outbox.commands import Command, Send, Start, Startable
+from konik.sdk.outbox.commands import Command, Send, Start, Startable, starts_of
 from konik.sdk.outbox.once import IGNORING, checked_answer, once_key, prune_before
 from konik.sdk.outbox.rows import ONCE_TABLE, Change, Row
 
@@ -51,6 +51,11 @@ class Outbox(BaseOutbox):
         """
         self._add(start := Start(workflow, args, kwargs, self._interceptors, self._tenant))
         return start.id
+
+    def start_many(self, workflow: Startable[...], items: Iterable[tuple[Any, ...]], /) -> list[str]:
+        """Like `start`, for each item of `client.start_many`. All are checked before a row is written."""
+        self._add(*(starts := starts_of(workflow, items, self._interceptors, self._tenant)))
+        return [each.id for each in starts]
 
     def send(self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> None:
         """Sends an event like `client.send`, once the transaction has committed, and in order for its key."""
@@ -115,11 +120,12 @@ class Outbox(BaseOutbox):
             if was_closed:  # A test runner cannot drop its database while another thread is connected.
                 await sync_to_async(lambda: connections[self._using].close())()
 
-    def _add(self, command: Command[Any]) -> None:
+    def _add(self, *commands: Command[Any]) -> None:
         rows = _objects("OutboxRow", self._using)
         _require_shared_fate(self._using)
-        with command.writing(command.request()) as columns:
-            rows.create(**columns)
+        for command, request in [(each, each.request()) for each in commands]:
+            with command.writing(request) as columns:
+                rows.create(**columns)
 
 
 def _require_shared_fate(using: str) -> None:

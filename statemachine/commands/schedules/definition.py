@@ -13,8 +13,8 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, RUN
 from konik.statemachine import limits, version
 from konik.statemachine.commands.schedules import firings, inputs, runs
 from konik.statemachine.commands.schedules.schedule import Schedule, require
+from konik.statemachine.commands.wf_runs import plan_to_start
 from konik.statemachine.context import Context
-from konik.statemachine.definitions import latest_key
 from konik.statemachine.queries.schedules import masked_inputs, shown, state_of
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import already_exists, invalid
@@ -79,8 +79,8 @@ def _difference(context: Context, before: ScheduledWfRun) -> str:
 def _definition(
     context: Context, request: ScheduleWfRequest, major: int | None, revision: int | None
 ) -> ScheduledWfRun:
-    key = latest_key(context, request.wf_spec_name, major, revision)
-    plan = None if key is None else context.plan(key)
+    passed = {*request.variables, request.options.time_variable} - {""}
+    plan = plan_to_start(context, request.wf_spec_name, major, revision, passed)
     if plan is None:
         raise invalid(f"Couldn't find specified WfSpec {request.wf_spec_name}")
     definition = ScheduledWfRun(

@@ -11,9 +11,8 @@ from konik.api.pb.schedules_pb2 import Firing
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits, messages
-from konik.statemachine.commands.wf_runs import run_wf
+from konik.statemachine.commands.wf_runs import plan_to_start, run_wf
 from konik.statemachine.context import Context
-from konik.statemachine.definitions import latest_key
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.rejection import invalid
 from konik.statemachine.runs import deliveries, failures, starts, variables, wf_runs
@@ -33,8 +32,8 @@ def check_inputs(context: Context, request: RunWfRequest) -> None:
 
 def _plan(context: Context, request: RunWfRequest) -> Plan | None:
     major = request.major_version if request.HasField("major_version") else None
-    key = latest_key(context, request.wf_spec_name, major, request.revision if request.HasField("revision") else None)
-    return None if key is None else context.plan(key)
+    revision = request.revision if request.HasField("revision") else None
+    return plan_to_start(context, request.wf_spec_name, major, revision, request.variables)
 
 
 def _run_id(request: RunWfRequest) -> WfRunId:

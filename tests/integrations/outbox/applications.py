@@ -10,6 +10,7 @@ from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.sdk.language.task_context import TaskContext, activate
 
 LIBRARIES = ["sqlalchemy", "django"]
+METHODS = ("start", "start_many", "send", "once", "prune")
 SERVERS = ("postgres", "mariadb")
 ASYNC_DRIVERS = {
     "sqlite": ["sqlite+aiosqlite"],
@@ -128,9 +129,7 @@ class WithSqlalchemy(Application):
             return list(result) if result.returns_rows else []
 
         with Session(self.engine) as session, session.begin():
-            methods = {
-                name: partial(getattr(self.outbox, name), session) for name in ("start", "send", "once", "prune")
-            }
+            methods = {name: partial(getattr(self.outbox, name), session) for name in METHODS}
             yield SimpleNamespace(**methods, sql=sql, savepoint=session.begin_nested)
 
 
@@ -161,7 +160,7 @@ class WithDjango(Application):
                 return cursor.fetchall() if cursor.description else []
 
         with transaction.atomic(self.alias):
-            methods = {name: getattr(self.outbox, name) for name in ("start", "send", "once", "prune")}
+            methods = {name: getattr(self.outbox, name) for name in METHODS}
             yield SimpleNamespace(**methods, sql=sql, savepoint=partial(transaction.atomic, self.alias))
 
 

@@ -2,16 +2,27 @@
 
 import asyncio
 import logging
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 
 import grpc
 import pytest
 
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest, RunWfRequest
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk import Client, DeadlineExceeded, PermissionDenied, ResourceExhausted, SettingError, Unavailable
+from konik.sdk import (
+    Client,
+    DeadlineExceeded,
+    PermissionDenied,
+    ResourceExhausted,
+    SettingError,
+    Unavailable,
+    ValueConversionError,
+)
 from konik.sdk.outbox import relay
 from konik.sdk.transport.connection import CLUSTER_TIME, SERVICE
+from konik.statemachine import version
+from konik.statemachine.machine import Machine
+from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from tests.integrations.outbox.flows import (
     ORDER,
@@ -51,6 +62,34 @@ def interrupt(app, cluster, error, *, is_sent=True):
             assert asyncio.run(app.outbox.flush(client)) == 0
         except Killed:
             assert isinstance(error, Killed)
+
+
+def test_many_starts_are_checked_before_any_is_written(app, cluster, flush):
+    with app.transaction() as transaction:
+        with pytest.raises(ValueConversionError, match="item 1 of start_many"):
+            transaction.start_many(bill, [(ORDER,), ("no order",)])
+        ids = transaction.start_many(bill, [(ORDER,), (bill.options(id="second"), ORDER)])
+    assert flush() == 2 and ids[1] == "second"
+    assert [cluster.run(bill, id).result for id in ids] == [500, 500]
+
+
+def test_a_delay_counts_from_the_call_and_in_the_test_kit_from_the_flush(app, cluster, flush):
+    before = datetime.now(UTC)
+    id = app.start(bill.options(delay=timedelta(hours=1)), ORDER)
+    request = RunWfRequest.FromString(bytes(app.sql("SELECT request FROM konik_outbox")[0][0]))
+    assert before <= request.delay_from.ToDatetime(UTC) <= datetime.now(UTC)
+    assert flush() == 1
+    assert cluster.run(bill, id).read().delayed_until.ToDatetime(UTC) == cluster.now + timedelta(hours=1)
+
+
+def test_a_delayed_start_waits_in_its_table_for_a_cluster_that_has_delays(app):
+    client = Cluster().client()
+    client._engine.view.put(version.KEY, keys.number(3))
+    client._engine.machine = Machine(client._engine.view, print)
+    app.start(bill.options(delay=timedelta(hours=1)), ORDER)
+    assert asyncio.run(app.outbox.flush(client)) == 0
+    assert app.rows() == [("bill", False)] and "a delayed start needs Konik 0.4.0" in app.error()
+    assert app.sql("SELECT request_id FROM konik_outbox")[0][0] == ""
 
 
 def test_events_of_one_key_arrive_in_order_whatever_their_names(app, cluster, flush):
