@@ -9,10 +9,21 @@ python -m tests.explorer --replay "Script([Wait()], [Start(), Pause(), Send('a')
 import argparse
 import sys
 
-from tests.explorer import bounds, campaigns, clusters, exchanges, failure_holds, permits, scripts, switches, variants
+from tests.explorer import (
+    bounds,
+    campaigns,
+    clusters,
+    delays,
+    exchanges,
+    failure_holds,
+    permits,
+    scripts,
+    switches,
+    variants,
+)
 
 CLUSTERS = {each.__name__: each for each in (clusters.OnePartition, clusters.TwoPartitions, clusters.SmallBatches)}
-CLUSTERS["Holding"] = failure_holds.Holding
+CLUSTERS |= {each.__name__: each for each in (failure_holds.Holding, delays.Delaying, delays.DelayingInTwoPartitions)}
 
 
 def _arguments():

@@ -5,6 +5,7 @@ from math import ceil
 from tests.campaigns import FIRST_SEED, sized
 from tests.explorer.campaigns import Exhaustive, Repaired, Sampled
 from tests.explorer.clusters import SmallBatches, TwoPartitions
+from tests.explorer.delays import Delaying, DelayingInTwoPartitions
 from tests.explorer.exchanges import Exchanging
 from tests.explorer.failure_holds import Holding
 from tests.explorer.mixed import Mixed
@@ -40,6 +41,7 @@ GATE = (
     Exchanging(Sampled(range(90, 92), walks=4)),
     Mixed(range(2), Holding, size=4, length=14, walks=3),
     Switched(Sampled(range(80, 82), size=4, walks=3)),
+    Repaired(Sampled(range(100, 101), Delaying, size=4, walks=3)),
 )
 
 BEYOND_THE_GATE = (
@@ -94,6 +96,9 @@ THOROUGH = (
     Switched(Sampled(_seeds(900, 940), walks=6)),
     Switched(Sampled(_seeds(940, 950), TwoPartitions, walks=6)),
     Switched(Limited(Sampled(_seeds(950, 965), Holding, walks=6))),
+    _share(Exhaustive(size=1, depth=3, cluster=Delaying), one_in=4),
+    Repaired(Sampled(_seeds(0, 30), Delaying)),
+    Exchanging(Sampled(_seeds(30, 50), DelayingInTwoPartitions)),
 )
 
 SOAK = (

@@ -182,6 +182,10 @@ class Ledger(NamedTuple):
 
     generation: int = 0
     """How many runs have had the id. The fields about a run are about the latest."""
+    needs_delay: bool = False
+    """The first run is to be started with a delay."""
+    delayed_until_ms: int = 0
+    """Set while that run exists, and has not begun. Its generation begins with its code."""
     is_paused: bool = False
     has_worker: bool = True
     partitions: int = 1

@@ -12,7 +12,7 @@ from tests.explorer import stimuli
 from tests.explorer.laws import rules
 from tests.explorer.laws.rules import Transition, Violation
 from tests.explorer.ledger import Ledger, observed
-from tests.explorer.stimuli import Start, Stimulus
+from tests.explorer.stimuli import Delay, Start, Stimulus
 
 EPILOGUE_MAX = 12
 
@@ -34,7 +34,9 @@ class Space:
 
     def __init__(self, program, cluster_class):
         self.cluster = cluster = cluster_class(program)
-        ledger = Ledger(program, cluster.now_ms, partitions=len(cluster.engines))
+        ledger = Ledger(
+            program, cluster.now_ms, needs_delay=getattr(cluster, "delays", False), partitions=len(cluster.engines)
+        )
         self.start = [Edge(None, Node(ledger, cluster.snapshot()), [])]
         """The empty history."""
         self.nodes = {}
@@ -77,7 +79,7 @@ class Space:
             if found:
                 self._end(longer, found)
             else:
-                self.explore(depth - (type(stimulus) is not Start), only_basic, longer)
+                self.explore(depth - (type(stimulus) not in (Delay, Start)), only_basic, longer)
         if not choices:
             self._end(*self.settled(history))
 

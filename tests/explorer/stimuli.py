@@ -45,6 +45,7 @@ from tests.explorer.variants import Emit
 SENDS_MAX = 3
 ABORTS_MAX = 2
 GENERATIONS_MAX = 2
+DELAY_MS = 90_000
 RESCUE_MS = 200
 """Enough for the bulk job of a rescue."""
 
@@ -94,7 +95,7 @@ def choices(ledger):
 
 def settling(ledger):
     """The next stimulus of a history's epilogue, which ends all holds and lets all attempts succeed, or None."""
-    for each in (Start(), Reconnect(), Open(), Resume(), StartWorker(), Send("reply"), Succeed(0)):
+    for each in (Delay(), Start(), Reconnect(), Open(), Resume(), StartWorker(), Send("reply"), Succeed(0)):
         if each in each.choices(ledger):
             return each
     return None
@@ -113,9 +114,10 @@ class Start(Stimulus):
 
     @staticmethod
     def is_possible(ledger):
-        return not ledger.generation
+        return not ledger.generation and not ledger.needs_delay
 
     def apply(self, ledger, cluster):
+        due_ms = ledger.delayed_until_ms
         kept = ("has_worker", "partitions", "is_connected", "is_closed", "sent", "attempts", "parts")
         kept += ("receipts", "dropped", "sends")
         children = (*ledger.runs[1:], *ledger.repairs.abandoned_children)
@@ -126,12 +128,33 @@ class Start(Stimulus):
             orphans=(*ledger.orphans, *(each.id for each in children if each.outcome is None)),
             **{name: getattr(ledger, name) for name in kept},
         )
-        variables = {"scope": VariableValue(str=ledger.scope), "key": VariableValue(str=cluster.key)}
-        request = RunWfRequest(
-            wf_spec_name=ledger.program.name, id=cluster.run_id, if_exists=self.if_exists, variables=variables
-        )
-        cluster.call("RunWf", request, WfRun)
+        if not due_ms:
+            _run_wf(ledger, cluster, if_exists=self.if_exists)
+        elif due_ms > cluster.now_ms:
+            cluster.advance(due_ms)
+        else:
+            cluster.call("ResumeWfRun", ResumeWfRunRequest(wf_run_id=_id(cluster)), Empty)
         return ledger
+
+
+def _run_wf(ledger, cluster, **options):
+    variables = {"scope": VariableValue(str=ledger.scope), "key": VariableValue(str=cluster.key)}
+    request = RunWfRequest(wf_spec_name=ledger.program.name, id=cluster.run_id, variables=variables, **options)
+    return cluster.call("RunWf", request, WfRun)
+
+
+class Delay(Stimulus):
+    """Creates the first run of a cluster of `delays.py`."""
+
+    weight = 4.0
+
+    @staticmethod
+    def is_possible(ledger):
+        return ledger.needs_delay
+
+    def apply(self, ledger, cluster):
+        run = _run_wf(ledger._replace(generation=1), cluster, delay_ms=DELAY_MS)
+        return ledger._replace(needs_delay=False, delayed_until_ms=run.delayed_until.ToMilliseconds())
 
 
 class Replace(Start):
@@ -193,7 +216,7 @@ class Send(Stimulus):
         follows = frozenset(e.site for e in sleeps if e.site and e.site.is_a(Yield) and e.started_ms < ledger.now_ms)
         sent = Sent(self.event, content, waiters, after, scope, follows)
         if self.event == "fresh":
-            sent = sent._replace(generation=ledger.generation, time_ms=ledger.now_ms)
+            sent = sent._replace(generation=ledger.generation + bool(ledger.delayed_until_ms), time_ms=ledger.now_ms)
         return _with_sent(ledger, sent)
 
 

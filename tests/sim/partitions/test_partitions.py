@@ -5,12 +5,16 @@ simulations of migrations, of limits and of the change feed have six seeds each.
 """
 
 from collections import Counter
+from itertools import count
 from pathlib import Path
 
 import pytest
 
+from konik.statemachine.entry import ClientId
+from tests.sim.partitions import batches
+from tests.sim.partitions.batches import Batching
 from tests.sim.partitions.changes import Subscribing
-from tests.sim.partitions.cluster import Partitioned, run
+from tests.sim.partitions.cluster import Partitioned, SimulationFailure, run
 from tests.sim.partitions.migrations import Migrating
 from tests.sim.partitions.moves import Moving
 from tests.sim.partitions.permits import Limiting
@@ -57,10 +61,26 @@ def test_every_change_arrives_in_the_order_of_its_run_while_partitions_split(see
     run(seed, SECONDS, tmp_path, kind=Subscribing)
 
 
+@pytest.mark.seeds(quick=0, thorough=6)
+def test_start_many_starts_each_run_once_or_reports_it(seed: int, tmp_path: Path) -> None:
+    run(seed, SECONDS, tmp_path, kind=Batching)
+
+
+@pytest.mark.thorough
+def test_the_simulation_notices_a_batch_that_changes_its_request_id(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    tries = count()
+    monkeypatch.setattr(batches, "ClientId", lambda text, ms: ClientId(f"{text}{next(tries)}", ms))
+    with pytest.raises(SimulationFailure, match="several runs|replaced itself"):
+        run(0, SECONDS, tmp_path, kind=Batching)
+
+
 @pytest.mark.thorough
 @pytest.mark.parametrize(
     ("kind", "event"),
     [
+        (Batching, "lost batches"),
         (Migrating, "migrated runs"),
         (Switching, "replaced waits"),
         (Limiting, "waiters seen"),
