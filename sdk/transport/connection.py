@@ -24,7 +24,16 @@ from google.protobuf.message import Message
 from google.rpc.error_details_pb2 import RetryInfo
 from google.rpc.status_pb2 import Status
 
-from konik.api.pb import changes_pb2, limits_pb2, overview_pb2, runs_pb2, schedule_control_pb2, splits_pb2, streams_pb2
+from konik.api.pb import (
+    changes_pb2,
+    limits_pb2,
+    overview_pb2,
+    runs_pb2,
+    schedule_control_pb2,
+    splits_pb2,
+    starts_pb2,
+    streams_pb2,
+)
 from konik.api.pb.version_pb2 import LittleHorseVersion
 from konik.sdk.clock import Clock, SystemClock, seconds
 from konik.sdk.errors import SettingError, TokenError
@@ -41,7 +50,16 @@ if TYPE_CHECKING:
 SERVICE = "/littlehorse.LittleHorse/"
 OWN_PATHS = {
     method.name: f"/{service.full_name}/{method.name}"
-    for file in (changes_pb2, limits_pb2, overview_pb2, runs_pb2, schedule_control_pb2, splits_pb2, streams_pb2)
+    for file in (
+        changes_pb2,
+        limits_pb2,
+        overview_pb2,
+        runs_pb2,
+        schedule_control_pb2,
+        splits_pb2,
+        starts_pb2,
+        streams_pb2,
+    )
     for service in file.DESCRIPTOR.services_by_name.values()
     for method in service.methods
 }

@@ -11,6 +11,7 @@ RECEIVED_BYTES_MAX: Final = 8 << 20
 _DEFAULT_BYTES_MAX: Final = 2 << 20
 _BYTES_MAX: Final = {
     "RunWfRequest": 8 << 20,
+    "RunWfsRequest": 8 << 20,
     "ScheduleWfRequest": 4 << 20,
     "PutCheckpointRequest": 4 << 20,
     "PutExternalEventRequest": 4 << 20,
