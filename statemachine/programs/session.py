@@ -1,6 +1,5 @@
 """Runs the programs of one run against its heap."""
 
-import decimal
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Final, NamedTuple, TypeVar
 
@@ -8,6 +7,7 @@ from konik.api.pb.node_run_pb2 import Failure, LogLine
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
 from konik.statemachine.programs import failures, variable_types
+from konik.statemachine.programs.codec.scalars import ScalarType
 from konik.statemachine.programs.errors import BUILT_IN_ERRORS, Error, Raised
 from konik.statemachine.programs.host import Host
 from konik.statemachine.programs.meter import FUEL_MAX, HEAP_BYTES_MAX, LimitExceeded, Meter
@@ -16,8 +16,8 @@ from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.operations.comparison import truth
 from konik.statemachine.programs.runtime import Frame, Runtime
 from konik.statemachine.programs.storage.cells import name_key
-from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD
-from konik.statemachine.programs.values.kinds import DECIMAL_CONTEXT
+from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD, is_inline
+from konik.statemachine.programs.values.decimals import default_decimals
 
 T = TypeVar("T")
 
@@ -44,6 +44,8 @@ class Rebinding(NamedTuple):
     thread: int
     name: str
     scalar: bool
+    value: Value = UNREAD
+    """The new value, if reading it from the heap would give the same."""
 
 
 class Session:
@@ -59,7 +61,6 @@ class Session:
         self.meter: Meter = self._runtime
         self.logs: list[LogLine] = self._runtime.logs
         self.drawn = self._runtime.drawn
-        self._decimal_context = DECIMAL_CONTEXT.copy()
 
     def __del__(self) -> None:
         self._runtime.close()
@@ -98,19 +99,15 @@ class Session:
 
     def _guarded(self, action: Callable[[Frame], T], frames: int, thread: int, places: Sequence[str]) -> T:
         runtime = self._runtime
-        runtime.frame = Frame(runtime, thread, places)
+        runtime.frame = frame = Frame(runtime, thread, places)
         runtime.place, runtime.stack = places[0] if places else "", frames
-        outer = decimal.getcontext()
-        decimal.setcontext(self._decimal_context)  # `localcontext` would copy it for each program and each argument.
         try:
             runtime.spend(_START_COST)
-            return action(runtime.frame)
+            return default_decimals().run(action, frame)
         except LimitExceeded as limit:
             failure, is_masked = self._limit_failure(limit), False
         except Raised as exception:
-            failure, is_masked = self._failure(exception.error), exception.error.is_masked
-        finally:
-            decimal.setcontext(outer)
+            failure, is_masked = default_decimals().run(self._failure, exception.error), exception.error.is_masked
         raise ProgramFailed(failure, is_masked)
 
     def _limit_failure(self, limit: LimitExceeded) -> Failure:
@@ -139,9 +136,9 @@ class Session:
         runtime = self._runtime
         runtime.frame, runtime.stack = Frame(runtime, thread, ()), 0
         try:
-            with runtime.reserve(_REPORT_FUEL), decimal.localcontext(DECIMAL_CONTEXT):
-                value = runtime.read(runtime.slot(thread, name))
-                return value is not UNBOUND and truth(value)
+            with runtime.reserve(_REPORT_FUEL):
+                value = default_decimals().run(runtime.read, runtime.slot(thread, name))
+                return value is not UNBOUND and default_decimals().run(truth, value)
         except (Raised, LimitExceeded):
             return False
 
@@ -222,35 +219,46 @@ class Session:
 
     def commit(self) -> list[Rebinding]:
         """Stores everything that programs have written. It cannot fail, because they have paid for it."""
+        return default_decimals().run(self._commit)
+
+    def _commit(self) -> list[Rebinding]:
         runtime, changes = self._runtime, []
-        with decimal.localcontext(DECIMAL_CONTEXT):
-            if runtime.has_packed_values:
-                runtime.heap.count_holders([slot.value for slot in runtime.slots.values() if slot.changed])
-            for slot in runtime.slots.values():
-                if not slot.changed:
-                    continue
-                is_declared = slot.name in runtime.definitions.variables
-                if slot.value is UNBOUND and not is_declared:
-                    runtime.heap.delete_name(slot.thread, slot.name)
-                else:
-                    runtime.heap.write_name(slot.thread, slot.name, slot.value)
-                if is_declared and slot.rebound:
-                    changes.append(Rebinding(slot.thread, slot.name, not isinstance(slot.value, HeapObject)))
-            runtime.commit()
+        if runtime.has_packed_values:
+            runtime.heap.count_holders([slot.value for slot in runtime.slots.values() if slot.changed])
+        for slot in runtime.slots.values():
+            if not slot.changed:
+                continue
+            value, is_declared = slot.value, slot.name in runtime.definitions.variables
+            if value is UNBOUND and not is_declared:
+                runtime.heap.delete_name(slot.thread, slot.name)
+            else:
+                runtime.heap.write_name(slot.thread, slot.name, value)
+            if is_declared and slot.rebound:
+                known = value if is_inline(value) else UNREAD
+                changes.append(Rebinding(slot.thread, slot.name, not isinstance(value, HeapObject), known))
+        runtime.commit()
         return changes
 
-    def render(self, name: str, thread: int) -> VariableValue | None:
-        """Encodes the committed value of a name for readers, with fuel of its own. Returns None if there is none."""
+    def render(self, name: str, thread: int, known: Value = UNREAD) -> VariableValue | None:
+        """Encodes the committed value of a name for readers, with fuel of its own. Returns None if there is none.
+
+        `known` is a `Rebinding.value`, which saves opening the heap.
+        """
+        return default_decimals().run(self._render, name, thread, known)
+
+    def _render(self, name: str, thread: int, known: Value) -> VariableValue | None:
         definitions, host = self._runtime.definitions, self._runtime.host
         for declared in (definitions.variables.get(name, definitions.any_type), definitions.any_type):
             runtime = Runtime(definitions, host)
             runtime.frame = Frame(runtime, thread, ())
             try:
-                with decimal.localcontext(DECIMAL_CONTEXT):
-                    value: Value = runtime.heap.read_name(host.owner(thread, name), name)
-                    if value is UNREAD or value is UNBOUND:
-                        return None
-                    return declared.encode(variable_types.readable(runtime, value), runtime)
+                # Other types can run validators, whose fuel depends on what the read has cost.
+                if known is not UNREAD and isinstance(declared, ScalarType) and declared.owns(known):
+                    return declared.encode(known, runtime)
+                value: Value = runtime.heap.read_name(host.owner(thread, name), name)
+                if value is UNREAD or value is UNBOUND:
+                    return None
+                return declared.encode(variable_types.readable(runtime, value), runtime)
             except Raised:
                 continue  # The declared type is only a hint.
             except LimitExceeded:

@@ -74,7 +74,8 @@ def wake(run: Run, number: int) -> None:
             context.fuel = before = context.fuel + limits.FUEL_PER_WAKEUP
             following = slices.take_turn(run, number, _turn)
             backlog.weigh_turn(context, context.fuel - before)
-            agenda.extendleft(reversed([each for each in following if each not in agenda]))
+            if following:
+                agenda.extendleft(reversed([each for each in following if each not in agenda]))
         else:
             backlog.defer(run, number)
     if run.plan.entrypoint.interrupts and run.threads[0].is_idle:

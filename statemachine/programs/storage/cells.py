@@ -6,8 +6,11 @@ incremental: a commit deletes about as much as it writes. Cycles are only delete
 """
 
 import json
+import math
 from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
+
+import msgspec
 
 from konik.statemachine.programs.host import Storage
 from konik.statemachine.programs.meter import HEAP_BYTES_MAX, Meter
@@ -34,8 +37,8 @@ _BYTES_PER_UNIT: Final = 16
 _COLLECTED_MIN: Final = 200
 _JOBS_PER_CELL: Final = 64
 
-_encode: Final = json.JSONEncoder(ensure_ascii=False, check_circular=False, separators=(",", ":")).encode
-_decode: Final = json.JSONDecoder().raw_decode
+_encode: Final = msgspec.json.Encoder().encode
+_decode: Final = msgspec.json.Decoder().decode
 
 _Job: TypeAlias = tuple[int, str, int, int]
 """Cells to delete: an address, a part, and the start and stop of a range of numbers."""
@@ -107,23 +110,36 @@ def standalone(storage: Storage, key: bytes, cell: bytes) -> bytes:
     return _result_text(storage, key.removeprefix(_text_key("")).decode()).encode() if cell == _LENT else cell
 
 
-def _json(payload: Any) -> str:
-    """The cell of a name holds one number or string, for which setting up the encoder would be most of the work."""
-    if type(payload) is list and len(payload) == 1:
-        item = payload[0]
-        return f"[{item if type(item) is int else _json(item)}]"
-    if type(payload) is dict and len(payload) == 1:
-        ((key, item),) = payload.items()
-        return f"{{{_encode(key)}:{_encode(item)}}}"
-    return _encode(payload)
+def float_item(value: float) -> msgspec.Raw:
+    """Returns what stands for a float in a payload. msgspec would spell exponents differently, and lose NaN."""
+    return msgspec.Raw(repr(value) if math.isfinite(value) else json.dumps(value))
+
+
+def _json(payload: Any) -> bytes:
+    """The standard library defines the text. msgspec gives the same much faster, but refuses lone surrogates."""
+    try:
+        return _encode(payload)
+    except UnicodeEncodeError:
+        text = json.dumps(payload, ensure_ascii=False, separators=(",", ":"), default=lambda raw: float(bytes(raw)))
+        return text.encode(errors="surrogatepass")
 
 
 def _payload(cell: bytes) -> Any:
-    return _decode(cell[cell.index(b"|") + 1 :].decode(errors="surrogatepass"))[0]
+    text = cell.partition(b"|")[2]
+    try:
+        return _decode(text)
+    except (msgspec.DecodeError, UnicodeDecodeError):  # It has a lone surrogate, or a float that is not finite.
+        return json.loads(text.decode(errors="surrogatepass"))
 
 
 def _references(cell: bytes) -> list[int]:
-    return list(map(int, cell[: cell.index(b"|")].split()))
+    return _numbers(cell.partition(b"|")[0])
+
+
+def _numbers(text: bytes) -> list[int]:
+    """Parses integers that are separated by spaces. As JSON, that is several times faster than with `int`."""
+    numbers: list[int] = _decode(b"[" + text.replace(b" ", b",") + b"]")
+    return numbers
 
 
 class Cells:
@@ -133,7 +149,7 @@ class Cells:
         self._storage = storage
         self._meter = meter
         self._stored_header = storage.get(_HEADER_KEY)
-        self.header = Header() if self._stored_header is None else Header(*map(int, self._stored_header.split()))
+        self.header = Header() if self._stored_header is None else Header(*_numbers(self._stored_header))
         self._last_stored_address = self.header.last_address
         self._count_changes: dict[int, int] = {}
         self._work = 0
@@ -152,11 +168,14 @@ class Cells:
         return None if cell is None else _payload(cell)
 
     def write(self, key: bytes, payload: Any, references: list[int], is_new: bool = False) -> None:
-        addresses = " ".join(map(str, references)) if references else ""
-        cell = f"{addresses}|{_json(payload)}".encode("utf-8", "surrogatepass")
+        """Stores a cell. Each float in the payload must be a `float_item`."""
+        addresses = _encode(references)[1:-1].replace(b",", b" ") if references else b""
+        cell = addresses + b"|" + _json(payload)
         old = None if is_new else self._storage.get(key)
-        if cell == old:
-            return
+        if cell != old:
+            self._replace(key, old, cell, references)
+
+    def _replace(self, key: bytes, old: bytes | None, cell: bytes, references: list[int]) -> None:
         self._storage.put(key, cell)
         self._work += 1 + len(references)
         self.header.size += len(key) + len(cell)
@@ -203,12 +222,12 @@ class Cells:
         """Deletes the cells of `keys`. `kept` maps new keys to the deleted keys whose cells they get."""
         cells = {key: self.delete(key) for key in keys}
         for new, old in kept.items():
-            if (cell := cells[old]) is not None:
-                self.write(new, _payload(cell), _references(cell))
+            if (cell := cells[old]) is not None and cell != (present := self._storage.get(new)):
+                self._replace(new, present, cell, _references(cell))
 
     def _release(self, key: bytes, old: bytes) -> None:
         self.header.size -= len(key) + len(old)
-        if not old.startswith(b"|"):
+        if old[:1] != b"|":
             self._count(_references(old), -1)
 
     def _count(self, addresses: list[int], change: int) -> None:

@@ -5,9 +5,9 @@ In a cell, a value is a JSON scalar, `[address]` for a reference, `[text]` for a
 a page stays small and a string that is shared is stored once.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import partial
-from types import NoneType
+from operator import attrgetter
 from typing import Any, Final
 
 from konik.statemachine.programs.codec import Codec
@@ -15,7 +15,16 @@ from konik.statemachine.programs.errors import Error
 from konik.statemachine.programs.host import Storage
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import HeapObject, Reference, Value, loaded
-from konik.statemachine.programs.storage.cells import BUCKET, PACKED, PAGE, Cells, name_key, object_key, parts
+from konik.statemachine.programs.storage.cells import (
+    BUCKET,
+    PACKED,
+    PAGE,
+    Cells,
+    float_item,
+    name_key,
+    object_key,
+    parts,
+)
 from konik.statemachine.programs.storage.packing import Packing
 from konik.statemachine.programs.storage.scalars import scalar, scalar_text
 from konik.statemachine.programs.values.classes import ISO_CALENDAR_DATE, RecordClass
@@ -40,8 +49,6 @@ UNREAD: Final = object()
 _INLINE_MAX: Final = 64
 _INLINE_NOT_ASCII_MAX: Final = 24
 _INLINE_INT_BOUND: Final = 2**128
-_NOT_SCALARS: Final = (list, dict)
-_JSON_SCALARS: Final = frozenset((NoneType, bool, float))
 
 _TABLE: Final = ("first", "version")
 _STORED: Final[dict[str, tuple[type, tuple[str, ...]]]] = {
@@ -65,7 +72,14 @@ _STORED: Final[dict[str, tuple[type, tuple[str, ...]]]] = {
 }
 """The classes that have a head cell, by their stored name, each with the attributes that are loaded with it."""
 
+
+def _getter(attributes: tuple[str, ...]) -> Callable[[Value], tuple[Value, ...]]:
+    get = attrgetter(*attributes)
+    return get if len(attributes) > 1 else lambda value: (get(value),)
+
+
 _NAMES: Final = {kind: name for name, (kind, _) in _STORED.items()}
+_STATE: Final = {kind: _getter(attributes) for kind, attributes in _STORED.values() if attributes}
 _IMMUTABLE: Final = frozenset((Tuple, FrozenSet, Opaque, DictView, Zip))
 
 
@@ -94,6 +108,7 @@ class Heap:
         self._classes = codec.classes
         self._loaded: dict[int, Value] = {}
         self._old_parts: dict[int, tuple[range, range]] = {}
+        """The pages and buckets of each paged object that was loaded."""
         self._unwritten: list[Value] = []
         """Every mutable object that was loaded, and every object that was given an address."""
         self._long_scalars: dict[str, int] = {}
@@ -114,19 +129,21 @@ class Heap:
         return UNREAD if payload is None else loaded(self._values(payload)[0])
 
     def _values(self, items: list[Any]) -> list[Value]:
-        self._meter.overdraw(len(items))
-        return [self._value(item) if type(item) in _NOT_SCALARS else item for item in items]
-
-    def _value(self, item: list[Any] | dict[str, str]) -> Value:
-        if isinstance(item, dict):
-            return self.packing.load_item(item)
-        if not item:
-            return GAP
-        if type(item[0]) is int:
-            self._meter.overdraw(3)
-            return Reference(item[0], self._load)
-        self._meter.overdraw(20)
-        return scalar(self._classes, item[0])
+        """Replaces the items of a payload by their values, in place."""
+        cost = len(items)
+        for position, item in enumerate(items):
+            if type(item) is dict:
+                items[position] = self.packing.load_item(item)
+            elif type(item) is not list:
+                continue
+            elif not item:
+                items[position] = GAP
+            elif type(item[0]) is int:
+                items[position], cost = Reference(item[0], self._load), cost + 3
+            else:
+                items[position], cost = scalar(self._classes, item[0]), cost + 20
+        self._meter.overdraw(cost)
+        return items
 
     def _load(self, address: int) -> Value:
         self._meter.spend(2)
@@ -156,18 +173,18 @@ class Heap:
         value.address = address
         if isinstance(value, Packable):
             value.packed = None
-        for attribute, each in zip(attributes, self._values(state), strict=True):
-            setattr(value, attribute, loaded(each))
+        if attributes:
+            for position, each in enumerate(self._values(state)):
+                setattr(value, attributes[position], loaded(each))
         if kind is Record:
             class_id, names, fields = content
             value.cls = ISO_CALENDAR_DATE if class_id == ISO_CALENDAR_DATE.id else self._classes.get(class_id)
             if not isinstance(value.cls, RecordClass):
                 return Expired("an object whose class was removed")
             value.extra, *values = self._values(fields)
-            stored = dict(zip(names, values, strict=True))
-            for added in (field for field in value.cls.fields if field not in stored):
-                stored[added] = self._codec.added_field(class_id, added, loaded(value.extra), self._meter)
-            value.fields = {field: stored[field] for field in value.cls.fields}
+            value.fields = dict(zip(names, values, strict=True))
+            if names != list(value.cls.fields):
+                self._match_fields(value)
         elif kind is Error:
             value.classes, value.is_masked = tuple(content[0]), "masked" in content[2:]
             value.attributes = self._values(content[-1])[0] if type(content[-1]) is list and content[2:] else None
@@ -181,9 +198,17 @@ class Heap:
             else:
                 value.index = PagedIndex(self._meter, content[0], layout[2], partial(self._read_bucket, address))
         if kind not in _IMMUTABLE:
-            self._old_parts[address] = parts(head)
+            if layout is not None:
+                self._old_parts[address] = parts(head)
             self._unwritten.append(value)
         return value
+
+    def _match_fields(self, record: Record) -> None:
+        """Gives a record the fields of its class, which a migration has changed."""
+        stored, cls = record.fields, record.cls
+        for added in (field for field in cls.fields if field not in stored):
+            stored[added] = self._codec.added_field(cls.id, added, loaded(record.extra), self._meter)
+        record.fields = {field: stored[field] for field in cls.fields}
 
     def _restore_items(self, address: int, layout: list[int] | None, content: list[Any]) -> list[Value] | PagedList:
         if layout is not None:
@@ -235,38 +260,41 @@ class Heap:
         self._packing = None
 
     def _items(self, values: Iterable[Value], references: list[int]) -> list[Any]:
-        return [value if type(value) in _JSON_SCALARS else self._item(value, references) for value in values]
+        """Returns the items that stand for the values, and appends the addresses among them to `references`."""
+        items: list[Any] = []
+        for value in values:
+            if type(value) is Reference:
+                references.append(value.address)
+                items.append([value.address])
+            elif type(value) in _NAMES:
+                items.append(self._object_item(value, references))
+            elif is_inline(value):
+                items.append(value)
+            else:
+                items.append(self._scalar_item(value, references))
+        return items
 
-    def _item(self, value: Value, references: list[int]) -> Any:
-        kind = type(value)
-        if (kind is int and abs(value) < _INLINE_INT_BOUND) or (kind is str and _is_short(value)):
-            return value
-        if kind is Reference:
-            address = value.address
-        elif kind in _NAMES:
-            if value.address <= 0:
-                if self._packing is not None and (text := self._packing.item(value)) is not None:
-                    return text
-                value.address = self.reserve_address(value)
-                self._unwritten.append(value)
-            address = value.address
-        elif value is GAP:
-            return []
-        else:
-            item = self._scalar_item(value)
-            if type(item[0]) is str:
-                return item
-            address = item[0]
+    def _object_item(self, value: HeapObject, references: list[int]) -> Any:
+        if (address := value.address) <= 0:
+            if self._packing is not None and (text := self._packing.item(value)) is not None:
+                return text
+            address = value.address = self.reserve_address(value)
+            self._unwritten.append(value)
         references.append(address)
         return [address]
 
-    def _scalar_item(self, value: Value) -> list[Any]:
+    def _scalar_item(self, value: Value, references: list[int]) -> Any:
         """A value is paid for once, however often it is repeated, so it is converted only once."""
-        key = _Identity(value)
-        item = self._scalar_items.get(key)
-        if item is None:
+        if type(value) is float:
+            return float_item(value)
+        if value is GAP:
+            return []
+        item = self._scalar_items.setdefault(_Identity(value), [])
+        if not item:
             text = scalar_text(value)
-            item = self._scalar_items[key] = [text if _is_short(text) else self._scalar_address(text)]
+            item.append(text if is_inline(text) else self._scalar_address(text))
+        if type(item[0]) is int:
+            references.append(item[0])
         return item
 
     def _scalar_address(self, text: str) -> int:
@@ -277,21 +305,21 @@ class Heap:
         return address
 
     def _store(self, value: Value) -> None:
+        kind, address = type(value), value.address
         if self._packing is not None:
             if isinstance(value, Packable):
                 if self._packing.store_head(value):
                     return
                 self._prepare_pages(value)
-            if type(value) in _IMMUTABLE:  # It is never stored again, so a part that can change needs its own cell.
+            if kind in _IMMUTABLE:  # It is never stored again, so a part that can change needs its own cell.
                 self._packing.share(_parts(value))
-        name, address = _NAMES[type(value)], value.address
         references: list[int] = []
-        state = self._items([getattr(value, attribute) for attribute in _STORED[name][1]], references)
+        state = self._items(_STATE[kind](value), references) if kind in _STATE else []
         layout: list[int] | None = None
         content: list[Any] = []
-        if isinstance(value, Record):
+        if kind is Record:
             content = [value.cls.id, list(value.fields), self._items([value.extra, *value.fields.values()], references)]
-        elif isinstance(value, Error):
+        elif kind is Error:
             values = [value.cause, value.content, value.failure, *value.arguments]
             content = [value.classes, self._items(values, references), *(["masked"] if value.is_masked else [])]
             content += [] if value.attributes is None else [self._items([value.attributes], references)]
@@ -299,7 +327,7 @@ class Heap:
             layout, content = self._store_collection(address, value.items, None, references)
         elif isinstance(value, HashTable):
             layout, content = self._store_collection(address, value.entries, value.index, references)
-        head = [name, layout, state, *content]
+        head = [_NAMES[kind], layout, state, *content]
         self.cells.write(object_key(address), head, references, self.cells.is_new(address))
         if address in self._old_parts:
             for part, old, new in zip((PAGE, BUCKET), self._old_parts[address], parts(head), strict=True):
@@ -313,7 +341,7 @@ class Heap:
             return
         if value.packed is None:
             for number, page in content.pages.items():
-                if any(part.address or self.packing.item(part) is None for part in objects_in(page)):
+                if (held := objects_in(page)) and any(part.address or self.packing.item(part) is None for part in held):
                     content.changed.add(number)
             return
         known = set(objects_in(content))
@@ -348,20 +376,30 @@ class Heap:
 
 def _parts(value: HeapObject) -> list[Value]:
     """Returns the loaded objects that an object holds."""
-    if type(value) not in _NAMES:
+    kind = type(value)
+    if kind not in _NAMES:
         return []
-    if isinstance(value, Packable) and value.packed is not None and value.packed.content is None:
-        return []
-    held = [getattr(value, attribute) for attribute in _STORED[_NAMES[type(value)]][1]]
     if isinstance(value, Packable):
-        held += objects_in(value.content())
-    elif isinstance(value, Error):
+        if (packed := value.packed) is not None and packed.content is None:
+            return []
+        held = objects_in(value.content())
+    else:
+        held = []
+    if kind in _STATE:
+        held += _STATE[kind](value)
+    if isinstance(value, Error):
         held += [value.attributes, value.cause, value.content, value.failure, *value.arguments]
     return held
 
 
-def _is_short(text: str) -> bool:
-    return len(text) <= _INLINE_NOT_ASCII_MAX or (len(text) <= _INLINE_MAX and text.isascii() and text.isprintable())
+def is_inline(value: Value) -> bool:
+    """Returns whether the value is its own item in a cell."""
+    if type(value) is int:
+        return abs(value) < _INLINE_INT_BOUND
+    if type(value) is str:
+        size = len(value)
+        return size <= _INLINE_NOT_ASCII_MAX or (size <= _INLINE_MAX and value.isascii() and value.isprintable())
+    return value is None or type(value) is bool
 
 
 def _changed_pages(items: list[Value] | PagedList) -> dict[int, list[Value]]:

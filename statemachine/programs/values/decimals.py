@@ -4,6 +4,7 @@ It is installed for one operation at a time. The evaluator's own uses of Decimal
 context, so no trap can raise where nothing expects it.
 """
 
+import contextvars
 import decimal
 from collections.abc import Callable
 from typing import Any, Final, TypeVar
@@ -27,6 +28,14 @@ RANGES: Final = {
 
 _SIGNALS: Final = {signal.__name__: signal for signal in DECIMAL_CONTEXT.traps}
 _INSTALL_COST: Final = 20
+
+_WITH_DEFAULT: Final = contextvars.Context()
+_WITH_DEFAULT.run(decimal.setcontext, DECIMAL_CONTEXT.copy())
+default_decimals: Final = _WITH_DEFAULT.copy
+"""`default_decimals().run(work)` calls `work` with DECIMAL_CONTEXT, at a fraction of the cost of `localcontext`.
+
+All calls share one decimal context. Operations change only its flags, which nothing reads.
+"""
 
 
 def link_context(node: Any) -> decimal.Context:

@@ -6,7 +6,7 @@ record's field has to say that the text is outdated: a `PagedList` records its o
 """
 
 from abc import abstractmethod
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from konik.statemachine.programs.meter import Meter
@@ -80,7 +80,7 @@ class Packable(HeapObject):
     def source(self) -> Packed | None:
         """Returns `packed`, unless the value's own items or fields have changed."""
         packed = self.packed
-        if packed is None or not isinstance(packed.content, PagedList):
+        if packed is None or type(packed.content) is not PagedList:
             return packed
         return packed if self.content() is packed.content and not packed.content.changed else None
 
@@ -99,21 +99,21 @@ class Packable(HeapObject):
             return getattr(self, name)
 
 
-def objects_in(content: PagedList | list[Value] | dict[str, Value] | None) -> Iterator[HeapObject]:
-    """Yields the parts that are objects, and loads nothing."""
-    if isinstance(content, PagedList):
-        for page in content.pages.values():
-            yield from objects_in(page)
-    elif content is not None:
-        parts = content.values() if isinstance(content, dict) else content
-        yield from [part for part in parts if isinstance(part, HeapObject)]
+def objects_in(content: PagedList | list[Value] | dict[str, Value]) -> list[Value]:
+    """Returns the parts that are objects, and loads nothing."""
+    pages: Iterable[Iterable[Value]]
+    if type(content) is PagedList:
+        pages = content.pages.values()
+    else:
+        pages = (content.values() if type(content) is dict else content,)
+    return [part for page in pages for part in page if isinstance(part, HeapObject)]
 
 
 def is_unchanged(value: HeapObject, allows: Callable[[HeapObject], bool] | None = None) -> bool:
     """Returns whether the packed text still says what the value and its parts are, and `allows` each opened part."""
     if not isinstance(value, Packable) or (packed := value.source()) is None:
         return False
-    for part in objects_in(packed.content):
+    for part in () if packed.content is None else objects_in(packed.content):
         packed.meter.overdraw(3)
         if not (is_unchanged(part, allows) and (allows is None or allows(part))):
             return False

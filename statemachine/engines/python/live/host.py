@@ -102,6 +102,8 @@ class RunHost(ReadOnlyHost):
         self._reader.txn.delete(self._heap + key)
 
     def owner(self, thread: int, name: str) -> int:
+        if thread == 0:
+            return 0
         owned, number = self._run.plan.programs.owned, thread
         while True:
             candidate = self._run.thread(number)

@@ -35,7 +35,7 @@ def update(run: Run, session: Session, changes: Iterable[Rebinding], thread: int
         declared = run.thread_plan(run.thread(change.thread)).variables.get(change.name)
         if declared is not None:
             is_kept = change.scalar or _is_indexed(declared)
-            value = session.render(change.name, change.thread) if is_kept else None
+            value = session.render(change.name, change.thread, change.value) if is_kept else None
             variable = _store(run, change.thread, change.name, value or NULL)
             if declared.access_level != PRIVATE_VAR:
                 variable_waiters.notify(run.context, variable.id)

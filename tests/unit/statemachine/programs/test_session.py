@@ -35,7 +35,7 @@ def test_an_input_is_decoded_once_and_rendered_from_the_heap(run):
     assert run.step("total").classes[0] == "UnboundLocalError"
     run.step("given.append(3)")
     run.step("total = sum(given)")
-    assert run.changes == [(0, "total", True)]
+    assert run.changes == [(0, "total", True, 6)]
     reader = Session(run.module, run.host)
     assert reader.render("total", 0) == VariableValue(int=6)
     assert json.loads(reader.render("given", 0).json_arr) == [1, 2, 3]
