@@ -16,6 +16,7 @@ from konik.statemachine import limits, meta, version
 from konik.statemachine.budget import FuelBudget
 from konik.statemachine.entry import Command, Effect
 from konik.statemachine.indexing import index_entries
+from konik.statemachine.indexing.indexes import STATUSES
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.registry import Permission
 from konik.statemachine.rejection import Code, Rejection
@@ -241,6 +242,31 @@ class Context(Reader):
     them in memory until the garbage collector runs.
     """
 
+    # With this many attributes in its dictionary, CPython would stop specialising the accesses to all of them.
+    __slots__ = (
+        "_changed",
+        "_documents",
+        "_slots",
+        "_steps",
+        "_work_due",
+        "_work_due_by_key",
+        "budget",
+        "bytes_max",
+        "command",
+        "counted",
+        "counter",
+        "derived",
+        "effects",
+        "failing_step",
+        "fuel",
+        "inactive_indexes",
+        "index",
+        "redefined",
+        "sent",
+        "step",
+        "written",
+    )
+
     def __init__(
         self,
         view: View,
@@ -271,7 +297,7 @@ class Context(Reader):
         """The fuel that this transaction has spent. The machine charges it to `budget` at the end."""
         self.redefined: list[bytes] = []
         """The keys of the definitions that this transaction has changed."""
-        self.documents = Documents()
+        self._documents: Documents | None = None
         self.step = 0
         """The number of the step that is to blame if the work exceeds its limit now. 0 stands for none."""
         self.failing_step = 0
@@ -281,6 +307,12 @@ class Context(Reader):
         self._work_due_by_key: dict[bytes, int] = {}
         self._slots: dict[bytes, _Slot] = {}
         self._changed: dict[bytes, _Slot] = {}
+
+    @property
+    def documents(self) -> Documents:
+        if self._documents is None:
+            self._documents = Documents()
+        return self._documents
 
     def send(self, kind: Sendable[M], request: M) -> None:
         """Sends a message to another object. It is delivered after this transaction has committed."""
@@ -330,7 +362,7 @@ class Context(Reader):
         if slot is None:
             stored = self.txn.get(key)
             loaded = None if stored is None else table.parse(stored)
-            was = None if loaded is None else index_entries.status(table, loaded)
+            was = STATUSES[table](loaded) if stored is not None and table in STATUSES else None
             self._slots[key] = _Slot(table, stored, loaded, was)
             return loaded
         message: M | None = slot.message
@@ -412,14 +444,15 @@ class Context(Reader):
         Nothing can be rejected after `flush`. An exception after that would leave the state half written, so it is
         fatal.
         """
-        self.flush()
+        if self._changed:
+            self.flush()
         self.txn.commit()
         self.derived.clear()
         self.redefined.clear()
 
     def reuse(self, tenant: str) -> "Context":
         """Resets this committed context for the next transaction, which usually needs the same loaded objects."""
-        self.tenant, self.work, self.documents = tenant, 0, Documents()
+        self.tenant, self.work, self._documents = tenant, 0, None
         self.step = self.failing_step = self._steps = 0
         self.sent, self.effects, self.counted, self.bytes_max = [], [], [], limits.OBJECT_BYTES_MAX
         if len(self._slots) > limits.OBJECTS_HELD_MAX:

@@ -29,7 +29,7 @@ class Change:
     version: int
 
     def is_active(self, state: Readable) -> bool:
-        return self.is_in(active(state))
+        return active(state) >= self.version
 
     def is_in(self, version: int) -> bool:
         """Like `is_active`, for a version that is not read from the state, such as that of an entry."""

@@ -35,7 +35,6 @@ from konik.statemachine.runs.tasks import attempts, closures, completion, histor
 from konik.statemachine.runs.tasks.task_runs import FINAL, OPEN, Task
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
-from konik.statemachine.storage.tables import TASK_DEFS, task_def_key
 from konik.statemachine.timing import timers
 from konik.statemachine.values.errors import InvalidValue, MalformedJson
 from konik.statemachine.values.ingest import ingest, ingest_output
@@ -206,20 +205,17 @@ def _record(task: Task, request: ReportTaskRun, status: TaskStatus) -> TaskStatu
 
 def _copy_result(task: Task, request: ReportTaskRun, status: TaskStatus) -> TaskStatus:
     context, attempt = task.context, task.attempt
-    task_def = context.definition(TASK_DEFS, task_def_key(context.tenant, task.task_def))
     declared = None
-    if task_def is None:
+    if (signatures := revisions.signatures(context, task.task_def)) is None:
         attempt.masked_value = True  # The deleted TaskDef may have masked its output.
-    elif (result := revisions.signature(task_def, task.task_run.task_def_revision).return_type).HasField("return_type"):
-        declared = result.return_type
-        attempt.masked_value = declared.masked
+    elif (signature := signatures.of(task.task_run.task_def_revision)).result is not None:
+        declared, attempt.masked_value = signature.result, signature.is_result_masked
     if request.HasField("log_output"):
         attempt.log_output.CopyFrom(_storable(context, request.log_output, "log_output"))
     result = request.WhichOneof("result")
-    if result is not None and (
-        problem := ownership.problem_of_report(context, task.task_run, _values(request, result))
-    ):
-        return _unusable(attempt, VAR_SUB_ERROR, problem)
+    if result is not None and (context.command is None or ownership.may_have_objects(context.command.request)):
+        if problem := ownership.problem_of_report(context, task.task_run, _values(request, result)):
+            return _unusable(attempt, VAR_SUB_ERROR, problem)
     if result == "exception":
         attempt.exception.CopyFrom(request.exception)
         attempt.exception.content.CopyFrom(_storable(context, request.exception.content, "content"))

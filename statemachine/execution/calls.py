@@ -98,7 +98,7 @@ class CallRunner:
             request = self.admit(command.method, command.tenant, command.principal, command.request, checks_slot=True)
         if request is None:
             request = self._read(method, command.request, self._transactions.view)
-        if ownership.SIGN in command.request:
+        if ownership.may_have_objects(command.request):
             ownership.require_own_objects(context, request)
         answer = method.run(context, request)
         return answer if isinstance(answer, StoredAnswer) else answer.SerializeToString(deterministic=True)

@@ -12,12 +12,6 @@ from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import Table
 
 
-def status(table: Table[Any], message: Any) -> Any:
-    """Returns the object's status, the one indexed value that changes often. None if its table defines none."""
-    indexed = INDEXED.get(table)
-    return None if indexed is None or indexed.status is None else indexed.status(message)
-
-
 def update(context: IndexedContext, table: Table[Any], stored: bytes | None, message: Any, was: Any = None) -> Any:
     """Updates the indexes when `stored` is replaced by `message`, and returns the status of `message`.
 

@@ -28,6 +28,7 @@ from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine.indexing.index_keys import ANY, bounded_text, optional, under, version
+from konik.statemachine.names import is_task_name
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.security.access import is_admin
 from konik.statemachine.storage import keys
@@ -105,7 +106,7 @@ class IndexedContext(Protocol):
     def spend(self, units: int) -> None: ...
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, slots=True)
 class Indexed(Generic[M]):
     """How one kind of object is indexed."""
 
@@ -128,7 +129,9 @@ class Indexed(Generic[M]):
 def wf_runs(
     tenant: str, name: str, major: int | None = None, revision: int | None = None, status: int | None = None
 ) -> bytes:
-    """WfRuns of a WfSpec. A revision requires a major version."""
+    """WfRuns of a WfSpec. A revision requires a major version. Standalone tasks are not indexed by version."""
+    if is_task_name(name):
+        major = revision = None
     return under(tenant, _WF_RUN_BY_SPEC, name) + optional(major) + optional(revision) + optional(status)
 
 
@@ -269,7 +272,7 @@ def _wf_run_facts(context: IndexedContext, wf_run: WfRun) -> Facts:
 @lru_cache(maxsize=CACHED_GROUPS)
 def _wf_run_groups(tenant: str, facts: Facts) -> tuple[bytes, ...]:
     (name, *version), parent, status = facts
-    known = (None, None), (version[0], None), version
+    known = [(None, None)] if is_task_name(name) else [(None, None), (version[0], None), version]
     groups = [wf_runs(tenant, name, major, revision, end) for major, revision in known for end in (None, status)]
     groups += [all_wf_runs(tenant), all_wf_runs(tenant, status)]
     if parent is not None:
@@ -430,7 +433,7 @@ INDEXED: Final[dict[Table[Any], Indexed[Any]]] = {
     TASK_RUNS: Indexed(
         facts=_task_run_facts,
         groups=_and_any(task_runs),
-        created=lambda task_run: task_run.scheduled_at,
+        created=attrgetter("scheduled_at"),
         id_text=_task_run_text,
         status=attrgetter("status"),
     ),
@@ -526,3 +529,6 @@ INDEXED: Final[dict[Table[Any], Indexed[Any]]] = {
         id_text=_wf_spec_text,
     ),
 }
+
+STATUSES: Final = {table: indexed.status for table, indexed in INDEXED.items() if indexed.status is not None}
+"""By table: the function that returns an object's status, the one indexed value that changes often."""

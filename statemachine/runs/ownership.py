@@ -28,7 +28,7 @@ from konik.statemachine.runs.tasks import task_runs
 from konik.statemachine.storage import keys
 from konik.statemachine.values.value import parts
 
-SIGN: Final = b"stored"
+_SIGN: Final = b"stored"
 """Every message with such a value contains this, so the others are not searched."""
 
 _KEYS: Final = ("$stored", "$stored+sealed")
@@ -40,6 +40,11 @@ _REFUSAL: Final = (
     "a Stored value belongs to another run, event or schedule, and would be removed with it. Send the value with "
     "Konik's SDK or command line, 0.4.0 or later, which copy it"
 )
+
+
+def may_have_objects(message: bytes) -> bool:
+    """Returns False only if the serialised message has no `Stored` value. For bytes, `find` is faster than `in`."""
+    return message.find(_SIGN) >= 0
 
 
 def require_own_objects(context: Context, request: Message) -> None:
@@ -74,7 +79,7 @@ def require_own_objects(context: Context, request: Message) -> None:
 
 def problem_of_report(context: Context, task_run: TaskRun, values: Iterable[VariableValue]) -> str | None:
     """Says why a task's result, or the content of its exceptions, cannot enter the run."""
-    if not (suspects := [each for each in values if SIGN in each.SerializeToString()]):
+    if not (suspects := [each for each in values if may_have_objects(each.SerializeToString())]):
         return None
     folders = _folders_of_run(context, task_run.id.wf_run_id)
     return _REFUSAL if _has_foreign(context, suspects, folders, task_run) else None

@@ -62,11 +62,12 @@ class Transaction:
 
     def put(self, key: bytes, value: bytes) -> None:
         assert 0 < len(key) <= KEY_BYTES_MAX, f"{len(key)} bytes cannot be a key: {key!r:.200}"
-        if self._sorted is not None and key not in self._writes:
-            insort(self._sorted, key)
+        if self._sorted is not None:  # There are no gaps without it.
+            if key not in self._writes:
+                insort(self._sorted, key)
+            if self._gaps is not None:
+                self._gaps.fill(key)
         self._writes[key] = value
-        if self._gaps is not None:
-            self._gaps.fill(key)
 
     def delete(self, key: bytes) -> None:
         if self._sorted is not None and key not in self._writes:

@@ -16,6 +16,7 @@ An attempt of a paused thread is PENDING too, until the thread resumes (`holds.p
 permits of its limits (`permits/`). It holds them while it is SCHEDULED or RUNNING.
 """
 
+from collections.abc import Iterable
 from hashlib import blake2b
 from typing import Final
 
@@ -32,9 +33,11 @@ from konik.api.pb.enums_pb2 import (
 )
 from konik.api.pb.expressions_pb2 import ExponentialBackoffRetryPolicy
 from konik.api.pb.internal_pb2 import Timer
+from konik.api.pb.task_run_pb2 import LHTaskError, TaskRun
 from konik.statemachine import limits, version
 from konik.statemachine.entry import Cancellation
 from konik.statemachine.metrics import counters
+from konik.statemachine.names import is_task_name
 from konik.statemachine.runs import failures, wf_runs
 from konik.statemachine.runs.tasks import block_claims, holds, queue, task_runs
 from konik.statemachine.runs.tasks.task_runs import FINAL, OPEN, RETRIED, Task
@@ -116,7 +119,13 @@ def _may_retry(task: Task) -> bool:
         return True
     error, plan = task.attempt.error, task.context.plan(wf_spec_key(task.context.tenant, task_run.source.wf_spec_id))
     classes = error.classes if plan is None else failures.reported_classes(plan, error.classes, error.origins)
-    return set(classes).isdisjoint(task_run.non_retryable)
+    return not is_non_retryable(task_run, classes, error)
+
+
+def is_non_retryable(task_run: TaskRun, classes: Iterable[str], error: LHTaskError) -> bool:
+    """A standalone task has no table of exception classes, so it lists them by their paths."""
+    paths = error.origins.paths if is_task_name(task_run.source.wf_spec_id.name) else ()
+    return not {*classes, *paths}.isdisjoint(task_run.non_retryable)
 
 
 def _count(task: Task, change: str, since: Timestamp) -> None:

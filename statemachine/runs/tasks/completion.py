@@ -46,7 +46,7 @@ def is_counted(task: Task, attempt: int, error: LHTaskError) -> bool:
     known = (each.error for each in task_run.attempts if each.is_completed_from_outside)
     if any((each.classes, each.text) == (error.classes, error.text) for each in known):
         return True
-    if not set(error.classes).isdisjoint(task_run.non_retryable):
+    if attempts.is_non_retryable(task_run, error.classes, error):
         return False  # It ends the whole call, as a result does.
     return attempt >= 0 or task_run.status != TASK_RUNNING
 

@@ -1,18 +1,18 @@
 """Creates a TaskRun from a task node of a WfSpec: finds its TaskDef and evaluates its inputs."""
 
 from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
-from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
 from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.permits import requests
 from konik.statemachine.runs.tasks import attempts, revisions
+from konik.statemachine.runs.tasks.revisions import Signatures
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.encoding import set_timestamp
-from konik.statemachine.storage.tables import TASK_DEFS, TASK_RUNS, task_def_key, task_run_part
+from konik.statemachine.storage.tables import TASK_RUNS, task_run_part
 from konik.statemachine.values.casts import to_text
 from konik.statemachine.values.conform import conform
 from konik.statemachine.values.errors import EvaluationError, shortened
@@ -39,7 +39,7 @@ def fill_call(run: Run, task_run: TaskRun, node: TaskNode, scope: Scope) -> None
     task_run.task_def_id.CopyFrom(task_def.id)
     task_run.id.wf_run_id.CopyFrom(run.wf_run.id)
     _fill_inputs(run, task_run, node, task_def, scope)
-    if task_def.return_type.return_type.masked and run.plan.semantics.follows_masks:
+    if task_def.first.is_result_masked and run.plan.semantics.follows_masks:
         task_run.masked |= version.MASKED_RESULTS.is_active(run.context.txn)
 
 
@@ -74,10 +74,10 @@ def schedule(run: Run, task_run: TaskRun, *, may_be_held: bool = False) -> None:
     (attempts.schedule_unless_held if may_be_held else attempts.schedule)(Task(run.context, key, task_run))
 
 
-def _task_def(run: Run, node: TaskNode, scope: Scope) -> TaskDef:
+def _task_def(run: Run, node: TaskNode, scope: Scope) -> Signatures:
     dynamic = node.HasField("dynamic_task")
     name = to_text(evaluate(node.dynamic_task, scope)) if dynamic else node.task_def_id.name
-    task_def = run.context.definition(TASK_DEFS, task_def_key(run.context.tenant, name))
+    task_def = revisions.signatures(run.context, name)
     if task_def is None and dynamic:
         raise EvaluationError(
             "Failed calculating dynamic task: there is no TaskDef of that name",
@@ -89,29 +89,29 @@ def _task_def(run: Run, node: TaskNode, scope: Scope) -> TaskDef:
     return task_def
 
 
-def _fill_inputs(run: Run, task_run: TaskRun, node: TaskNode, task_def: TaskDef, scope: Scope) -> None:
-    given, taken = node.variables[:], task_def.input_vars[:]  # Lists are faster to iterate.
+def _fill_inputs(run: Run, task_run: TaskRun, node: TaskNode, task_def: Signatures, scope: Scope) -> None:
+    given, taken = node.variables[:], task_def.first.inputs  # A list is faster to iterate.
     evaluated: list[VariableValue] = []
-    if len(task_def.revisions) > 1:
+    if task_def.has_several:
         evaluated = _evaluate_all(given, scope)
-        if (revision := revisions.called(task_def, node.task_def_revision, evaluated)) > revisions.FIRST:
-            task_run.task_def_revision, taken = revision, revisions.signature(task_def, revision).input_vars[:]
+        if (revision := revisions.called(task_def.task_def, node.task_def_revision, evaluated)) > revisions.FIRST:
+            task_run.task_def_revision, taken = revision, task_def.of(revision).inputs
     if len(given) != len(taken):
         raise NodeFailure(
             "VAR_SUB_ERROR",
             f"TaskDef {task_def.id.name} takes {len(taken)} inputs, the node gives {len(given)}",
         )
-    for assignment, declared in zip(given, taken, strict=True):
-        type_def = declared.type_def
+    for position, assignment in enumerate(given):
+        name, type_def, is_masked = taken[position]
         try:
             value = conform(evaluated.pop(0) if evaluated else evaluate(assignment, scope), type_def, scope)
         except EvaluationError as error:
-            message = f"Failed calculating TaskRun Input Vars: Variable {declared.name} invalid: {error}"
+            message = f"Failed calculating TaskRun Input Vars: Variable {name} invalid: {error}"
             raise NodeFailure("VAR_SUB_ERROR", message) from error
         filled = task_run.input_variables.add()
-        filled.var_name = declared.name
+        filled.var_name = name
         filled.value.CopyFrom(value)
-        filled.masked = type_def.masked or run.masks(assignment)
+        filled.masked = is_masked or run.masks(assignment)
 
 
 def _evaluate_all(given: list[VariableAssignment], scope: Scope) -> list[VariableValue]:

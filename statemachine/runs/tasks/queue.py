@@ -278,10 +278,11 @@ def _assign(task: Task, assigned: AttemptRef, process: tuple[str, bytes], ticket
 
 
 def _delivery(task: Task, process: tuple[str, bytes], stream: int, number: int) -> Delivery:
-    secret, signs_attempt = signatures.secret(task.context.txn), version.ATTEMPT_TOKENS.is_active(task.context.txn)
-    if (permits := len(task.task_run.permits)) and not version.TASK_PERMITS.is_active(task.context.txn):
-        permits = 0
-    return Delivery(*process, stream, number, task.number, task.task_run, task.key, secret, signs_attempt, permits)
+    txn, (node, nonce) = task.context.txn, process
+    secret, active = signatures.secret(txn), version.active(txn)
+    signs_attempt = version.ATTEMPT_TOKENS.is_in(active)
+    permits = len(task.task_run.permits) if version.TASK_PERMITS.is_in(active) else 0
+    return Delivery(node, nonce, stream, number, task.number, task.task_run, task.key, secret, signs_attempt, permits)
 
 
 def _signal_change(task: Task) -> None:

@@ -13,8 +13,10 @@ from typing import Final
 
 from konik.api.pb.task_def_pb2 import TaskDef, TaskDefRevision
 from konik.api.pb.values_pb2 import TypeDefinition, VariableValue
+from konik.statemachine.context import Reader
 from konik.statemachine.limits import TASK_DEF_REVISIONS_MAX
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import TASK_DEFS, task_def_key
 from konik.statemachine.storage.transaction import Transaction
 from konik.statemachine.values import types
 
@@ -24,11 +26,52 @@ FIRST: Final = 1
 _LATER: Final = b"\xff"
 """No position starts with this byte, because a position starts with a log index."""
 _PART_BYTES: Final = len(_LATER) + len(keys.number(0))
+_SIGNATURES: Final = b"signatures"
+"""Follows the key of a TaskDef in the cache of definitions. No stored key does."""
 
 
-def signature(task_def: TaskDef, revision: int) -> TaskDef | TaskDefRevision:
-    """Returns the inputs and the result type of a revision. The TaskDef may have been replaced since the call."""
-    return task_def.revisions[revision - 1] if FIRST < revision <= len(task_def.revisions) else task_def
+class Signature:
+    """The inputs and the result type of one revision."""
+
+    __slots__ = ("inputs", "is_result_masked", "result")
+
+    def __init__(self, revision: TaskDef | TaskDefRevision) -> None:
+        self.inputs = [(each.name, each.type_def, each.type_def.masked) for each in revision.input_vars]
+        """The name and the type of each input, and whether it is masked."""
+        returned = revision.return_type
+        self.result = returned.return_type if returned.HasField("return_type") else None
+        self.is_result_masked = returned.return_type.masked
+
+
+class Signatures:
+    """Copies what every call reads of a TaskDef, because each read of a protobuf field makes a new object."""
+
+    __slots__ = ("first", "has_several", "id", "task_def", "_later")
+
+    def __init__(self, task_def: TaskDef) -> None:
+        self.task_def, self.id = task_def, task_def.id
+        self.first = Signature(task_def)
+        self.has_several = len(task_def.revisions) > FIRST
+        self._later: dict[int, Signature] = {}
+
+    def of(self, revision: int) -> Signature:
+        """The TaskDef may have been replaced since the call, and lack its revision."""
+        if revision <= FIRST or revision > len(self.task_def.revisions):
+            return self.first
+        if revision not in self._later:
+            self._later[revision] = Signature(self.task_def.revisions[revision - 1])
+        return self._later[revision]
+
+
+def signatures(reader: Reader, name: str) -> Signatures | None:
+    """Returns the signatures of a TaskDef, or None. They are cached for as long as the parsed TaskDef is."""
+    key = task_def_key(reader.tenant, name)
+    if (task_def := reader.definition(TASK_DEFS, key)) is None:
+        return None
+    known: Signatures | None = reader.plans.get(key + _SIGNATURES)
+    if known is None or known.task_def is not task_def:
+        known = reader.plans.put(key + _SIGNATURES, Signatures(task_def))
+    return known
 
 
 def called(task_def: TaskDef, pinned: int, arguments: Sequence[VariableValue]) -> int:
