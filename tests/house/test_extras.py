@@ -86,7 +86,12 @@ def greeting(name: str) -> str:
     return greet(name)
 """
 
-INTEGRATED = (*(module for module, _ in INTEGRATIONS.values()), "konik.sdk.worker.django", "konik.sdk.export.proxies")
+INTEGRATED = (
+    *(module for module, _ in INTEGRATIONS.values()),
+    "konik.sdk.django",
+    "konik.sdk.worker.django",
+    "konik.sdk.export.proxies",
+)
 
 CLIENT = f"""{GREETING}
 import importlib, pkgutil, subprocess, sys, konik.sdk

@@ -1,0 +1,146 @@
+"""A backend for Django's tasks framework. It needs the `django` extra, and `django-tasks` before Django 6.
+
+Each queue has one standalone task, which gets the function's path and its arguments as JSON. One task for each function
+was rejected, because a worker would need streams and threads for each of them.
+"""
+
+import re
+import time
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from datetime import UTC
+from functools import cache
+from importlib import import_module
+from typing import Any
+
+from django.apps import apps
+from django.core import checks
+from django.core.exceptions import ImproperlyConfigured
+
+from konik.api.pb.queries_pb2 import ListTaskRunsRequest, TaskRunList
+from konik.sdk.client.inspection import main_variables
+from konik.sdk.django import results
+from konik.sdk.django.execution import execute, shared_client
+from konik.sdk.django.framework import (
+    BaseTaskBackend,
+    InvalidTask,
+    base,
+    declared,
+    exceptions,
+    normalize_json,
+    signals,
+    task_backends,
+)
+from konik.sdk.django.results import Call
+from konik.sdk.errors import InvalidArgument, KonikError, NotFound
+from konik.sdk.language import tasks
+from konik.sdk.language.limits import DEFAULT_QUEUE, Limit
+from konik.sdk.language.retries import Retries
+from konik.sdk.names import TASK_PREFIX
+
+__all__ = ["TaskBackend"]
+
+_OPTIONS = ("concurrent", "prefix", "retries")
+
+
+class TaskBackend(BaseTaskBackend):
+    """Runs Django's tasks on Konik: `TASKS = {"default": {"BACKEND": "konik.sdk.django.TaskBackend"}}`.
+
+    It connects as `from_environment` says, and `konik worker` serves its tasks. These are its `OPTIONS`:
+
+    * `retries`: how often a failed task is retried (default 0).
+    * `concurrent`: the most tasks of each queue that run at once, over all workers. It enables priorities.
+    * `prefix`: begins the tasks' names in the cluster (default `django`). Projects that share a tenant need their own.
+    """
+
+    supports_defer = supports_async_task = supports_get_result = True
+
+    def __init__(self, alias: str, params: dict[str, Any]) -> None:
+        super().__init__(alias, params)
+        self.supports_priority = self.options.get("concurrent") is not None  # Only a limit orders its waiters.
+        self._prefix = self.options.get("prefix", "django" if alias == "default" else f"django-{_slug(alias)}")
+
+    def validate_task(self, task: "base.Task[..., Any]") -> None:
+        if task.priority and not self.supports_priority:
+            raise InvalidTask(
+                f"a priority needs the option 'concurrent' in TASKS[{self.alias!r}]['OPTIONS']. Set it to the number "
+                "of tasks that the workers of one queue can run together"
+            )
+        super().validate_task(task)
+
+    def enqueue(self, task: "base.Task[..., Any]", args: Any, kwargs: Any) -> "base.TaskResult[Any]":
+        self.validate_task(task)
+        if (found := declared(task.module_path)) is None or found.func is not task.func:
+            raise InvalidTask(f"a worker could not find a task at {task.module_path}; write @task above that function")
+        delay = task.run_after and task.run_after.astimezone(UTC)
+        arguments, run_after = normalize_json([args, kwargs]), delay and delay.timestamp()
+        call = Call(*arguments, self.alias, task.queue_name, int(task.priority), run_after, time.time()).dumps()
+        carrier = self._carrier(task.queue_name)
+        limit = carrier.permits[0].limit(priority=int(task.priority)) if task.priority else None
+        run = shared_client().start(carrier.options(limit=limit, delay=delay), task.module_path, call)
+        result = results.result_of(run.id, task, Call.loads(call))
+        signals.task_enqueued.send(type(self), task_result=result)
+        return result
+
+    def get_result(self, result_id: str) -> "base.TaskResult[Any]":
+        client, missing = shared_client(), exceptions.TaskResultDoesNotExist(result_id)
+        try:
+            run = client.wait_for(client.client.get_wf_run(result_id))
+            inputs = {each.id.name: each.value.str for each in client.wait_for(main_variables(client.client, run.id))}
+            request = ListTaskRunsRequest(wf_run_id=run.id)
+            task_runs = client.wait_for(client.client.call("ListTaskRuns", request, TaskRunList)).results
+        except (NotFound, InvalidArgument):
+            raise missing from None
+        is_own = run.wf_spec_id.name.startswith(f"{TASK_PREFIX}{self._prefix}-") and {"function", "call"} <= set(inputs)
+        if not is_own or (call := Call.loads(inputs["call"])).backend != self.alias:
+            raise missing
+        return results.result_of(result_id, _imported(inputs["function"]), call, next(iter(task_runs), None), run)
+
+    def check(self, **kwargs: Any) -> Iterator[checks.CheckMessage]:
+        try:
+            self._carriers(None)
+        except ImproperlyConfigured as error:
+            yield checks.Error(str(error), id="konik.E001")
+
+    def _carriers(self, queues: Iterable[str] | None) -> list[tasks.Task[Any]]:
+        found = [self._carrier(each) for each in sorted(set(queues or self.queues or [DEFAULT_QUEUE]))]
+        if len({each.name for each in found}) < len(found):
+            raise ImproperlyConfigured(f"two queues of TASKS[{self.alias!r}] differ only in punctuation; rename one")
+        return found
+
+    def _carrier(self, queue: str) -> tasks.Task[Any]:
+        """Returns the Konik task that carries the Django tasks of a queue. Raises ImproperlyConfigured."""
+        if unknown := sorted(self.options.keys() - set(_OPTIONS)):
+            raise ImproperlyConfigured(f"TASKS[{self.alias!r}] has the option {unknown[0]!r}; choose from {_OPTIONS}")
+        name = f"{self._prefix}-{_slug(queue)}"
+        try:
+            return _carrier(name, queue, self.options.get("retries", 0), self.options.get("concurrent"))
+        except KonikError as error:
+            raise ImproperlyConfigured(f"TASKS[{self.alias!r}]: {error}") from error
+
+
+def served_tasks(queues: Iterable[str] | None) -> list[tasks.Task[Any]]:
+    """Returns the Konik tasks for these queues of the project's backends, by default for their `QUEUES`."""
+    backends = (each for each in task_backends.all() if isinstance(each, TaskBackend))
+    return [task for each in backends for task in each._carriers(queues)]  # pyright: ignore[reportPrivateUsage]
+
+
+@cache
+def _carrier(name: str, queue: str, retries: Retries, concurrent: int | None) -> tasks.Task[Any]:
+    limit = None if concurrent is None else Limit(name, concurrent=concurrent)
+    return tasks.task(name=name, queue=queue, retries=retries, limit=limit)(execute)
+
+
+def _slug(name: str) -> str:
+    return re.sub(r"[^A-Za-z0-9]+", "-", name).strip("-")
+
+
+def _imported(path: str) -> "base.Task[..., Any]":
+    """Returns the task of a result, which the reading process may not have imported yet. Raises InvalidTask."""
+    module = path.rpartition(".")[0]
+    if declared(path) is None and apps.get_containing_app_config(module) is not None:
+        with suppress(ModuleNotFoundError):
+            import_module(module)
+    if (task := declared(path)) is None:
+        raise InvalidTask(f"the result is one of {path}, which is not a task here; import its module, or restore it")
+    return task

@@ -1,0 +1,90 @@
+"""Runs one attempt of a Django task in a worker, with the framework's signals."""
+
+import json
+import threading
+import traceback
+from collections.abc import Generator
+from contextlib import contextmanager, suppress
+from functools import cache
+from typing import Any
+
+from django.utils import timezone
+
+from konik.api.pb.task_run_pb2 import TaskRun
+from konik.sdk.client.environment import from_environment
+from konik.sdk.client.sync_client import SyncClient
+from konik.sdk.django import results
+from konik.sdk.django.framework import base, declared, signals, task_backends
+from konik.sdk.django.results import Call, Status
+from konik.sdk.errors import TaskException, WorkerError
+from konik.sdk.language import reports
+from konik.sdk.language.retries import RetryAfter
+from konik.sdk.language.task_context import TaskContext, task_context
+
+HEARTBEAT_S = 1.0
+
+
+@cache
+def shared_client() -> SyncClient:
+    """Django creates a backend for each thread, so the backends of a process share one client."""
+    return SyncClient(**from_environment())
+
+
+def execute(function: str, call: str) -> str:
+    """Runs a task of Django's tasks framework."""
+    context, client = task_context(), shared_client()
+    if (task := declared(function)) is None:
+        raise WorkerError(
+            f"{function} is not a Django task that this worker has imported. Declare it with @task in an app's "
+            "tasks.py, or pass its module to `konik worker`"
+        )
+    task_run = client.wait_for(client.client.call("GetTaskRun", context.task_run_id, TaskRun))
+    result = results.result_of(context.wf_run_id, task, Call.loads(call), task_run)
+    sender = type(task_backends[result.backend])
+    try:
+        with _heartbeats(context):
+            signals.task_started.send(sender, task_result=result)
+            first = [base.TaskContext(task_result=result)] if task.takes_context else []
+            returned = results.dumps(task.call(*first, *result.args, **result.kwargs))
+        reports.success(returned, str)  # A result that is too large must fail before it is signalled.
+    except BaseException as error:
+        path, trace = results.class_path(type(error)), "".join(traceback.format_exception(error))
+        context.log(results.RAISED + path)  # The worker adds the traceback, unless the error is one of these two.
+        if isinstance(error, TaskException | RetryAfter):
+            context.log(trace)
+        if _is_final(error, context, task_run):
+            result.errors.append(base.TaskError(exception_class_path=path, traceback=trace))
+            _finish(sender, result, Status.FAILED)
+        raise
+    object.__setattr__(result, "_return_value", json.loads(returned))
+    _finish(sender, result, Status.SUCCESSFUL)
+    return returned
+
+
+def _is_final(error: BaseException, context: TaskContext, task_run: TaskRun) -> bool:
+    if context.is_cancelled or isinstance(error, TaskException):
+        return True
+    return not isinstance(error, RetryAfter) and context.attempt_number + 1 >= task_run.total_attempts
+
+
+def _finish(sender: type, result: "base.TaskResult[Any]", status: Status) -> None:
+    object.__setattr__(result, "status", status)
+    object.__setattr__(result, "finished_at", timezone.now())
+    signals.task_finished.send_robust(sender, task_result=result)  # A receiver's error must not change the outcome.
+
+
+@contextmanager
+def _heartbeats(context: TaskContext) -> Generator[None]:
+    """Django's tasks have no time limit, so the attempt's timeout must only detect a worker that is gone."""
+    done = threading.Event()
+
+    def beat() -> None:
+        with suppress(WorkerError):  # The attempt is over or cancelled.
+            while not done.wait(HEARTBEAT_S):
+                context.heartbeat()
+
+    threading.Thread(target=beat, daemon=True).start()
+    try:
+        yield
+    finally:
+        done.set()
