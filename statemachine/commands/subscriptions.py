@@ -18,7 +18,7 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, WRITE_METADATA
 from konik.statemachine import limits, meta, version
 from konik.statemachine.context import Context
 from konik.statemachine.feed import queues, subscriptions
-from konik.statemachine.names import require_name
+from konik.statemachine.names import TASK_PREFIX, require_name
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import Code, Rejection, invalid
 from konik.statemachine.storage.encoding import set_timestamp
@@ -67,7 +67,7 @@ def _check(request: PutSubscriptionRequest) -> None:
     if unknown := set(request.kinds) - subscriptions.RESOURCES.keys():
         raise invalid(f"{min(unknown)} is not a kind of change that a subscription can select")
     for workflow in request.workflows:
-        require_name("WfSpec", workflow)
+        require_name("WfSpec", workflow.removeprefix(TASK_PREFIX))
     if others := set(request.statuses).difference(LHStatus.values()):
         raise invalid(f"{min(others)} is not a status of a WfRun")
     if request.statuses and request.kinds and CHANGE_WF_RUN not in request.kinds:

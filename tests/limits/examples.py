@@ -122,6 +122,7 @@ def _python_spec():
 def _definitions():
     yield "PutStructDef", {"name": "point", "struct_def": SCHEMA}
     yield "PutTaskDef", {"name": "work", "input_vars": [{"name": "n", "type_def": INT}]}
+    yield "PutStandaloneTask", {"task": {"task_def_id": {"name": "work"}}, "inputs": [{"name": "n", "type_def": INT}]}
     yield "PutUserTaskDef", {"name": "form", "fields": [{"name": "answer", "type": "STR"}]}
     yield "PutExternalEventDef", {"name": "paid", "correlated_event_config": {}}
     yield "PutWorkflowEventDef", {"name": "told"}

@@ -43,7 +43,7 @@ WRITERS = {
     "ACL_WORKFLOW": "PutWfSpec DeleteWfSpec DeleteWfRun PutWorkflowMigrationPlan DeleteWorkflowMigrationPlan "
     "CreateBulkJob DeleteBulkJob MigrateWfSpec PutLimit OverrideLimit DeleteLimit "
     "PutSubscription DeleteSubscription AcknowledgeChanges",
-    "ACL_TASK": "PutTaskDef DeleteTaskDef",
+    "ACL_TASK": "PutTaskDef DeleteTaskDef PutStandaloneTask",
     "ACL_EXTERNAL_EVENT": "PutExternalEventDef DeleteExternalEventDef",
     "ACL_WORKFLOW_EVENT": "PutWorkflowEventDef DeleteWorkflowEventDef",
     "ACL_TENANT": "PutTenant",

@@ -117,6 +117,7 @@ OF_WF_SPECS: dict[str, dict[str, Any]] = {
 }
 OF_TASK_DEFS: dict[str, dict[str, Any]] = {
     "PutTaskDef": {"name": "charge"},
+    "PutStandaloneTask": {"task": {"task_def_id": TaskDefId(name="charge")}},
     "DeleteTaskDef": {"id": TaskDefId(name="charge")},
     "GetTaskDef": {"name": "charge"},
     "GetTaskTimes": {"name": "charge"},

@@ -1,0 +1,182 @@
+"""The options of a standalone task: its worker's, and those of one start."""
+
+import inspect
+from datetime import timedelta
+
+import pytest
+
+from konik.api.pb.expressions_pb2 import TaskNode
+from konik.api.pb.queries_pb2 import ListTaskRunsRequest, TaskRunList
+from konik.api.pb.run_requests_pb2 import RunWfRequest
+from konik.api.pb.standalone_pb2 import TaskOptions
+from konik.sdk import Limit, Rate, WorkflowSyntaxError, task, undo, workflow
+from konik.sdk.language.tasks import StepOptions
+from konik.statemachine.rejection import Code
+from konik.testing import Cluster
+
+SECOND = timedelta(seconds=1)
+crm, mail = Limit("crm", concurrent=5), Limit("mail", rate=Rate(10, per=SECOND, strict=True))
+
+OF_WORKER = {
+    "retries": "unlimited",
+    "timeout": 7 * SECOND,
+    "backoff": 5 * SECOND,
+    "backoff_factor": 3.0,
+    "max_delay": 600 * SECOND,
+    "jitter": 0.5,
+    "non_retryable": [KeyError],
+    "limit": [crm("a", priority=2), mail],
+    "queue": "side",
+}
+OF_START = [
+    {},
+    *({name: value} for name, value in [("retries", 3), ("retries", 1), ("timeout", 60 * SECOND)]),
+    *({name: value} for name, value in [("backoff", SECOND), ("backoff", 120 * SECOND), ("backoff_factor", 2.0)]),
+    *({name: value} for name, value in [("max_delay", 60 * SECOND), ("jitter", 0.0), ("non_retryable", [])]),
+    {"limit": crm("b", cost=2, share="ada", weight=3)},
+    {"queue": "default"},
+    {"retries": 2, "backoff": timedelta()},
+]
+"""Most are the defaults, which a declaration has anyway."""
+
+
+def declaration():
+    @task
+    def work() -> None: ...
+
+    return work
+
+
+def implementation(**options):
+    @task(**options)
+    def work() -> None:
+        return print(end="")
+
+    return work
+
+
+def task_run(cluster, run):
+    (found,) = cluster.engine.get("ListTaskRuns", ListTaskRunsRequest(wf_run_id=run.id), TaskRunList).results
+    return found
+
+
+def options_of(call):
+    names = "timeout_seconds total_attempts unlimited_retries exponential_backoff permits queue".split()
+    return [*(getattr(call, name) for name in names), [each.rpartition(".")[2] for each in call.non_retryable]]
+
+
+def test_the_cases_have_every_option():
+    assert set(OF_WORKER) == {name for each in OF_START for name in each} == set(StepOptions.__annotations__)
+
+
+@pytest.mark.parametrize("given", OF_START, ids=lambda given: "-".join(given))
+def test_a_declaration_gets_the_workers_options_except_those_given_as_a_step_does(given):
+    work = implementation(**OF_WORKER)
+    step = work.options(**given)
+
+    @workflow
+    def flow() -> None:
+        step()
+
+    cluster = Cluster(flow, tasks=[work], retries=True)
+    started = task_run(cluster, cluster.start(declaration().options(**given)))
+    assert options_of(started) == options_of(task_run(cluster, cluster.start(flow)))
+
+
+@pytest.mark.parametrize(
+    ("own", "given", "expected"),
+    [
+        ({"retries": 0}, {"retries": 2}, (1_000, 60_000, 2)),
+        ({"backoff": timedelta()}, {"backoff": 2 * SECOND}, (2_000, 60_000, 2)),
+        ({"backoff": timedelta()}, {"jitter": 0.5}, (0, 0, 0)),
+        ({}, {"backoff": 90 * SECOND}, (90_000, 90_000, 2)),
+        ({"backoff": 9 * SECOND}, {"max_delay": 3 * SECOND}, (3_000, 3_000, 2)),
+    ],
+)
+def test_a_part_of_the_backoff_fits_itself_into_the_workers(own, given, expected):
+    cluster = Cluster(tasks=[implementation(**own)], retries=True)
+    backoff = task_run(cluster, cluster.start(declaration().options(**given))).exponential_backoff
+    assert (backoff.base_interval_ms, backoff.max_delay_ms, backoff.multiplier) == expected
+
+
+@pytest.mark.parametrize(
+    ("raised", "listed", "attempts"),
+    [("own", "own", 1), ("own", "built-in", 2), ("built-in", "own", 2), ("own", "any", 1)],
+)
+def test_non_retryable_tells_classes_with_one_name_apart(raised, listed, attempts):
+    kinds = {"own": type("ConnectionError", (Exception,), {}), "built-in": ConnectionError, "any": Exception}
+
+    @task(retries=1, backoff=timedelta())
+    def fails() -> None:
+        raise kinds[raised]()
+
+    cluster = Cluster(retries=True)
+    cluster.start(fails.options(non_retryable=kinds[listed]))
+    assert len(cluster.calls) == attempts
+
+
+def packed(*fields, **node):
+    return TaskOptions(task=TaskNode(**node), fields=fields).SerializeToString()
+
+
+@pytest.mark.parametrize(
+    ("options", "code", "text"),
+    [
+        (b"\xff", Code.INVALID_ARGUMENT, "does not hold TaskOptions"),
+        (b"\0" * 40_000, Code.INVALID_ARGUMENT, "bytes at most"),
+        (packed("task_def_id.name", task_def_id={"name": "other"}), Code.INVALID_ARGUMENT, "no option task_def_id"),
+        (packed("colour"), Code.INVALID_ARGUMENT, "no option colour"),
+        (packed("retries", retries=-1), Code.INVALID_ARGUMENT, "must not be negative"),
+        (packed("queue", queue={"program": "[]"}), Code.INVALID_ARGUMENT, "must be a literal value"),
+        (packed("queue", queue={"literal_value": {"int": 1}}), Code.INVALID_ARGUMENT, "the queue must be a str"),
+        (packed("permits", permits=[{"limit": "none"}]), Code.NOT_FOUND, "needs the limit none"),
+        (
+            packed("permits", permits=[{"limit": "mail", "cost": {"literal_value": {"int": 11}}}]),
+            Code.INVALID_ARGUMENT,
+            "exceeds the strict rate",
+        ),
+    ],
+    ids=lambda each: each if isinstance(each, str) else "",
+)
+def test_invalid_options_are_refused_at_the_start(options, code, text):
+    cluster = Cluster(tasks=[work := implementation(limit=mail)])
+    request = RunWfRequest(wf_spec_name="task:work", variables={"%options": {"bytes": options}})
+    result = cluster.engine.answer("RunWf", request)
+    assert (result.code, text in result.message, cluster.runs(work)) == (code, True, []), result
+
+
+work = declaration()
+delayed = work.options(delay=SECOND)
+
+
+def with_delay() -> None:
+    work.options(delay=SECOND)()
+
+
+def with_computed_id(id: str) -> None:
+    work.options(id=id)()
+
+
+def with_computed_retries(retries: int) -> None:
+    work.options(if_exists="use", id="a", retries=retries)()
+
+
+def from_the_module() -> None:
+    delayed()
+
+
+def as_compensation() -> None:
+    undo(delayed)
+
+
+def repeated() -> None:
+    work.every("* * * * *")()
+
+
+@pytest.mark.parametrize(
+    "function", [with_delay, with_computed_id, with_computed_retries, from_the_module, as_compensation, repeated]
+)
+def test_a_step_with_an_option_of_a_start_is_refused_with_its_line(function):
+    with pytest.raises(WorkflowSyntaxError) as raised:
+        workflow(function).compile()
+    assert raised.value.lineno == inspect.getsourcelines(function)[1] + 1

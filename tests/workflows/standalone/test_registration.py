@@ -1,0 +1,263 @@
+"""Who registers a standalone task, which version a start gets, and what an older cluster does."""
+
+import asyncio
+from datetime import timedelta
+from enum import IntEnum
+
+import pytest
+
+from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.internal_pb2 import RaiseVersion
+from konik.api.pb.limits_pb2 import DeleteLimitRequest, LimitList, ListLimitsRequest
+from konik.api.pb.metadata_requests_pb2 import DeleteTaskDefRequest
+from konik.api.pb.queries_pb2 import ListTaskRunsRequest, SearchWfSpecRequest, TaskRunList, WfSpecIdList
+from konik.api.pb.run_requests_pb2 import RunWfRequest
+from konik.api.pb.runs_pb2 import TerminateWfRunRequest
+from konik.api.pb.security_pb2 import PutPrincipalRequest
+from konik.api.pb.standalone_pb2 import PutStandaloneTaskRequest
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.sdk import (
+    AlreadyExists,
+    InvalidArgument,
+    Limit,
+    NotFound,
+    PermissionDenied,
+    WorkflowError,
+    from_value,
+    task,
+    workflow,
+)
+from konik.sdk.client.deployment.registration import register_served
+from konik.statemachine import version
+from konik.statemachine.rejection import Code
+from konik.testing.client import EngineClient, finish
+from konik.testing.engine import Engine
+
+ACLS = {
+    "worker": {"resources": ["ACL_TASK"], "allowed_actions": ["READ", "RUN", "WRITE_METADATA"]},
+    "caller": {"resources": ["ACL_WORKFLOW"], "allowed_actions": ["RUN"], "name": "task:send"},
+    "of-workflow": {"resources": ["ACL_WORKFLOW"], "allowed_actions": ["RUN"], "name": "send"},
+}
+
+
+class Site:
+    """A cluster whose tasks stay queued. Each call is that of a new process."""
+
+    def __init__(self):
+        self.engine = Engine()
+        for name, acl in ACLS.items():
+            self.engine.call("PutPrincipal", PutPrincipalRequest(id=name, per_tenant_acls={"default": {"acls": [acl]}}))
+
+    def _as(self, principal, call):
+        self.engine.principal = principal
+        try:
+            return finish(call(EngineClient(self.engine)))
+        finally:
+            self.engine.principal = "anonymous"
+
+    def serve(self, served, by="worker"):
+        self._as(by, lambda client: register_served(client, [served]))
+
+    def start(self, started, *args, by="caller", **kwargs):
+        """Returns the revision, the timeout and the arguments of the call."""
+        return self.call_of(self._as(by, lambda client: client.start(started, *args, **kwargs)).id)
+
+    def call_of(self, id):
+        (call,) = self.engine.get("ListTaskRuns", ListTaskRunsRequest(wf_run_id=WfRunId(id=id)), TaskRunList).results
+        return call.task_def_revision or 1, call.timeout_seconds, [from_value(x.value) for x in call.input_variables]
+
+    def listed(self, last_first=False, **search):
+        request = SearchWfSpecRequest(limit=1, **search)
+        found = self.engine.get_all("SearchWfSpec", request, WfSpecIdList, last_first=last_first)
+        return [f"{each.name} {each.major_version}.{each.revision}" for each in found]
+
+
+@task
+def send(to: str) -> None: ...
+
+
+def old(seconds=10, **options):
+    @task(timeout=timedelta(seconds=seconds), **options)
+    def send(to: str) -> None:
+        print(to)
+
+    return send
+
+
+def new(seconds=10):
+    @task(timeout=timedelta(seconds=seconds))
+    def send(to: str, copies: int = 1) -> None:
+        print(to)
+
+    return send
+
+
+def test_a_worker_needs_only_its_permissions_for_tasks_and_a_caller_only_that_to_run():
+    site = Site()
+    with pytest.raises(NotFound, match="no worker has registered the task send"):
+        site.start(send, "ada")
+    site.serve(old())
+    assert site.start(send, "ada") == site.start(old(99), "ada") == (1, 10, ["ada"])
+    with pytest.raises(PermissionDenied):
+        site.start(send, "ada", by="of-workflow")
+    by_name = site.engine.call("RunWf", RunWfRequest(wf_spec_name="task:send", variables={"to": {"str": "bob"}}), WfRun)
+    assert site.call_of(by_name.id.id) == (1, 10, ["bob"])
+
+
+def test_a_start_before_any_worker_queues_and_the_worker_then_sets_the_options(caplog):
+    site = Site()
+    assert site.start(send, "ada", by="anonymous") == (1, 60, ["ada"])
+    assert "have the declaration's options" in caplog.text
+    assert site.start(old(20), "ada", by="anonymous") == (1, 20, ["ada"])
+    site.serve(old(10))
+    assert site.start(old(30), "ada", by="anonymous") == site.start(send, "ada") == (1, 10, ["ada"])
+
+
+def test_options_follow_the_last_worker_so_a_rollback_restores_them():
+    site = Site()
+    for seconds in (10, 10, 20, 10):
+        site.serve(old(seconds))
+        assert site.start(send, "ada")[1] == seconds
+    assert site.listed(prefix="task:") == ["task:send 1.0", "task:send 1.1", "task:send 1.2"]
+
+
+def test_during_a_rolling_deploy_each_call_goes_to_workers_that_can_read_it():
+    site = Site()
+    site.serve(old())
+    with pytest.raises(NotFound, match="with this caller's signature"):
+        site.start(new(), "ada")
+    assert site.start(new(), "ada", by="anonymous") == (2, 10, ["ada", 1])
+    assert site.start(send, "ada") == (1, 10, ["ada"])  # No worker has the new signature yet.
+    site.serve(new())
+    assert site.start(old(), "ada") == (1, 10, ["ada"])
+    assert site.start(send, "ada") == (2, 10, ["ada", 1])
+    site.serve(old())  # An old worker restarts.
+    assert site.start(new(), "ada", 2) == (2, 10, ["ada", 2])
+    assert site.start(send, "ada") == (1, 10, ["ada"])
+    site.serve(new(20))
+    assert site.start(old(), "ada") == (2, 20, ["ada", 1])
+
+
+def test_a_declaration_gets_the_latest_version_that_takes_its_arguments():
+    @task(name="send")
+    def with_copies(to: str, copies: int = ...) -> None: ...
+
+    @task(name="send")
+    def misspelt(too: str) -> None: ...
+
+    site = Site()
+    for served in (old(), new(), old()):
+        site.serve(served)
+    assert site.start(with_copies, "ada") == (1, 10, ["ada"])
+    assert site.start(with_copies, "ada", copies=3) == (2, 10, ["ada", 3])
+    with pytest.raises(InvalidArgument, match="there is no variable too"):
+        site.start(misspelt, "ada")
+    schedule = asyncio.run(EngineClient(site.engine).start(with_copies.every("0 * * * *"), "ada", 4))
+    assert site.call_of(finish(schedule.trigger()).id) == (2, 10, ["ada", 4])
+
+
+def test_a_worker_that_would_misread_queued_starts_is_refused():
+    def served(kind):
+        @task
+        def send(color: kind) -> None:
+            print(color)
+
+        return send
+
+    before, after = IntEnum("Color", "RED GREEN"), IntEnum("Color", "GREEN RED")
+    site = Site()
+    site.serve(served(before))
+    site.start(served(before), before.RED)
+    with pytest.raises(AlreadyExists, match="changed incompatibly"):
+        site.serve(served(after), by="anonymous")
+
+
+def test_a_limit_follows_the_workers_code_unless_a_workflow_has_it():
+    def declared():
+        (found,) = site.engine.get("ListLimits", ListLimitsRequest(name="smtp"), LimitList).results
+        return found.limit.declared.concurrent
+
+    site, limited = Site(), {count: old(limit=Limit("smtp", concurrent=count)) for count in (1, 2, 3)}
+    site.serve(limited[1])
+    with pytest.raises(NotFound, match="needs the limit smtp"):
+        site.start(send, "ada")
+    for count in (1, 2):
+        site.serve(limited[count], by="anonymous")
+        assert declared() == count
+    step = limited[2]
+
+    @workflow
+    def flow() -> None:
+        step("ada")
+
+    finish(flow.register(EngineClient(site.engine)))
+    site.serve(limited[3], by="anonymous")
+    assert declared() == 2
+
+
+def test_listings_of_workflows_leave_tasks_out():
+    site = Site()
+    site.serve(old())
+    for name in ("tab", "task", "tasks"):
+
+        @workflow(name=name)
+        def flow() -> None:
+            send("ada")
+
+        finish(flow.register(EngineClient(site.engine)))
+    workflows = ["tab 0.0", "task 0.0", "tasks 0.0"]
+    assert site.listed() == site.listed(prefix="ta") == site.listed(last_first=True)[::-1] == workflows
+    assert sorted(site.listed(task_def_name="send")) == workflows
+    assert site.listed(name="task:send") == site.listed(prefix="task:s") == ["task:send 1.0"]
+
+
+def test_only_live_runs_keep_a_task_from_being_deleted():
+    site = Site()
+    site.serve(old(limit=Limit("smtp", concurrent=1)), by="anonymous")
+    site.start(send.options(id="live"), "ada")
+    deletions = {
+        "DeleteLimit": DeleteLimitRequest(name="smtp", force=False),
+        "DeleteTaskDef": DeleteTaskDefRequest(id={"name": "send"}, force=False),
+    }
+    assert {site.engine.answer(*each).code for each in deletions.items()} == {Code.FAILED_PRECONDITION}
+    site.engine.call("TerminateWfRun", TerminateWfRunRequest(wf_run_id={"id": "live"}))
+    assert {site.engine.answer(*each).code for each in deletions.items()} == {Code.OK}
+    assert site.listed(prefix="task:") == []
+    site.serve(new())
+    assert site.listed(prefix="task:") == ["task:send 1.1"]
+
+
+@pytest.mark.parametrize(
+    ("fields", "text"),
+    [
+        ({"task": {"task_def_id": {"name": "none"}}}, "Couldn't find TaskDef none"),
+        ({"task": {"task_def_id": {"name": "send"}, "task_def_revision": 2}}, "has no revision 2"),
+        ({"inputs": []}, "one distinct name for each input"),
+        ({"inputs": [{"name": "%options", "type_def": {}}]}, "one distinct name for each input"),
+        ({"task": {"task_def_id": {"name": "send"}, "queue": {"variable_name": "to"}}}, "must be a literal value"),
+    ],
+)
+def test_an_invalid_registration_is_refused(fields, text):
+    site = Site()
+    site.serve(old())
+    valid = {"task": {"task_def_id": {"name": "send"}}, "inputs": [{"name": "to", "type_def": {}}]}
+    assert text in site.engine.answer("PutStandaloneTask", PutStandaloneTaskRequest(**valid | fields)).message
+
+
+def test_an_older_cluster_keeps_its_workers_and_refuses_a_start_with_the_reason():
+    engine = Engine(active_version=version.STANDALONE_TASKS.version - 1)
+
+    class Clock:
+        now = 0.0
+        monotonic = lambda self: self.now  # noqa: E731
+
+        async def sleep(self, seconds):
+            self.now += 100
+
+    assert finish(register_served(EngineClient(engine, clock=Clock()), [old()])) == [1]
+    request = PutStandaloneTaskRequest(task={"task_def_id": {"name": "send"}})
+    assert engine.answer("PutStandaloneTask", request).code is Code.UNIMPLEMENTED
+    with pytest.raises(WorkflowError, match="starting the task send without a workflow needs Konik 0.4.0"):
+        finish(EngineClient(engine, clock=Clock()).start(old(), "ada"))
+    engine.call("konik.RaiseVersion", RaiseVersion(version=version.STANDALONE_TASKS.version))
+    assert finish(finish(EngineClient(engine).start(old(), "ada")).status()) == "RUNNING"
