@@ -46,6 +46,7 @@ from konik.sdk.compiler.write_guards import add_guards
 from konik.sdk.errors import TaskSignatureError, ValueConversionError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.class_paths import STANDARD
 from konik.sdk.language.primitives import Callee, Failure
+from konik.sdk.language.source_files import is_stub
 from konik.sdk.language.tasks import Task
 from konik.sdk.values import schema, transfers
 from konik.sdk.values.conversion import to_value
@@ -81,6 +82,10 @@ class Compiled:
 
     `request` has the newest language version. Its programs are valid in every version that has these features.
     """
+    is_declaration: bool
+    """Whether its body is empty, so that it stands for a workflow that another codebase deploys."""
+    declared_children: frozenset[str]
+    """The names of the children that are declarations."""
     uncorrected: "Compiled | None" = None
     """The workflow for a cluster with the first language version, if its `needs` only correct results of that one."""
 
@@ -171,6 +176,7 @@ def compile_source(
     if to.restarts:
         module = json.dumps(json.loads(module) | {RESTARTS: restart_digests(to, inputs, request)})
     request.module = with_language(module, LANGUAGE)
+    is_declaration = is_stub(source.function)
     return Compiled(
         request,
         structs=structs_in([*found.annotations, *(each for task in found.tasks.values() for each in task.types)]),
@@ -184,11 +190,13 @@ def compile_source(
         places=assembler.places,
         traits=Traits(
             frozenset(to.module.exception_names),
-            has_masked_content or assembler.has_masks,
+            has_masked_content or assembler.has_masks or is_declaration,  # The owner's code is not known.
             bool(to.threads[0].compensations),
         ),
         needs=assembler.needs | ({catalog.NAMESAKES: catalog.SINCE[catalog.NAMESAKES]} if ambiguous else {}),
         variables={each.name: each.type for each in to.threads[0].variables if each.type is not None},
+        is_declaration=is_declaration,
+        declared_children=frozenset(name for name, each in found.children.items() if is_stub(each.function)),
     )
 
 

@@ -61,6 +61,22 @@ def definitions_of(function: FunctionType) -> tuple[tuple[str, ...], list[Defini
     return lines, _definitions(lines).get((code.co_firstlineno, code.co_name), [])
 
 
+def is_stub(function: object) -> bool:
+    """Whether the function only declares a task or a workflow that another program implements."""
+    with suppress(SourceLost):
+        return inspect.isfunction(function) and any(map(is_stub_body, definitions_of(function)[1][:1]))
+    return False
+
+
+def is_stub_body(definition: Definition) -> bool:
+    """Whether the body is only a docstring, `...` or `raise NotImplementedError`."""
+    return not isinstance(definition, ast.Lambda) and all(
+        (isinstance(each, ast.Expr) and isinstance(each.value, ast.Constant))
+        or ast.unparse(each).startswith("raise NotImplementedError")
+        for each in definition.body
+    )
+
+
 @lru_cache(maxsize=64)
 def _definitions(lines: tuple[str, ...]) -> dict[tuple[int, str], list[Definition]]:
     """The functions of a file by first line and name. The first line is that of the first decorator."""

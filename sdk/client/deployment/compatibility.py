@@ -48,6 +48,33 @@ class Problem(NamedTuple):
     """The change would be compatible as two changes, but it looks like one that is not."""
 
 
+class _Wording(NamedTuple):
+    """The texts of the problems that name a side. The old side is a declaration, if there is one."""
+
+    retyped: str = "{place} has changed from {old} to {new}, which {effect}"
+    refused: str = "does not take all values of older runs"
+    unreadable: str = "older runs cannot read"
+    replaced: str = "{old} was replaced by {new}, so its values would be lost"
+    not_passed: str = "{} has no default, and older runs do not pass it"
+    not_returned: str = "{} was removed, and older runs need it"
+    old_subclass: str = "the subclass {} was removed or renamed, or is not imported"
+    new_subclass: str = "older runs do not know the subclass {}"
+    constrained: str = "{} has {} constraints than before"
+
+
+_OF_CHANGE: Final = _Wording()
+_OF_DECLARATION: Final = _Wording(
+    retyped="{place} is {old} here and {new} there, which {effect}",
+    refused="does not take all declared values",
+    unreadable="the declared type cannot hold",
+    replaced="{old} here is {new} there, so its values would be lost",
+    not_passed="{} has no default there, and is missing here",
+    not_returned="{} has no default here, and is missing there",
+    old_subclass="the subclass {} exists only here",
+    new_subclass="the subclass {} is missing here, or is not imported",
+    constrained="{} has {} constraints there",
+)
+
 # The types themselves do not fit. The nearest enclosing field or parameter gives these their texts.
 _MISFIT: Final = Problem("")
 _SILENT_MISFIT: Final = Problem("", is_silent=True)
@@ -110,13 +137,33 @@ def backward(old: Described, new: Described, place: str) -> list[Problem]:
     return _Comparison(new.classes, old.classes, is_reader_new=False).problems(new.type, old.type, place)
 
 
+def declared_input(declared: Described, deployed: Described, place: str) -> list[Problem]:
+    """Returns the reasons why the deployed code cannot read the values of a declaration."""
+    comparison = _Comparison(declared.classes, deployed.classes, is_reader_new=True, wording=_OF_DECLARATION)
+    return comparison.problems(declared.type, deployed.type, place)
+
+
+def declared_result(declared: Described, deployed: Described, place: str) -> list[Problem]:
+    """Returns the reasons why the caller of a declaration cannot read the values of the deployed code."""
+    comparison = _Comparison(deployed.classes, declared.classes, is_reader_new=False, wording=_OF_DECLARATION)
+    return comparison.problems(deployed.type, declared.type, place)
+
+
 class _Comparison:
     """Checks that the values which one side writes keep their meaning for the other."""
 
-    def __init__(self, writer: Classes, reader: Classes, *, is_reader_new: bool, by_meaning: bool = True) -> None:
+    def __init__(
+        self,
+        writer: Classes,
+        reader: Classes,
+        *,
+        is_reader_new: bool,
+        by_meaning: bool = True,
+        wording: _Wording = _OF_CHANGE,
+    ) -> None:
         """Without `by_meaning`, it suffices that the reader accepts the documents."""
         self._writer, self._reader, self._is_reader_new, self._by_meaning = writer, reader, is_reader_new, by_meaning
-        self._overlaps = Overlaps(writer, reader)
+        self._overlaps, self._wording = Overlaps(writer, reader), wording
         self._classes: dict[tuple[str, str | None], list[Problem]] = {}
 
     def _in_order(self, written: Any, read: Any) -> tuple[Any, Any]:
@@ -130,9 +177,10 @@ class _Comparison:
         if len(named) == len(found):
             return found
         old, new = self._in_order(type_text(written), type_text(read))
-        effect = "does not take all values of older runs" if self._is_reader_new else "older runs cannot read"
+        effect = self._wording.refused if self._is_reader_new else self._wording.unreadable
         effect = "reads the same data as other values" if _SILENT_MISFIT in found else effect
-        return [*named, Problem(f"{place} has changed from {old} to {new}, which {effect}", _SILENT_MISFIT in found)]
+        text = self._wording.retyped.format(place=place, old=old, new=new, effect=effect)
+        return [*named, Problem(text, _SILENT_MISFIT in found)]
 
     def _compare(self, written: TypeJson, read: TypeJson) -> list[Problem]:
         match written, read:
@@ -322,9 +370,9 @@ class _Comparison:
             if tag in read["subclasses"]:
                 yield from self.problems(["record", id], ["record", read["subclasses"][tag]], tag)
             elif self._is_reader_new:
-                yield Problem(f"the subclass {tag} was removed or renamed, or is not imported")
+                yield Problem(self._wording.old_subclass.format(tag))
             else:
-                yield Problem(f"older runs do not know the subclass {tag}")
+                yield Problem(self._wording.new_subclass.format(tag))
 
     def _field_problems(self, name: str, written: Record, read: Record) -> Iterator[Problem]:
         is_positional = written["form"] == read["form"] == "array"
@@ -334,7 +382,7 @@ class _Comparison:
             yield from self.problems(given[key]["type"], wanted[key]["type"], place)
             constraints = wanted[key].get("constraints", {})
             if not _is_within(given[key].get("constraints", constraints), constraints):
-                yield Problem(f"{place} has {'tighter' if self._is_reader_new else 'looser'} constraints than before")
+                yield Problem(self._wording.constrained.format(place, "tighter" if self._is_reader_new else "looser"))
         if is_positional and self._by_meaning:
             yield from self.moves(written["fields"], read["fields"], f"{name}.{{}}")
         else:
@@ -345,14 +393,12 @@ class _Comparison:
             old, new = self._in_order(dropped[0], absent[0]["name"])
             # Only the keys of a TypedDict have `is_optional`, and no reader checks that the required ones are present.
             is_silent = all(each["has_default"] or "is_optional" in each for each in absent)
-            yield Problem(f"{name}.{old} was replaced by {name}.{new}, so its values would be lost", is_silent)
+            yield Problem(self._wording.replaced.format(old=f"{name}.{old}", new=f"{name}.{new}"), is_silent)
             return
         optional = [wanted[key] for key in wanted if key in given and given[key].get("is_optional")]
         for field in (each for each in (*absent, *optional) if not each["has_default"]):
-            if self._is_reader_new:
-                yield Problem(f"{name}.{field['name']} has no default, and older runs do not pass it")
-            else:
-                yield Problem(f"{name}.{field['name']} was removed, and older runs need it")
+            text = self._wording.not_passed if self._is_reader_new else self._wording.not_returned
+            yield Problem(text.format(f"{name}.{field['name']}"))
 
     def moves(self, written: Sequence[Member], read: Sequence[Member], place: str) -> list[Problem]:
         """Values that travel by position may be renamed, but not moved. `place` formats a name."""

@@ -92,6 +92,22 @@ def called_signatures(spec: Spec) -> dict[str, Signature]:
     return found
 
 
+def child_calls(spec: Spec, child: str) -> Iterator[tuple[Key, Described]]:
+    """Yields the types of the inputs and the result in each call of a child's current version.
+
+    If the child is only declared in the parent's code, they differ from the child's own.
+    """
+    types = ProgramTypes(json.loads(spec.module or "{}"))
+    for thread in spec.thread_specs.values():
+        for node in thread.nodes.values():
+            if node.run_child_wf.wf_spec_name == child and node.run_child_wf.prefers_current:
+                found = {("input", name): _encoded(each) for name, each in node.run_child_wf.inputs.items()}
+                following = (thread.nodes[edge.sink_node_name] for edge in node.outgoing_edges)
+                if wait := next((each for each in following if each.HasField("wait_for_child_wf")), None):
+                    found["result", ""] = _output(wait, thread)
+                yield from ((key, Described.within(types.describe(each), types.classes)) for key, each in found.items())
+
+
 def _exchanged(spec: Spec, module: Mapping[str, Any]) -> Iterator[tuple[Key, TypeJson]]:
     """Of several types for one key, the last counts. An unknown one is never the last."""
     yield from ((("input", name), module["variables"][name]) for name in module.get("inputs", ()))

@@ -24,7 +24,7 @@ from konik.api.pb.queries_pb2 import (
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client.deployment import specs
 from konik.sdk.client.deployment.compatibility import Problem, backward, call_problems, forward
-from konik.sdk.client.deployment.contracts import Contract, Key, called_signatures
+from konik.sdk.client.deployment.contracts import Contract, Key, called_signatures, child_calls
 from konik.sdk.client.deployment.descriptions import Described, DetailedDescriber
 from konik.sdk.client.deployment.signatures import Signature
 from konik.sdk.client.deployment.specs import InUse, nodes_of, task_calls, version_text
@@ -207,6 +207,13 @@ class _Change:
                     yield from self._against_start(f"{version.subject}, which start it", known, start.inputs)
                 if not start.detached and (start.prefers_current or specs.restarts_of(known)):
                     yield from self._against_parent(version, known)
+            yield from self._against_calls(version)
+
+    def _against_calls(self, parent: InUse) -> Iterator[tuple[Key, Refusal]]:
+        for key, used in child_calls(parent.spec, self.candidate.name):
+            if key in self.keys:
+                found = (forward if key[0] == "input" else backward)(used, self._types[key], _place(key))
+                yield from self._refusal(key, f"{parent.subject}, which start it", found)
 
     def _against_start(self, subject: str, known: WfSpec, passed: Collection[str]) -> Iterator[tuple[Key, Refusal]]:
         """The cluster would start the known version instead, so no value is misread."""

@@ -3,7 +3,7 @@
 import copy
 import json
 import re
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -15,7 +15,15 @@ from konik.api.pb.limits_pb2 import PutLimitRequest
 from konik.api.pb.metadata_requests_pb2 import DeleteWfSpecRequest, PutWfSpecRequest
 from konik.api.pb.overview_pb2 import MachineVersion
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk.client.deployment import child_rules, limit_settings, meanings, schedule_inputs, shared_types
+from konik.sdk.client.deployment import (
+    child_rules,
+    declarations,
+    families,
+    limit_settings,
+    meanings,
+    schedule_inputs,
+    shared_types,
+)
 from konik.sdk.client.deployment.contracts import Contract
 from konik.sdk.client.deployment.registration import (
     candidate,
@@ -29,6 +37,7 @@ from konik.sdk.client.deployment.registration import (
 from konik.sdk.client.deployment.specs import (
     latest_version,
     nodes_of,
+    pinned_children,
     required_inputs,
     started_by,
     task_calls,
@@ -97,7 +106,9 @@ class DeployPlan:
     """One for each of `workflows`."""
     tasks: list[TaskChange]
     changed_values: list[str]
-    """A refusal for each event, form or other value that would lose its meaning, and each conflict over a limit."""
+    """A refusal for each value that would lose its meaning, each unfit declaration and each conflict over a limit."""
+    declared: dict[str, WfSpec]
+    """The current version of each workflow that is only declared here, and which the deploy leaves as it is."""
 
     @property
     def refusals(self) -> list[str]:
@@ -110,10 +121,11 @@ async def plan_deploy(client: ApiClient, workflows: Sequence[WorkflowFunction[..
 
     Raises DeployError for a change that cannot be forced.
     """
-    every = list(dict.fromkeys(each for workflow in workflows for each in with_children(workflow)))
-    names = [each.name for each in every]
-    if not names:
+    if not (every := families.in_order(workflows)):
         raise DeployError("there is nothing to deploy; name at least one workflow")
+    declared = await declarations.look_up(client, [each.compiled for each in every])
+    every = [each for each in every if each.name not in declared.skipped]
+    names = [each.name for each in every]
     if twice := [name for name in names if names.count(name) > 1]:
         raise DeployError(f"two workflows are named {twice[0]}. Give one another name: @workflow(name='…')")
     language, compiled = await for_cluster(client, [each.compiled for each in every])
@@ -126,6 +138,7 @@ async def plan_deploy(client: ApiClient, workflows: Sequence[WorkflowFunction[..
         request.module, request.fingerprint = stored_module(fitting, language), marks[each.name]
         request.module = with_latest(request.module, current)
         is_changed = current is None or not has_same_code(current, request)
+        is_changed |= current is not None and _pins_older_child(current, fitting, changes, declared.deployed)
         changes.append(await _change(client, request, current, is_changed, each.function))
         if current is not None and each not in workflows and current.fingerprint != request.fingerprint:
             await _warn_if_older(client, request, current)
@@ -144,7 +157,16 @@ async def plan_deploy(client: ApiClient, workflows: Sequence[WorkflowFunction[..
     for fitting, planned in zip(compiled, changes, strict=True):
         if not planned.is_changed:
             await meanings.warn_of_registered(client, candidate(fitting, planned.current, compiled, refused))
-    return DeployPlan(every, changes, changed_tasks, values)
+    return DeployPlan(every, changes, changed_tasks, [*declared.refusals.values(), *values], declared.deployed)
+
+
+def _pins_older_child(
+    current: WfSpec, parent: declarations.Workflow, changes: Sequence[WorkflowChange], deployed: Mapping[str, WfSpec]
+) -> bool:
+    """A fingerprint leaves out declared children. A parent pins the version that it was last checked against."""
+    staying = [*deployed.values(), *(each.current for each in changes if each.current and not each.is_changed)]
+    ids = [each.id for each in staying]
+    return any(id.name in parent.declared_children and id not in ids for id in pinned_children(current))
 
 
 async def _warn_if_older(client: ApiClient, child: PutWfSpecRequest, current: WfSpec) -> None:

@@ -15,13 +15,15 @@ from typing import Any, Protocol
 from google.protobuf.message import Message
 
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkflowEventDefRequest
+from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.limits_pb2 import LimitDef, PutLimitRequest
-from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
+from konik.api.pb.metadata_requests_pb2 import NO_UPDATES, GetLatestWfSpecRequest, PutWfSpecRequest
 from konik.api.pb.user_task_pb2 import UserTaskDef
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client.deployment import (
     crossings,
+    declarations,
     event_retention,
     limit_order,
     limit_settings,
@@ -35,6 +37,7 @@ from konik.sdk.client.deployment.specs import (
     ANNOTATIONS,
     latest_version,
     nodes_of,
+    pinned_children,
     required_inputs,
     skipped_if_denied,
     task_calls,
@@ -64,11 +67,9 @@ from konik.sdk.values.typedefs import struct_definition, structs_in
 log = logger(__name__)
 
 
-class CompiledWorkflow(Protocol):
+class CompiledWorkflow(declarations.Workflow, Protocol):
     """The request that registers a workflow, and the definitions that it needs. The compiler makes it."""
 
-    @property
-    def request(self) -> PutWfSpecRequest: ...
     @property
     def needs(self) -> Mapping[str, int]: ...
     @property
@@ -84,8 +85,6 @@ class CompiledWorkflow(Protocol):
     @property
     def limits(self) -> Sequence[PutLimitRequest]: ...
     @property
-    def exchanged(self) -> Mapping[tuple[str, str], Any]: ...
-    @property
     def uncorrected(self) -> "CompiledWorkflow | None": ...
 
 
@@ -95,11 +94,20 @@ async def register_workflows(
     """Registers workflows, given with children before their parents. Returns the version that has each one's code.
 
     Code that the cluster already has becomes the current version again only if `is_deploy`. `force` allows
-    incompatible changes. A deploy has checked the meanings of values in its plan.
+    incompatible changes. A deploy has checked the meanings of values in its plan. A declaration gets the version
+    that its owner has deployed.
     """
+    declared, names = await declarations.look_up(client, workflows), [each.request.name for each in workflows]
+    workflows = [each for each in workflows if each.request.name not in declared.skipped]
     language, workflows = await for_cluster(client, workflows)
-    marks, specs = await fingerprints_in(client, workflows), dict[str, WfSpec]()
+    marks, specs = await fingerprints_in(client, workflows), dict(declared.deployed)
     versions = {} if is_deploy else {name: await _readable_version(client, name, marks[name]) for name in marks}
+    for child, refusal in declared.refusals.items():
+        parents = (each.request.name for each in workflows if child in each.declared_children)
+        # Code that the cluster has must still start, whatever the owner has forced since.
+        if not force and any(versions.get(name) is None for name in parents):
+            raise DeployError(refusal)
+        log.warning("%s", refusal)
     if None in versions.values():
         await require_sound_limits(client, workflows)
     if not is_deploy and not force:
@@ -126,14 +134,22 @@ async def register_workflows(
             )
         revisions = await _register_definitions(client, workflow, marks, is_known=known is not None, force=force)
         await _register_events(client, workflow, workflows)
-        request = _pinned(workflow.request, revisions, specs)
+        request = _pinned(workflow.request, revisions, await _children(client, workflow, specs, known))
+        if workflow.is_declaration and current is None:
+            request.allowed_updates = NO_UPDATES  # Its owner may deploy it at this moment.
         request.module = await _with_zones(client, name, stored_module(workflow, language), known)
         request.fingerprint, request.unless_known = marks[name], not is_deploy
         specs[name] = await client.put_wf_spec(request)
+        if workflow.is_declaration:
+            log.warning(
+                "%s is only declared, and its runs execute the empty body until its code is deployed. "
+                "If it is meant to do nothing, write `pass`",
+                name,
+            )
         if current is not None and current.id != specs[name].id:
             _log_replacement(current, specs[name], is_deploy=is_deploy)
         client._on_tasks_registered(workflow.tasks, by_worker=False)  # pyright: ignore[reportPrivateUsage]
-    return list(specs.values())
+    return [specs[name] for name in dict.fromkeys(names) if name in specs]
 
 
 def _log_replacement(old: WfSpec, new: WfSpec, *, is_deploy: bool) -> None:
@@ -304,8 +320,19 @@ async def _register_definitions(
     return revisions
 
 
+async def _children(
+    client: ApiClient, workflow: CompiledWorkflow, registered: Mapping[str, WfSpec], known: WfSpec | None
+) -> dict[str, WfSpecId]:
+    """Returns the version of each child. Code that the cluster has keeps those of its declared children."""
+    ids = {name: each.id for name, each in registered.items()}
+    ids |= {id.name: id for id in pinned_children(known or WfSpec()) if id.name in workflow.declared_children}
+    for name in workflow.declared_children - ids.keys():  # A deploy's plan has left the declaration out.
+        ids[name] = (await client.call("GetLatestWfSpec", GetLatestWfSpecRequest(name=name), WfSpec)).id
+    return ids
+
+
 def _pinned(
-    compiled: PutWfSpecRequest, revisions: Mapping[str, int], children: Mapping[str, WfSpec]
+    compiled: PutWfSpecRequest, revisions: Mapping[str, int], children: Mapping[str, WfSpecId]
 ) -> PutWfSpecRequest:
     """Returns a copy in which each call names the revision of its task or child workflow."""
     request = PutWfSpecRequest()
@@ -314,7 +341,7 @@ def _pinned(
         for call in task_calls(node):
             call.task_def_revision = revisions[call.task_def_id.name]
         if node.HasField("run_child_wf"):
-            start, child = node.run_child_wf, children[node.run_child_wf.wf_spec_name].id
+            start, child = node.run_child_wf, children[node.run_child_wf.wf_spec_name]
             start.major_version, start.revision = child.major_version, child.revision
     return request
 
@@ -341,7 +368,7 @@ def _child_defaults(spec: WfSpec | PutWfSpecRequest) -> dict[str, list[str]]:
 
 
 def fingerprints(workflows: Sequence[CompiledWorkflow], distinct: Collection[str] = ()) -> dict[str, str]:
-    """Returns each workflow's fingerprint by name. It covers the workflow's children, which must come first."""
+    """Returns each workflow's fingerprint by name. It covers the children with a body, which must come first."""
     found: dict[str, str] = {}
     for workflow in workflows:
         request = PutWfSpecRequest()
@@ -365,7 +392,7 @@ def fingerprints(workflows: Sequence[CompiledWorkflow], distinct: Collection[str
         found[request.name] = digest(
             *(each.SerializeToString(deterministic=True) for each in messages),
             *(Signature.of(task).fingerprint.encode() for task in workflow.tasks),
-            *(found[name].encode() for name in sorted(children)),
+            *(found[name].encode() for name in sorted(children - workflow.declared_children)),
         )
     return found
 

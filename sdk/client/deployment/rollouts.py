@@ -79,8 +79,8 @@ async def deploy(
         for group in (each for each in report.groups if stays(each)):
             reasons = "; ".join(each.text for each in group.findings)
             log.warning("live runs of %s %s keep the old code: %s", group.workflow, group.version, reasons)
-    by_name = {spec.id.name: spec for spec in registered}
-    return [by_name[each.name] for each in workflows]
+    by_name = plan.declared | {spec.id.name: spec for spec in registered}
+    return [by_name[each.name] for each in workflows if each.name in by_name]
 
 
 async def roll_back(

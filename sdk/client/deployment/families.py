@@ -1,0 +1,42 @@
+"""Orders the workflows that are registered together."""
+
+from collections.abc import Iterable
+from typing import Any
+
+from konik.sdk.client.deployment import declarations
+from konik.sdk.client.deployment.contracts import Contract
+from konik.sdk.errors import DeployError, WorkflowError
+from konik.sdk.language.workflows import WorkflowFunction, with_children
+
+Function = WorkflowFunction[..., Any]
+
+
+def in_order(workflows: Iterable[Function]) -> list[Function]:
+    """Returns the workflows and all that they call, children before parents.
+
+    A workflow with a body takes the place of its declarations. Raises DeployError if one of them does not fit it.
+    """
+    every = list(dict.fromkeys(each for workflow in workflows for each in with_children(workflow)))
+    defined = {each.name: each for each in reversed(every) if not each.compiled.is_declaration}
+    found: dict[Function, None] = {}
+
+    def add(workflow: Function, callers: tuple[Function, ...]) -> None:
+        if workflow.compiled.is_declaration and workflow.name in defined:
+            _require_fit(workflow, defined[workflow.name])
+            workflow = defined[workflow.name]
+        if workflow in callers:
+            raise WorkflowError(f"{workflow.name} calls itself through a declaration; deploy one workflow at a time")
+        if workflow not in found:
+            for child in with_children(workflow)[:-1]:
+                add(child, (*callers, workflow))
+            found[workflow] = None
+
+    for each in every:
+        add(each, ())
+    return list(found)
+
+
+def _require_fit(declaration: Function, owner: Function) -> None:
+    contract, subject = Contract.declared(owner.compiled.exchanged), f"{owner.name} in {owner.function.__module__}"
+    if refusal := declarations.refusal(declaration.compiled, owner.compiled.request, contract, subject):
+        raise DeployError(refusal)

@@ -1,0 +1,298 @@
+"""A workflow whose body is `...` stands for one that another codebase deploys."""
+
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import Annotated
+
+import pytest
+
+from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest
+from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.sdk import DeployError, Failure, NotFound, Var, Workflow, task, workflow
+from konik.sdk.client.deployment import plans
+from konik.testing import Cluster
+from konik.testing.client import finish
+from tests.samples import sample
+
+Masked = Annotated[str, Var(masked=True)]
+
+
+@dataclass
+class Parcel:
+    address: str
+    grams: int = 0
+
+
+@dataclass
+class Address:
+    address: str
+
+
+@dataclass
+class Weight:
+    grams: int
+
+
+class Undeliverable(Failure):
+    pass
+
+
+@workflow(name="ship")
+def owned(parcel: Parcel, carrier: str = "post") -> str:
+    if not parcel.address:
+        raise Undeliverable("no address")
+    return f"{carrier} to {parcel.address}"
+
+
+@workflow(name="ship")
+def improved(parcel: Parcel, carrier: str = "drone") -> str:
+    return f"{carrier} to {parcel.address}"
+
+
+@workflow
+def ship(parcel: Address, carrier: str = "stale") -> str: ...
+
+
+@workflow
+def buy(address: str) -> str:
+    try:
+        return ship(Address(address))
+    except Undeliverable:
+        return "refunded"
+
+
+def current(cluster, name="ship"):
+    return cluster.engine.get("GetLatestWfSpec", GetLatestWfSpecRequest(name=name), WfSpec)
+
+
+def test_it_is_started_scheduled_and_looked_up():
+    cluster = Cluster(owned)
+    run = cluster.start(ship.options(id="one"), Address("Bonn"))
+    assert run.result == cluster.sync_client().run(ship, "one").result() == "post to Bonn"
+    cluster.start(ship.every("0 * * * *"), Address("Kiel"))
+    cluster.skip(timedelta(hours=1))
+    assert sorted(each.result() for each in cluster.sync_client().runs(ship)) == ["post to Bonn", "post to Kiel"]
+
+
+WAYS = {
+    "register": lambda cluster, each: cluster.sync_client().register(each),
+    "deploy": lambda cluster, each: cluster.deploy(each),
+    "forced deploy": lambda cluster, each: cluster.deploy(each, force=True, migrate=True),
+}
+
+
+@pytest.mark.parametrize("way", sample(WAYS, every=3))
+def test_it_is_never_registered_over_the_owners_code(way):
+    cluster = Cluster(owned)
+    before = current(cluster)
+    WAYS[way](cluster, ship)
+    WAYS[way](cluster, buy)
+    assert current(cluster) == before
+    assert cluster.start(buy, "Bonn").result == "post to Bonn"
+    assert cluster.start(buy, "").result == "refunded"
+
+
+def test_a_parent_starts_the_owners_current_code_with_its_defaults():
+    cluster = Cluster(owned, buy)
+    parent = current(cluster, "buy").id
+    assert not finish(plans.plan_deploy(cluster.client(), [buy])).changes[0].is_changed
+    cluster.deploy(improved)
+    assert cluster.start(buy, "Bonn").result == "drone to Bonn"
+    assert finish(buy.register(cluster.client())).id == parent
+
+
+def test_the_parents_next_deploy_releases_the_owners_old_version():
+    cluster = Cluster(owned, buy)
+    cluster.deploy(improved)
+    assert finish(plans.plan_deploy(cluster.client(), [buy])).changes[0].is_changed
+    cluster.deploy(buy)
+    cluster.undeploy("ship", "0.0")
+    assert cluster.start(buy, "Bonn").result == "drone to Bonn"
+
+
+def test_one_deploy_takes_the_code_and_its_declaration_in_any_order():
+    cluster = Cluster()
+    cluster.deploy(buy, ship, owned)
+    assert cluster.start(buy, "Bonn").result == "post to Bonn"
+    assert not any(each.is_changed for each in finish(plans.plan_deploy(cluster.client(), [buy, owned])).changes)
+
+
+@pytest.mark.parametrize("way", sample(WAYS, every=3))
+def test_one_with_a_result_must_be_deployed_first(way):
+    cluster = Cluster()
+    for each in (ship, buy):
+        with pytest.raises(DeployError, match="ship is only declared, and the cluster does not have it"):
+            WAYS[way](cluster, each)
+    with pytest.raises(NotFound):
+        cluster.start(ship, Address("Bonn"))
+
+
+def test_one_that_nothing_calls_does_not_hold_up_other_workflows(caplog):
+    @workflow
+    def other() -> int:
+        return 1
+
+    cluster = Cluster()
+    cluster.deploy(ship, other)
+    assert cluster.start(other).result == 1
+    assert "ship is only declared" in caplog.text
+
+
+def misfits():
+    @workflow(name="ship")
+    def renamed(box: Parcel) -> str: ...
+
+    yield renamed, "'parcel' is missing here; the parameter 'box' exists only here"
+
+    @workflow(name="ship")
+    def lacks_field(parcel: Weight) -> str: ...
+
+    yield lacks_field, r"Parcel\.address has no default there, and is missing here"
+
+    @workflow(name="ship")
+    def other_input(parcel: Parcel, carrier: int = 0) -> str: ...
+
+    yield other_input, "'carrier' is int here and str there"
+
+    @workflow(name="ship")
+    def other_result(parcel: Parcel) -> int: ...
+
+    yield other_result, "the result is int here and str there"
+
+    @workflow(name="ship")
+    def optional(parcel: Parcel | None = None) -> str: ...
+
+    yield optional, "'parcel' has a default only here"
+
+    @workflow(name="ship")
+    def masked(parcel: Parcel, carrier: Masked) -> str:
+        raise NotImplementedError
+
+    yield masked, "'carrier' is masked only here"
+
+
+@pytest.mark.parametrize(("declaration", "reason"), sample(misfits(), every=6))
+def test_a_deploy_refuses_one_that_does_not_fit(declaration, reason):
+    with pytest.raises(DeployError, match=f"does not fit ship 0.0: .*{reason}"):
+        Cluster(owned).deploy(declaration)
+    with pytest.raises(DeployError, match=reason):
+        Cluster().deploy(declaration, owned)
+
+
+def test_a_masked_result_must_be_declared():
+    @workflow(name="ship")
+    def secretive(parcel: Parcel, carrier: str = "") -> Masked:
+        return parcel.address
+
+    with pytest.raises(DeployError, match="the result is masked only there"):
+        Cluster(secretive).sync_client().register(buy)
+
+
+def test_the_text_of_its_failure_is_masked_in_the_parent():
+    @task
+    def tell(text: str) -> None:
+        pass
+
+    @workflow
+    def careful() -> None:
+        try:
+            ship(Address(""))
+        except Undeliverable as error:
+            tell(str(error))
+
+    nodes = careful.compile().thread_specs["entrypoint"].nodes.values()
+    assert [each.masked for node in nodes for each in node.task.variables] == [True]
+
+
+def test_one_for_a_workflow_of_the_builder_is_checked_by_its_variables():
+    @workflow(name="count")
+    def fitting(number: int) -> None: ...
+
+    @workflow(name="count")
+    def unfit(number: str) -> None: ...
+
+    cluster = Cluster(Workflow("count", lambda wf: wf.declare_int("number").required()))
+    cluster.deploy(fitting)
+    assert not current(cluster, "count").module
+    with pytest.raises(DeployError, match="'number' is STR here and INT there"):
+        cluster.deploy(unfit)
+
+
+def breaking():
+    @workflow(name="ship")
+    def needs_more(parcel: Parcel, carrier: str) -> str:
+        return carrier
+
+    @workflow(name="ship")
+    def other_input(parcel: Weight) -> str:
+        return "sent"
+
+    @workflow(name="ship")
+    def other_result(parcel: Parcel, carrier: str = "") -> int:
+        return 1
+
+    return other_input, needs_more, other_result
+
+
+@pytest.mark.parametrize("changed", sample(breaking(), every=3))
+def test_the_owners_deploy_refuses_to_break_a_parent(changed, caplog):
+    cluster = Cluster(owned, buy)
+    with pytest.raises(DeployError, match=r"new runs of buy 0\.0"):
+        cluster.deploy(changed)
+    cluster.deploy(changed, force=True)
+    cluster.sync_client().register(buy)  # Its worker can still start.
+    assert "the declaration does not fit ship" in caplog.text
+    with pytest.raises(DeployError, match="the declaration does not fit ship"):
+        cluster.deploy(buy)
+
+
+@workflow
+def audit(order: str) -> None: ...
+
+
+@workflow
+def audited(order: str) -> str:
+    audit(order)
+    return "done"
+
+
+@task
+def record(order: str) -> None:
+    pass
+
+
+@workflow(name="audit")
+def real_audit(order: str) -> None:
+    record(order)
+
+
+def test_an_empty_body_does_nothing_until_its_code_is_deployed(caplog):
+    cluster = Cluster(audited)
+    assert cluster.start(audited, "a").result == "done"
+    assert "audit is only declared, and its runs execute the empty body" in caplog.text
+    cluster.deploy(real_audit)
+    cluster.sync_client().register(audited)
+    assert cluster.start(audited, "b").result == "done"
+    assert cluster.calls == [("record", "b")]
+
+
+def test_an_empty_body_can_change_its_signature():
+    @workflow(name="audit")
+    def longer(order: str, reason: str) -> None: ...
+
+    cluster = Cluster(audit)
+    cluster.deploy(longer)
+    assert cluster.start(longer, "a", "b").result is None
+
+
+def test_emptying_a_deployed_workflow_causes_a_warning(caplog):
+    cluster = Cluster(real_audit)
+
+    def real_audit_emptied():
+        @workflow(name="audit")
+        def real_audit(order: str) -> None: ...
+
+        return real_audit
+
+    cluster.deploy(real_audit_emptied())
+    assert "audit is only declared, so 0.0 stays current" in caplog.text
