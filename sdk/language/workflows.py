@@ -298,6 +298,9 @@ def workflow(function: Any = None, /, **options: Unpack[WorkflowOptions]) -> Any
     With `from_now_on`, each deploy switches the live runs to the new code at the next round of a loop, unless it
     migrates them. `register` never does, nor does a worker without `--reload`.
 
+    A function whose body is `...` declares a workflow that another codebase deploys. A deploy checks it against that
+    one and never replaces it, and a parent starts the current version.
+
     The function is compiled on first use, so the order of definitions in a module does not matter.
     """
 
