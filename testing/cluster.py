@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
-from typing import Any, Literal, ParamSpec, TypeAlias, TypeVar, Unpack, cast, overload
+from typing import Any, Literal, ParamSpec, TypeVar, Unpack, cast, overload
 from uuid import UUID
 
 from konik import sdk
@@ -59,8 +59,6 @@ P = ParamSpec("P")
 R = TypeVar("R")
 T = TypeVar("T")
 Named = TypeVar("Named", bound=Task[Any] | WorkflowFunction[..., Any])
-
-Startable: TypeAlias = WorkflowFunction[..., R] | Task[Callable[..., R]]
 
 OPEN = (ASSIGNED, UNASSIGNED)
 
@@ -343,24 +341,24 @@ class Cluster:
             finish(standalone.prepare(self._client, started))
 
     @overload
-    def run(self, workflow: Startable[Coroutine[Any, Any, R]], id: str | UUID) -> "Run[R]": ...
+    def run(self, workflow: async_client.Runnable[Coroutine[Any, Any, R]], id: str | UUID) -> "Run[R]": ...
     @overload
-    def run(self, workflow: Startable[R], id: str | UUID) -> "Run[R]": ...
-    def run(self, workflow: Startable[Any], id: str | UUID) -> "Run[Any]":
+    def run(self, workflow: async_client.Runnable[R], id: str | UUID) -> "Run[R]": ...
+    def run(self, workflow: async_client.Runnable[Any], id: str | UUID) -> "Run[Any]":
         """Returns the handle of a workflow's run. Raises NotFound if none has the id, or WorkflowError."""
         require_workflow(typed := standalone.typed(workflow))
         return self._handle(typed, require_run_of(typed, finish(self._client.get_wf_run(id))).id)
 
     @overload
-    def schedule(self, workflow: Startable[Coroutine[Any, Any, R]], id: str) -> Schedule[R]: ...
+    def schedule(self, workflow: async_client.Runnable[Coroutine[Any, Any, R]], id: str) -> Schedule[R]: ...
     @overload
-    def schedule(self, workflow: Startable[R], id: str) -> Schedule[R]: ...
-    def schedule(self, workflow: Startable[Any], id: str) -> Schedule[Any]:
+    def schedule(self, workflow: async_client.Runnable[R], id: str) -> Schedule[R]: ...
+    def schedule(self, workflow: async_client.Runnable[Any], id: str) -> Schedule[Any]:
         """Returns the handle of a workflow's schedule."""
         finish(warn_of_other_workflow(self._client, id, typed := standalone.typed(workflow)))
         return self._schedule(typed, typed.name, id)
 
-    def schedules(self, workflow: Startable[Any] | None = None) -> list[ScheduleStatus]:
+    def schedules(self, workflow: async_client.Runnable[Any] | None = None) -> list[ScheduleStatus]:
         """Returns the status of each schedule of the workflow, or of all workflows, in the order of their ids."""
         return finish(self._client.schedules(workflow))
 
@@ -382,11 +380,13 @@ class Cluster:
         return Run(self.engine, run.id, work=self._work)
 
     @overload
-    def runs(self, workflow: Startable[Coroutine[Any, Any, R]], **filters: Unpack[RunFilters]) -> "list[Run[R]]": ...
+    def runs(
+        self, workflow: async_client.Runnable[Coroutine[Any, Any, R]], **filters: Unpack[RunFilters]
+    ) -> "list[Run[R]]": ...
     @overload
-    def runs(self, workflow: Startable[R], **filters: Unpack[RunFilters]) -> "list[Run[R]]": ...
+    def runs(self, workflow: async_client.Runnable[R], **filters: Unpack[RunFilters]) -> "list[Run[R]]": ...
     @takes_options
-    def runs(self, workflow: Startable[Any], **filters: Unpack[RunFilters]) -> "list[Run[Any]]":
+    def runs(self, workflow: async_client.Runnable[Any], **filters: Unpack[RunFilters]) -> "list[Run[Any]]":
         """Returns the runs of a workflow, the latest first. See `Client.runs` for the filters.
 
         Runs that started without a `skip` between them have the same start time, and no defined order.
@@ -472,7 +472,7 @@ class Cluster:
         self._work()
         return answer
 
-    def incidents(self, workflow: Startable[Any] | str | None = None) -> list[Incident]:
+    def incidents(self, workflow: async_client.Runnable[Any] | str | None = None) -> list[Incident]:
         """Returns the failed and retrying runs, grouped by workflow, step and error. The largest group is first.
 
         Raises WorkflowError if the workflow is not registered and has no incidents.
@@ -530,7 +530,7 @@ class Cluster:
             )
         )
 
-    def step_counts(self, workflow: Startable[Any] | str) -> list[StepCount]:
+    def step_counts(self, workflow: async_client.Runnable[Any] | str) -> list[StepCount]:
         """Returns how many runs wait, retry or have failed at each step of the workflow."""
         return finish(self._client.step_counts(workflow))
 

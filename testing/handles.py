@@ -97,9 +97,9 @@ class Run(Generic[R]):
         """Whether the run holds a failure, as `@workflow(hold_failures=…)` asks. Its status does not change."""
         return finish(self._run.is_held())
 
-    def rescue(self, *, skip: bool = False, accept: Iterable[str] = ()) -> None:
-        """Retries or skips the step at which the run is held or has ended with ERROR, and advances the run."""
-        finish(self._run.rescue(skip=skip, accept=accept))
+    def rescue(self, *, skip: bool = False, accept: Iterable[str] = (), compensations: bool = False) -> None:
+        """Retries or skips the failed step, or retries the failed compensations, like the client's handle."""
+        finish(self._run.rescue(skip=skip, accept=accept, compensations=compensations))
         self._work()
 
     def fail(self) -> None:
@@ -108,9 +108,8 @@ class Run(Generic[R]):
         self._work()
 
     def retry_compensations(self) -> None:
-        """Calls the run's failed compensations again."""
-        finish(self._run.retry_compensations())
-        self._work()
+        """An earlier name of `rescue(compensations=True)`."""
+        self.rescue(compensations=True)
 
     @property
     def result(self) -> R:
@@ -265,9 +264,13 @@ class Schedule(Generic[R]):
         """Drops the times of a backfill whose runs have not started."""
         self._do(self._schedule.cancel_backfill())
 
-    def end(self) -> None:
+    def delete(self) -> None:
         """Deletes the schedule. Runs that have already started continue."""
-        self._do(self._schedule.end())
+        self._do(self._schedule.delete())
+
+    def end(self) -> None:
+        """An earlier name of `delete()`."""
+        self.delete()
 
     def _do(self, command: Coroutine[Any, Any, T]) -> T:
         answer = finish(command)

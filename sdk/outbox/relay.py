@@ -29,7 +29,7 @@ from konik.api.pb.run_requests_pb2 import IF_EXISTS_FAIL, IF_EXISTS_USE, RunWfRe
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.machine_version import HEADERS, require_version
+from konik.sdk.client.machine_version import HEADERS, STANDALONE_TASKS, require_version
 from konik.sdk.client.starts import require_delays, serving_id
 from konik.sdk.errors import (
     AlreadyExists,
@@ -50,6 +50,7 @@ from konik.sdk.errors import (
     abridged,
 )
 from konik.sdk.logs import logger
+from konik.sdk.names import TASK_PREFIX
 from konik.sdk.outbox.rows import Change, Row, Store
 from konik.sdk.values.envelopes import objects_in
 
@@ -189,6 +190,8 @@ class Relay:
         start = RunWfRequest.FromString(row.request)
         self._require_own_objects(start.event_content, *start.variables.values())
         await require_delays(self._client, start)
+        if start.wf_spec_name.startswith(TASK_PREFIX):
+            await require_version(self._client, "starting a task without a workflow", needed=STANDALONE_TASKS)
         try:
             await call("RunWf", start, WfRun, row.request_id)
         except OutcomeUnknown:

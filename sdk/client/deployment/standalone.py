@@ -16,7 +16,7 @@ from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client.deployment.signatures import Signature
 from konik.sdk.client.deployment.specs import in_use, nodes_of, task_calls
 from konik.sdk.client.machine_version import STANDALONE_TASKS, require_version
-from konik.sdk.errors import KonikError, PermissionDenied, WorkflowError
+from konik.sdk.errors import InvalidArgument, KonikError, PermissionDenied, ResourceExhausted, WorkflowError
 from konik.sdk.language.limits import Limit
 from konik.sdk.language.tasks import Parameter, Task
 from konik.sdk.logs import logger
@@ -38,7 +38,10 @@ async def register_for_worker(client: ApiClient, tasks: Sequence[Task[Any]], rev
             if not await declare(client, limit) and not await _is_used_by_workflow(client, limit.name):
                 await client.call("PutLimit", limit.definition(), LimitDef)
     for task, revision in zip(tasks, revisions, strict=True):
-        await put(client, task, revision, is_of_caller=False)
+        try:
+            await put(client, task, revision, is_of_caller=False)
+        except (InvalidArgument, ResourceExhausted) as error:  # Workflows may still be able to call it.
+            log.warning("The task %s cannot be started without a workflow: %s", task.name, error)
 
 
 async def declare(client: ApiClient, limit: Limit) -> bool:

@@ -195,6 +195,11 @@ def test_a_limit_follows_the_workers_code_unless_a_workflow_has_it():
     assert declared() == 2
 
 
+def test_a_worker_still_starts_if_its_task_cannot_be_started_by_itself(caplog):
+    Site().serve(old(limit=[Limit(f"limit-{number}", concurrent=1) for number in range(9)]))
+    assert "The task send cannot be started without a workflow" in caplog.text
+
+
 def test_listings_of_workflows_leave_tasks_out():
     site = Site()
     site.serve(old())

@@ -9,7 +9,7 @@ from typing import Annotated
 
 import pytest
 
-from konik.api.pb.queries_pb2 import ListTaskRunsRequest, TaskRunList
+from konik.api.pb.queries_pb2 import ListTaskRunsRequest, SearchWfRunRequest, TaskRunList
 from konik.sdk import (
     SCHEDULED_TIME,
     AlreadyExists,
@@ -39,6 +39,7 @@ from konik.statemachine import limits
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from konik.testing.client import EngineClient, finish
+from konik.testing.engine import Refused
 from tests.workflows.envelopes.clinic import KEY
 
 HOUR, RETENTION = timedelta(hours=1), timedelta(seconds=limits.STANDALONE_RETENTION_S)
@@ -304,4 +305,14 @@ def test_repairs_of_code_are_refused():
             repair()
     with pytest.raises(InvalidArgument, match="to"):
         cluster.runs(charge, where={"to": "lost"})
-    assert [(each.step, each.failed) for each in cluster.step_counts(charge)] == [("charge", 1)]
+
+
+def test_the_versions_of_a_task_share_one_index():
+    cluster = Cluster()
+    cluster.start(charge, "lost")
+    finish(register_served(EngineClient(cluster.engine), [charge]))
+    cluster.start(charge, "lost")
+    assert [(each.version, each.failed) for each in cluster.step_counts(charge)] == [("0.0", 1), ("1.0", 1)]
+    assert len(cluster.runs(charge, status="ERROR")) == 2
+    with pytest.raises(Refused, match="not indexed by version"):
+        cluster.engine.get("SearchWfRun", SearchWfRunRequest(wf_spec_name="task:charge", wf_spec_major_version=1), None)

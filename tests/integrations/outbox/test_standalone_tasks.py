@@ -1,0 +1,37 @@
+"""A standalone task is started from a transaction like a workflow."""
+
+import asyncio
+
+import pytest
+
+from konik.sdk import TaskContext, ValueConversionError, WorkflowError, task
+from konik.statemachine import version
+from konik.statemachine.machine import Machine
+from konik.statemachine.storage import keys
+from konik.testing import Cluster
+
+
+@task
+def greet(context: TaskContext, name: str) -> str:
+    return f"Hello, {name}"
+
+
+def test_a_task_starts_with_its_options_once_the_row_is_relayed(app):
+    cluster = Cluster(tasks=[greet])
+    with pytest.raises(ValueConversionError, match="the argument name of greet"):
+        app.start(greet, 7)
+    with pytest.raises(WorkflowError, match="not schedules"):
+        app.start(greet.every("* * * * *"), "Ada")
+    ids = [app.start(greet, "Ada"), app.start(greet.options(id="own", retries=0), "Bob")]
+    assert asyncio.run(app.outbox.flush(cluster.client())) == 2
+    assert ids[1] == "own" and [cluster.run(greet, id).result for id in ids] == ["Hello, Ada", "Hello, Bob"]
+
+
+@pytest.mark.parametrize(("active", "text"), [(3, "needs Konik 0.4.0"), (4, "no worker has registered the task greet")])
+def test_the_row_waits_for_an_upgrade_and_for_a_worker(app, active, text):
+    client = Cluster().client()
+    client._engine.view.put(version.KEY, keys.number(active))
+    client._engine.machine = Machine(client._engine.view, print)
+    app.start(greet, "Ada")
+    assert asyncio.run(app.outbox.flush(client)) == 0
+    assert app.rows() == [("task:greet", False)] and text in app.error()
