@@ -36,7 +36,6 @@ INTEGRATIONS = {
 OPTIONAL = {
     "annotationlib": ("", "testing", "metrics", "server"),  # Part of Python from 3.14 on, and imported only there.
     "attr": ("", "testing", "metrics", "server"),  # Imported only for a user's class that was made with it.
-    "msgspec": ("", "metrics"),  # Likewise, outside the state machine.
     "prometheus_client": ("", "testing"),  # A worker without it has no metrics.
     "pytest": ("testing",),  # Only pytest loads the plugin.
     "littlehorse": ("server",),  # `konik bench` uses LittleHorse's client on request.

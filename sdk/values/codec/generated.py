@@ -7,8 +7,8 @@ errors and warnings are the same.
 The writer renders JSON text directly, because `json.dumps` costs more than the rest. A part that has tags, or is
 missing, is *deferred*: the text has `NaN` in its place, and `document_with` makes an ordinary document of both.
 
-msgspec was rejected. It writes other bytes for floats and non-ASCII strings, and it reports a misfit only after it has
-run constructors, which a fallback would run again.
+msgspec only parses. It writes other bytes for floats and non-ASCII strings, and its typed decoder reports a misfit only
+after it has run constructors, which a fallback would run again.
 """
 
 import json

@@ -1,6 +1,7 @@
 """Converts documents to VariableValues and back."""
 
 import json
+from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 
 from konik.api.pb.ids_pb2 import StructDefId, WfRunId
@@ -13,6 +14,7 @@ from konik.sdk.values.codec.tags import Tagged, join, split
 from konik.sdk.values.narrowing import class_of, is_dict, is_list
 
 _SCALAR_CASES = {bool: "bool", int: "int", float: "double", str: "str", bytes: "bytes", WfRunId: "wf_run_id"}
+_LONG_TEXT_CHARACTERS = 2_000
 
 _compact = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode
 
@@ -80,13 +82,23 @@ def document_of(value: VariableValue, *, with_tags: bool = False) -> Document:
         raise ValueConversionError("the tags of the value are malformed") from None
 
 
+def parsed(text: str) -> Document:
+    """Like `json.loads`. msgspec takes half the time, and leaves to `json` what it refuses, such as `NaN`."""
+    if len(text) >= _LONG_TEXT_CHARACTERS:
+        import msgspec  # Imported late, because most programs have only short values.
+
+        with suppress(msgspec.DecodeError, ValueError, RecursionError):
+            return msgspec.json.decode(text)
+    return json.loads(text)
+
+
 def _document(value: VariableValue, with_tags: bool) -> Document:
     match case := value.WhichOneof("value"):
         case None:
             return None
         case "json_obj" | "json_arr":
             try:
-                return json.loads(getattr(value, case))
+                return parsed(getattr(value, case))
             except ValueError as error:
                 raise ValueConversionError(f"not JSON: {error}") from None
         case "utc_timestamp":

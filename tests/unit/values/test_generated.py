@@ -13,7 +13,7 @@ import pytest
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk import ValueConversionError, from_value, to_value
-from konik.sdk.values.codec import generated
+from konik.sdk.values.codec import generated, messages
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect, Shape
 from konik.sdk.values.registry import SHAPES
@@ -129,10 +129,10 @@ def observations(specimen, seed):
     for value in specimen.values:
         found.append(observed(to_value, value, specimen.type))
         if isinstance(sent := found[-1][0], VariableValue):
-            messages = [sent]
+            texts = [sent]
             if text := sent.json_obj or sent.json_arr:
-                messages += [VariableValue(json_obj=damaged(random, json.loads(text))) for _ in range(3)]
-            found += [observed(lambda each: details(from_value(each, specimen.type)), each) for each in messages]
+                texts += [VariableValue(json_obj=damaged(random, json.loads(text))) for _ in range(3)]
+            found += [observed(lambda each: details(from_value(each, specimen.type)), each) for each in texts]
     return found
 
 
@@ -148,6 +148,34 @@ def test_random_records_are_converted_as_by_their_shapes(first, monkeypatch):
             patch.setattr(Shape, "verbatim", property(lambda _: (), lambda *_: None))
             assert observations(specimen, seed) == quick, f"seed {seed}"
     SHAPES.clear()
+
+
+def number_text(random):
+    def digits():
+        return str(random.getrandbits(random.choice([1, 30, 63, 64, 65, 200])))
+
+    exponent = f"{random.choice(['e', 'E+', 'e-'])}{random.choice([0, 5, 22, 308, 324, 999])}"
+    return random.choice(["", "-"]) + digits() + random.choice(["", f".{digits()}"]) + random.choice(["", exponent])
+
+
+@pytest.mark.parametrize("seed", sample(range(100), every=100))
+def test_a_long_text_is_parsed_as_by_the_standard_library(seed):
+    random = Random(seed)
+    parts = [
+        *ODD_JSON,
+        *map(json.dumps, PLAIN[str]),
+        r'"\ude00\ud83d"',
+        r'"\x"',
+        '"\n"',
+        '"é😀"',
+        "01",
+        "1.",
+        "9" * 5000,
+    ]
+    parts += ['{"a":1,"b":2,"a":3}', "[1,]", "-Infinity", "\ufeff1", "\f1", "[" * 5000 + "]" * 5000]
+    for part in [*parts, *(number_text(random) for _ in range(1000))]:
+        text = f"[{part}]" + " " * 2000
+        assert repr(observed(messages.parsed, text)) == repr(observed(json.loads, text)), part
 
 
 @dataclass
