@@ -167,7 +167,7 @@ def recover(
     force_new_cluster: Annotated[
         bool, typer.Option("--force-new-cluster", help="Create the new cluster. Otherwise, only report.")
     ] = False,
-    yes: Annotated[bool, typer.Option("--yes", help="Do not ask for confirmation.")] = False,
+    yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask for confirmation.")] = False,
     node: Annotated[str | None, typer.Option(help="The id of this node, one of the members.")] = None,
     data_dir: Annotated[Path | None, typer.Option(help="The data directory of this node.")] = None,
     cluster_id: Annotated[str | None, typer.Option(help="A name for the new cluster.")] = None,

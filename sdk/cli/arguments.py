@@ -12,7 +12,8 @@ import typer
 from konik.api.inputs.quantities import parse_seconds
 from konik.sdk.cli.errors import UsageError
 
-Yes = Annotated[bool, typer.Option("--yes", "-y", help="Do not ask for confirmation.")]
+_YES = ("--yes", "-y")
+Yes = Annotated[bool, typer.Option(*_YES, help="Do not ask for confirmation.")]
 
 _NEGATIVE = re.compile(r"-\.?\d")
 """A negative number or duration. No option starts like that."""
@@ -22,6 +23,7 @@ def prepared(root: Any, arguments: Sequence[str]) -> list[str]:
     """Returns the arguments with a leading `~` expanded in paths. Shells miss `--config=~/x`, and Windows all of them.
 
     The parser would take `-5` for an option, so the arguments from such a number on are moved behind `--`.
+    A command that asks no question ignores `--yes`, so that a script need not know which commands ask.
 
     Raises UsageError for mistakes that the parser would accept: an empty argument, which an unset shell variable
     produces, and a repeated option, of which the parser would drop one value.
@@ -39,6 +41,8 @@ def prepared(root: Any, arguments: Sequence[str]) -> list[str]:
         elif argument.startswith("-") and (hasattr(command, "get_command") or not _NEGATIVE.match(argument)):
             flag, equals, value = argument.partition("=")
             option = next((each for each in command.params if flag in each.opts), None)
+            if option is None and argument in _YES and not hasattr(command, "get_command"):
+                continue
             if option is not None and not option.is_flag:
                 if option.name in seen and not option.multiple:
                     raise UsageError(f"{flag} is given twice")

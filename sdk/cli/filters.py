@@ -47,7 +47,7 @@ def refuse_doubled_equals(given: Iterable[str]) -> None:
 
 
 def input_values(spec: WfSpec, where: Mapping[str, str]) -> tuple[dict[str, object], list[str]]:
-    """Reads the value for each path as `konik run` would, and returns a message for each that it would refuse.
+    """Reads the value for each path as `konik start` would, and returns a message for each that it would refuse.
 
     Such a value stays as it was typed, because runs of an earlier version may have it.
     """

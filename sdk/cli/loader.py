@@ -14,6 +14,7 @@ from typing import Any
 
 from konik.sdk.cli import django_project, sources
 from konik.sdk.cli.errors import UsageError
+from konik.sdk.language.source_files import is_stub
 from konik.sdk.language.tasks import Task
 from konik.sdk.language.workflows import WorkflowFunction
 
@@ -66,7 +67,7 @@ def workflows_in(where: str) -> list[WorkflowFunction[..., object]]:
 def require_distinct(workflows: Sequence[WorkflowFunction[..., Any]]) -> None:
     """Raises UsageError if two modules have workflows of one name, of which only the last would be current."""
     modules: dict[str, str] = {}
-    for each in workflows:
+    for each in (x for x in workflows if not is_stub(x.function)):
         if (first := modules.setdefault(each.name, each.function.__module__)) != each.function.__module__:
             raise UsageError(
                 f"{first} and {each.function.__module__} both have a workflow named {each.name}; "

@@ -9,6 +9,7 @@ import os
 import platform
 import sys
 from collections.abc import Callable, Sequence
+from difflib import get_close_matches
 from importlib.metadata import EntryPoint, entry_points, version
 from typing import Annotated, Any
 
@@ -23,11 +24,11 @@ from konik.sdk.cli.commands.backup import app as backups
 from konik.sdk.cli.commands.backup import backup
 from konik.sdk.cli.commands.bulk import app as bulk
 from konik.sdk.cli.commands.compact import compact
-from konik.sdk.cli.commands.complete import assign, complete
 from konik.sdk.cli.commands.control import abort, delete, fail, pause, rescue, resume, terminate
 from konik.sdk.cli.commands.deploy import deploy, graph, rollback, undeploy
 from konik.sdk.cli.commands.export import app as export
 from konik.sdk.cli.commands.find import call, count, get, search
+from konik.sdk.cli.commands.forms import answer, assign
 from konik.sdk.cli.commands.health import health
 from konik.sdk.cli.commands.incidents import app as incidents
 from konik.sdk.cli.commands.incidents import steps
@@ -41,18 +42,23 @@ from konik.sdk.cli.commands.outcomes import events, request, result, variables
 from konik.sdk.cli.commands.partition import app as partition
 from konik.sdk.cli.commands.partition import rebalance
 from konik.sdk.cli.commands.repair import rewind, set_variables
-from konik.sdk.cli.commands.run import interrupt, retry, run, send
 from konik.sdk.cli.commands.runs import list_runs, tail
 from konik.sdk.cli.commands.schedule import app as schedule
+from konik.sdk.cli.commands.schema import schema
 from konik.sdk.cli.commands.show import record_run, show
+from konik.sdk.cli.commands.start import interrupt, rerun, send, start
 from konik.sdk.cli.commands.status import status
 from konik.sdk.cli.commands.subscription import app as subscription
 from konik.sdk.cli.commands.worker import worker
 from konik.sdk.cli.errors import in_one_line
+from konik.sdk.cli.overview import write_overview
 
 GROUP = "konik.commands"
 INSTALL = "run pip install '.[server]' in a clone of Konik"
 ON_WINDOWS = "the server does not run on Windows; use WSL or a container"
+
+ALIASES: dict[str, Callable[..., None]] = {"run": start, "retry": rerun, "complete": answer, "stop": pause}
+"""Released names that keep working. Neither the help nor a message shows them."""
 
 
 class Commands(TyperGroup):
@@ -67,6 +73,16 @@ class Commands(TyperGroup):
 
     def list_commands(self, ctx: Any) -> list[str]:
         return [*super().list_commands(ctx), *sorted(found.name for found in entry_points(group=GROUP))]
+
+    def format_commands(self, ctx: Any, formatter: Any) -> None:
+        names = [name for name in self.list_commands(ctx) if name not in ALIASES]
+        write_overview(formatter, names, lambda name: self.get_command(ctx, name).short_help)
+
+    def resolve_command(self, ctx: Any, args: list[str]) -> Any:
+        names = [name for name in self.list_commands(ctx) if name not in ALIASES]
+        if args[0] not in (*names, *ALIASES) and (similar := get_close_matches(args[0], names, n=1)):
+            ctx.fail(f"No such command {args[0]!r}. Did you mean {similar[0]!r}?")
+        return super().resolve_command(ctx, args)
 
     def get_command(self, ctx: Any, cmd_name: str) -> Any:
         own = super().get_command(ctx, cmd_name)
@@ -121,27 +137,28 @@ def _unavailable(name: str, missing: ImportError) -> typer.Typer:
 app = typer.Typer(
     cls=Commands,
     no_args_is_help=True,
+    suggest_commands=False,  # Typer would suggest aliases, and no command of another package.
     rich_markup_mode=None,  # Plain help. Rich reads `[server]` as markup, and shows `<bool>` beside flags.
     context_settings={"help_option_names": ["--help", "-h"], "max_content_width": 120},
-    help="Konik, a durable workflow orchestrator. Workflows are typed Python functions.\n\n"
-    "Start a local cluster with `konik dev --nodes 3`, and inspect it with `konik status`.",
+    help="Konik runs durable workflows. `konik COMMAND --help` explains a command.",
 )
 app.command()(status)
 app.command()(health)
 app.command()(new)
 app.command()(graph)
+app.command()(schema)
 app.command()(deploy)
 app.command()(worker)
 app.command()(migrate)
 app.command()(rollback)
 app.command()(undeploy)
-app.command()(run)
+app.command()(start)
 app.command()(result)
 app.command()(variables)
 app.command()(send)
 app.command()(interrupt)
 app.command()(request)
-app.command()(complete)
+app.command()(answer)
 app.command()(assign)
 app.command("list")(list_runs)
 app.command()(tail)
@@ -152,13 +169,12 @@ app.command("record")(record_run)
 app.command()(abort)
 app.command()(terminate)
 app.command()(pause)
-app.command("stop", help="The same as `konik pause`, under lhctl's name.")(pause)
 app.command()(resume)
 app.command()(rescue)
 app.command()(fail)
 app.command("set")(set_variables)
 app.command()(rewind)
-app.command()(retry)
+app.command()(rerun)
 app.command()(delete)
 app.command()(get)
 app.command()(search)
@@ -169,6 +185,8 @@ app.command()(audit)
 app.command()(administrator)
 app.command()(rebalance)
 app.command()(compact)
+for alias, function in ALIASES.items():
+    app.command(alias, hidden=True)(function)
 app.add_typer(backups, name="backups")
 app.add_typer(bulk, name="bulk")
 app.add_typer(export, name="export")

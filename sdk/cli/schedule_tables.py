@@ -8,11 +8,12 @@ from rich.text import Text
 
 from konik.api.inputs.cron_steps import step_warnings
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
-from konik.sdk.cli.values import shown
+from konik.sdk.cli.values import duration, shown
 from konik.sdk.client import time_zones
 from konik.sdk.client.schedules import Firing, ScheduleStatus, status_of
 from konik.sdk.errors import WorkflowError
 from konik.sdk.ids import wf_run_id_text
+from konik.sdk.names import TASK_OPTIONS
 
 _SKIPPED = {
     "skipped_overlap": "skipped: an earlier run had not finished",
@@ -30,7 +31,7 @@ def overview(schedules: list[ScheduledWfRun]) -> Table:
     for schedule in schedules:
         status = status_of(schedule)
         counts = (status.started, status.skipped, status.failed_to_start)
-        cells = (status.id, status.workflow, f"{status.cron} {status.timezone}", _next(status))
+        cells = (status.id, status.workflow, _when(status), _next(status))
         known = (str(count) if schedule.HasField("state") else "" for count in counts)
         table.add_row(*map(Text, (*cells, *known, _inputs(schedule))))
     return table
@@ -46,13 +47,13 @@ def details(schedule: ScheduledWfRun) -> Group:
         "schedule": status.id,
         "workflow": status.workflow,
         "inputs": _inputs(schedule),
-        "when": f"{status.cron} {status.timezone}{rules}",
+        "when": _when(status) + rules,
         "warning": ". ".join(step_warnings(status.cron)),
         "overlap": status.overlap,
         "catch up": _catch_up(status.catch_up),
         "next": _next(status),
         "running": ", ".join(status.running),
-        "queued": str(status.queued or ""),
+        "waiting to start": str(status.queued or ""),
         "backfill": f"{total - status.backfill_left} of {total} started" if status.backfill_left else "",
     }
     if schedule.HasField("state"):
@@ -69,6 +70,12 @@ def details(schedule: ScheduledWfRun) -> Group:
         cells = (_time(firing.time, status), firing.cause, _outcome(firing, status), firing.run_id or "")
         firings.add_row(*map(Text, cells))
     return Group(grid, firings) if status.recent else Group(grid)
+
+
+def _when(status: ScheduleStatus) -> str:
+    if status.interval is not None:
+        return f"every {duration(status.interval.total_seconds())}"
+    return f"{status.cron} {status.timezone}"
 
 
 def _outcome(firing: Firing, status: ScheduleStatus) -> str:
@@ -88,7 +95,7 @@ def _time(time: datetime, status: ScheduleStatus) -> str:
         zone = time_zones.load(time_zones.official_name(status.timezone))
     except WorkflowError:  # The schedule's zone is newer than this machine's data.
         zone = UTC
-    return time.astimezone(zone).strftime("%Y-%m-%d %H:%M %Z")
+    return time.astimezone(zone).strftime("%Y-%m-%d %H:%M:%S %Z" if time.second else "%Y-%m-%d %H:%M %Z")
 
 
 def _catch_up(window: timedelta | None) -> str:
@@ -98,7 +105,7 @@ def _catch_up(window: timedelta | None) -> str:
 
 
 def _inputs(schedule: ScheduledWfRun) -> str:
-    inputs = {name: shown(value) for name, value in schedule.variables.items()}
+    inputs = {name: shown(value) for name, value in schedule.variables.items() if name != TASK_OPTIONS}
     if name := schedule.options.time_variable:
         inputs[name] = "<scheduled time>"
     return ", ".join(f"{name}={text}" for name, text in sorted(inputs.items()))

@@ -3,6 +3,7 @@
 import base64
 import json
 import math
+import re
 from contextlib import suppress
 from datetime import UTC, datetime
 from itertools import pairwise
@@ -18,6 +19,9 @@ from konik.sdk.values.conversion import from_value
 from konik.sdk.values.narrowing import is_dict, is_list
 
 SHOWN_CHARACTERS_MAX = 200
+
+_ENVELOPE = re.compile(r'\{"\$(stored|sealed|stored\+sealed)": "[^"]*"\}')
+"""An envelope in JSON. Its path or ciphertext tells a reader nothing."""
 
 _ZONE_CHARACTERS_MAX = 6
 """Windows has names such as "W. Europe Standard Time". Their offset is written instead."""
@@ -63,7 +67,7 @@ def _with_string_keys(value: Any) -> Any:
 
 def shown(value: VariableValue) -> str:
     """Formats a value as one short line, for a table."""
-    return shortened(in_full(value).replace("\n", " "))
+    return shortened(_ENVELOPE.sub(r"<\1>", in_full(value)).replace("\n", " "))
 
 
 def shortened(text: str) -> str:

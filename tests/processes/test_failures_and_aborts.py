@@ -185,8 +185,8 @@ def test_a_compensated_run_begins_with_its_original_cause(client, konik):
         "to = b",
         "Compensations: 1 succeeded, 1 failed\n  recall failed: LookupError: no such letter",
         "recall (undo)",
-        f"`konik rescue {run.id} --compensations` retries them",
-        f"cannot be rescued. `konik retry {run.id}`",
+        f"`konik rescue {run.id} --compensations` repeats them",
+        f"cannot be rescued. `konik rerun {run.id}`",
     ):
         assert part in page
     assert not re.search(f"konik rescue (?!{run.id} --compensations)|NOP|%|workflow's code", page)

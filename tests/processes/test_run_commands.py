@@ -245,7 +245,7 @@ def schedule(shell: Shell, *words: str, exit_code: int = 0) -> str:
 
 def test_a_form_is_filled_in(shell: Shell) -> None:
     shell.type("run", "decides", "n=1", "--id", "undecided")
-    assert "konik complete 'undecided~" in shell.type("show", "undecided")
+    assert "konik answer 'undecided~" in shell.type("show", "undecided")
     shell.type("assign", "undecided", "--user", "bob")
     assert "already" in shell.ask("assign", "undecided", "--group", "office").output
     shell.type("assign", "undecided", "--group", "office", "--override-claim")
@@ -276,7 +276,7 @@ def test_runs_are_listed_with_the_latest_first(shell: Shell) -> None:
             (("run", "call-out", "txt=hey"), "call-out has no input 'txt'; it has text, times"),
             (("run", "call-out", "text=hey", "text=you"), "text is given twice"),
             (("run", "call-out", "text=hey", "times=two"), "times: 'two' is not a whole number"),
-            (("run", "cal-out"), "there is no workflow cal-out; `konik deploy` registers one"),
+            (("run", "cal-out"), "there is no workflow or task cal-out. `konik deploy` registers a workflow"),
             (("send", "go", "k"), "go needs content"),
             (("send", "gone", "k"), "there is no event gone"),
             (("complete", "quiet"), "the run quiet has no open form"),

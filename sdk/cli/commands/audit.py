@@ -23,9 +23,10 @@ from konik.sdk.errors import RequestError
 def audit(
     server: Server = None,
     certificates: Certificates = None,
-    wf_run: Annotated[
-        str | None, typer.Option("--wf-run", metavar="ID", help="Only commands on this WfRun and its children.")
+    run: Annotated[
+        str | None, typer.Option("--run", metavar="ID", help="Only commands on this run and its children.")
     ] = None,
+    wf_run: Annotated[str | None, typer.Option("--wf-run", hidden=True)] = None,
     principal: Annotated[str | None, typer.Option(metavar="NAME", help="Only commands of this principal.")] = None,
     since: Annotated[
         str | None,
@@ -36,7 +37,7 @@ def audit(
     ] = None,
     output: Output = Format.TABLE,
 ) -> None:
-    """Show the audit trail: who started, stopped, changed or deleted what, oldest first.
+    """Show the audit trail: who started, ended, changed or deleted what, oldest first.
 
     The trail lists the applied commands, each with its principal. It omits the values of variables, events and forms,
     and the reports of workers. Each node keeps up to audit_bytes of records.
@@ -44,7 +45,7 @@ def audit(
     All members are read, and one that does not respond is named on stderr. The exit code is 1 if none responds.
     """
     start, end = period(since, until, UTC)  # The trail is printed in UTC.
-    wanted = AuditRequest(wf_run_id=wf_run, principal=principal, since_ms=_ms(start), until_ms=_ms(end))
+    wanted = AuditRequest(wf_run_id=run or wf_run, principal=principal, since_ms=_ms(start), until_ms=_ms(end))
 
     async def print_records(client: Client) -> None:
         async for record in read_audit(client, wanted, _on_member_failure):

@@ -9,13 +9,14 @@ import typer
 from rich.console import Console
 from rich.filesize import decimal
 from rich.progress import BarColumn, DownloadColumn, Progress, TextColumn
+from rich.text import Text
 
 from konik.api.pb.cluster_pb2 import BackupDescription
 from konik.sdk.admin import backup_locations
 from konik.sdk.admin.backup import OnProgress, take_backup
 from konik.sdk.cli.connection import Certificates, Server, ask
 from konik.sdk.cli.errors import UsageError
-from konik.sdk.cli.output import printable
+from konik.sdk.cli.output import Format, Output, print_all, printable
 from konik.sdk.transport.buckets import looks_like_url
 
 app = typer.Typer(
@@ -99,13 +100,13 @@ def take(
 
 
 @app.command(name="list")
-def list_backups(place: Place) -> None:
+def list_backups(place: Place, output: Output = Format.TABLE) -> None:
     """List the backups, oldest first."""
     names = backup_locations.place(place).names()
     if not names:
         typer.echo(f"there are no backups in {place}", err=True)
-    for name in names:
-        typer.echo(name)
+    if names:
+        print_all(output, ({"name": name} for name in names), lambda: Text("\n".join(names)))
 
 
 @app.command()

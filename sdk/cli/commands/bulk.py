@@ -31,7 +31,7 @@ def cancel(
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
-    """Stop a job, and show its state. The changes that it has made stay."""
+    """Cancel a job, and show its state. The changes that it has made stay."""
     _print(output, [ask_cluster(server, certificates, lambda client: client.cancel_bulk_job(id))])
 
 

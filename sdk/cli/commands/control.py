@@ -78,32 +78,32 @@ def resume(run: Id, thread: Thread = 0, server: Server = None, certificates: Cer
 def rescue(
     run: Id,
     thread: Thread = 0,
-    skip: Annotated[bool, typer.Option("--skip", help="Skip the failed step instead of retrying it.")] = False,
+    skip: Annotated[bool, typer.Option("--skip", help="Skip the failed step instead of repeating it.")] = False,
     compensations: Annotated[
-        bool, typer.Option("--compensations", help="Retry the run's failed compensations instead of a step.")
+        bool, typer.Option("--compensations", help="Repeat the run's failed compensations instead of a step.")
     ] = False,
     accept: Accept = None,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
-    """Retry the failed step of a run that is held or has ended, and continue the run.
+    """Repeat the failed step of a held or failed run, and continue.
 
     `konik show` says whether a run can be rescued. After steps in `finally`, it needs --accept cleanup:NAME for each.
     """
     if consents := checked(accept):
         if skip or thread or compensations:
-            raise UsageError("--accept retries the whole run, so it takes none of --skip, --thread and --compensations")
+            raise UsageError("--accept rescues the whole run, so it takes none of --skip, --thread and --compensations")
         ask_cluster(
             server, certificates, lambda client: Run[object](client, wf_run_id(run), object).rescue(accept=consents)
         )
         return
     if compensations:
         if skip or thread:
-            raise UsageError("--compensations retries all that have failed, so it takes neither --skip nor --thread")
+            raise UsageError("--compensations repeats all that have failed, so it takes neither --skip nor --thread")
         ask_cluster(
-            server, certificates, lambda client: Run[object](client, wf_run_id(run), object).retry_compensations()
+            server, certificates, lambda client: Run[object](client, wf_run_id(run), object).rescue(compensations=True)
         )
-        typer.echo(f"The retries have started. `konik show {shlex.quote(run)}` has their outcomes.")
+        typer.echo(f"The compensations have started. `konik show {shlex.quote(run)}` has their outcomes.")
         return
     request = RescueThreadRunRequest(wf_run_id=wf_run_id(run), thread_run_number=thread, skip_current_node=skip)
     ask_cluster(server, certificates, lambda client: client.call("RescueThreadRun", request, WfRun))

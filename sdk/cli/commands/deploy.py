@@ -84,7 +84,7 @@ def deploy(
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
-    """Make workflow functions the current versions, after showing what changes.
+    """Show what changes in workflows, and make the new code current.
 
     Live runs keep their versions, unless you add --migrate or --from-now-on, or their workflow has `from_now_on=True`.
     The exit code is then 3 if a run stays. With --migrate, each workflow has a job, parents first. After Ctrl-C, the
@@ -104,6 +104,8 @@ def deploy(
         if reached:
             await migrations.require_migrations(client, from_now_on=not migrate)
         plan = await plans.plan_deploy(client, found)
+        for name, spec in plan.declared.items():
+            typer.echo(f"{name} is only declared here, so {version_text(spec.id)} stays current")
         for task in plan.tasks:
             _show_task(task)
         for change in plan.changes:

@@ -24,6 +24,7 @@ from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import inputs_of
 from konik.sdk.cli.output import LINE_EVERY_S, Format, Output, Watch, as_dict, print_all, printable, watch
+from konik.sdk.cli.parameters import spec_name
 from konik.sdk.cli.values import moment
 from konik.sdk.client import incidents, migrations, repairs
 from konik.sdk.client.async_client import Client
@@ -41,7 +42,7 @@ class _ListsByDefault(TyperGroup):
 app = typer.Typer(
     cls=_ListsByDefault,
     add_completion=False,
-    help="Show failed, held, retrying and stuck runs, grouped by workflow, step and error.\n\n"
+    help="Show failed, held, retrying and stuck runs, grouped by error.\n\n"
     "Without a command, it lists the incidents: `konik incidents`, or `konik incidents buy` for one workflow.",
 )
 
@@ -53,7 +54,7 @@ OfWorkflow = Annotated[
 
 @app.command(name="list")
 def list_incidents(
-    workflow: Annotated[str | None, typer.Argument(help="Only incidents of this workflow.")] = None,
+    workflow: Annotated[str | None, typer.Argument(help="Only incidents of this workflow or task.")] = None,
     watched: Watch = False,
     output: Output = Format.TABLE,
     server: Server = None,
@@ -62,7 +63,7 @@ def list_incidents(
     """List the incidents, those with the most runs first. Business errors follow the others."""
 
     def read() -> list[Incident]:
-        found = ask_cluster(server, certificates, lambda client: incidents.list_incidents(client, workflow))
+        found = ask_cluster(server, certificates, lambda client: _incidents(client, workflow))
         return sorted(found, key=lambda each: each.is_business_error)
 
     if watched:
@@ -102,22 +103,22 @@ def runs(
 @app.command()
 def rescue(
     id: Id,
-    skip: Annotated[bool, typer.Option("--skip", help="Skip the failed step instead of retrying it.")] = False,
+    skip: Annotated[bool, typer.Option("--skip", help="Skip the failed step instead of repeating it.")] = False,
     workflow: OfWorkflow = None,
     yes: Yes = False,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
-    """Retry the failed step of every run of an incident.
+    """Repeat the failed step of every run of an incident.
 
     Runs that are retrying make their next attempt now. The cluster does the work, and continues after Ctrl-C.
     """
     incident = ask_cluster(server, certificates, lambda client: _find(client, id, workflow))
-    verb = "skip" if skip else "close the incident at" if incident.state == "stuck" else "retry"
+    verb = "skip" if skip else "close the incident at" if incident.state == "stuck" else "rescue"
     if yes or confirmed(f"{verb} {incident.step} in {_runs_of(incident)}?"):
         _follow("rescued", lambda client, show: incidents.rescue(client, incident, skip, show), server, certificates)
         if not skip and incident.step.startswith("undo "):
-            typer.echo(f"The retries have started. `konik incidents {incident.workflow}` lists those that fail again.")
+            typer.echo(f"The compensations have started. `konik incidents {incident.workflow}` lists new failures.")
 
 
 @app.command()
@@ -150,9 +151,9 @@ def fail(
     """
     incident = ask_cluster(server, certificates, lambda client: _find(client, id, workflow))
     if incident.state != "held":
-        raise UsageError(f"the runs of incident {incident.id} are {incident.state}, and only held ones can be let fail")
+        raise UsageError(f"the runs of incident {incident.id} are {incident.state}, and `fail` takes only held ones")
     if yes or confirmed(f"let {_runs_of(incident)} fail?"):
-        _follow("released", lambda client, show: incidents.fail(client, incident, show), server, certificates)
+        _follow("failed", lambda client, show: incidents.fail(client, incident, show), server, certificates)
 
 
 @app.command(name="set")
@@ -233,8 +234,11 @@ def steps(
 ) -> None:
     """Show how many runs wait, retry or have failed at each step of a workflow."""
 
+    async def count(client: Client) -> list[StepCount]:
+        return await incidents.step_counts(client, await spec_name(client, workflow))
+
     def read() -> list[StepCount]:
-        return ask_cluster(server, certificates, lambda client: incidents.step_counts(client, workflow))
+        return ask_cluster(server, certificates, count)
 
     if watched:
         watch(time.sleep, lambda: _step_table(read()))
@@ -243,9 +247,13 @@ def steps(
     print_all(output, map(asdict, counts), lambda: _step_table(counts))
 
 
+async def _incidents(client: Client, workflow: str | None) -> list[Incident]:
+    return await incidents.list_incidents(client, await spec_name(client, workflow) or None)
+
+
 async def _find(client: Client, id: str, workflow: str | None) -> Incident:
     prefix = id.strip().lower()
-    found = [each for each in await incidents.list_incidents(client, workflow) if prefix and each.id.startswith(prefix)]
+    found = [each for each in await _incidents(client, workflow) if prefix and each.id.startswith(prefix)]
     if not found:
         raise UsageError(f"there is no incident {id!r}; `konik incidents` lists the current ones")
     if len(found) > 1:

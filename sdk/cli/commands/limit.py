@@ -1,6 +1,8 @@
-"""`konik limit` shows limits with their holders and waiters, and overrides their settings."""
+"""`konik limit` shows limits with their permits and waiters, and overrides their settings."""
 
 import shlex
+from collections.abc import Iterable
+from contextlib import suppress
 from datetime import timedelta
 from typing import Annotated
 
@@ -20,7 +22,7 @@ from konik.sdk.cli.values import duration, moment, upcoming
 from konik.sdk.client import limits
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.searches import pages
-from konik.sdk.errors import WorkflowError
+from konik.sdk.errors import NotFound, PermissionDenied, WorkflowError
 from konik.sdk.language.limits import Rate
 
 app = typer.Typer(no_args_is_help=True, add_completion=False, help="Show and change limits on concurrency and rate.")
@@ -41,14 +43,14 @@ def list_(output: Output = Format.TABLE, server: Server = None, certificates: Ce
 @app.command()
 def show(
     limit: Name,
-    key: Annotated[str | None, typer.Argument(help="Show the holders and waiters of this key.")] = None,
+    key: Annotated[str | None, typer.Argument(help="Show the permits and waiters of this key.")] = None,
     output: Output = Format.TABLE,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
-    """Show who holds a limit and who waits for it. For a limit with keys, list the busiest keys."""
+    """Show which runs use a limit and which wait for it. For a limit with keys, list the busiest keys."""
 
-    async def read(client: Client) -> tuple[pb.LimitKeyDetails, pb.LimitKeyList]:
+    async def read(client: Client) -> tuple[pb.LimitKeyDetails, pb.LimitKeyList, set[str]]:
         details, keys = await limits.details(client, limit, key), pb.LimitKeyList()
         if key is None:
             async for page in pages(client, "ListLimitKeys", pb.ListLimitKeysRequest(name=limit), pb.LimitKeyList):
@@ -56,11 +58,21 @@ def show(
                 if len(keys.results) >= KEYS_READ_MAX:
                     break
         keys.results.sort(key=lambda each: (-each.waiters, -each.holders, each.id.key))
-        return details, keys
+        return details, keys, await _held_runs(client, map(limits.run_of, details.holders))
 
-    details, keys = ask_cluster(server, certificates, read)
+    details, keys, held = ask_cluster(server, certificates, read)
     shown = as_dict(details) | ({"keys": list(map(as_dict, keys.results))} if key is None else {})
-    print_one(output, shown, lambda: _details(details, keys))
+    print_one(output, shown | {"held_runs": sorted(held)}, lambda: _details(details, keys, held))
+
+
+async def _held_runs(client: Client, ids: Iterable[str]) -> set[str]:
+    """Returns those that hold a failure, and so keep their permits until an operator acts."""
+    held = set[str]()
+    for id in set(ids):
+        with suppress(NotFound, PermissionDenied):
+            if (await client.get_wf_run(id)).threads_held:
+                held.add(id)
+    return held
 
 
 @app.command("set")
@@ -136,20 +148,23 @@ def _limits(found: list[pb.LimitSummary]) -> Table:
     return table
 
 
-def _details(details: pb.LimitKeyDetails, keys: pb.LimitKeyList) -> Group:
+def _details(details: pb.LimitKeyDetails, keys: pb.LimitKeyList, held: set[str]) -> Group:
     state = details.key
     parts: list[Text | Table] = [Text(f"{_title(state.id)}: {_settings(details.settings)}")]
     if state.HasField("closed_until"):
         parts.append(Text(f"A task has closed it until {upcoming(state.closed_until)}."))
+    if held:
+        runs = "1 run that uses it is" if len(held) == 1 else f"{len(held):,} runs that use it are"
+        parts.append(Text(f"{runs} held after a failure; see `konik incidents`.", "red"))
     for title, count, permits in (
-        ("Held", state.holders, details.holders),
+        ("In use", state.holders, details.holders),
         ("Waiting", state.waiters, details.waiters),
     ):
         if count or not keys.results:
             parts.append(
                 Text(f"{title}: {count:,}" + (f", of which {len(permits)} follow" if count > len(permits) else ""))
             )
-        parts += [_permits(list(permits))] if permits else []
+        parts += [_permits(list(permits), held)] if permits else []
     if keys.results:
         parts.append(_keys(list(keys.results[:KEYS_SHOWN_MAX])))
     if len(keys.results) > KEYS_SHOWN_MAX:
@@ -157,17 +172,25 @@ def _details(details: pb.LimitKeyDetails, keys: pb.LimitKeyList) -> Group:
     return Group(*parts)
 
 
-def _permits(permits: list[Permit]) -> Table:
+def _permits(permits: list[Permit], held: set[str]) -> Table:
     table = Table(Column("run", overflow="fold"), "for", "since", "priority", "share", "cost")
     for each in permits:
         owner = "a block in a task" if each.block else "a task" if each.HasField("task") else "a block"
-        cells = limits.run_of(each), owner, moment(each.since), str(each.priority), each.share, f"{each.cost:,}"
+        run = limits.run_of(each)
+        cells = (
+            f"{run} (held)" if run in held else run,
+            owner,
+            moment(each.since),
+            str(each.priority),
+            each.share,
+            f"{each.cost:,}",
+        )
         table.add_row(*map(Text, cells))
     return table
 
 
 def _keys(keys: list[pb.LimitKey]) -> Table:
-    table = Table(Column("key", overflow="fold"), "held", "waiting", "override", "closed until")
+    table = Table(Column("key", overflow="fold"), "in use", "waiting", "override", "closed until")
     for each in keys:
         closed = upcoming(each.closed_until) if each.HasField("closed_until") else ""
         cells = each.id.key, f"{each.holders:,}", f"{each.waiters:,}", _settings(each.override), closed

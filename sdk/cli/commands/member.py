@@ -14,7 +14,7 @@ from konik.sdk.admin.partitions import plan_rebalance
 from konik.sdk.admin.status import cluster_status
 from konik.sdk.cli.arguments import Yes, confirmed, duration
 from konik.sdk.cli.connection import Certificates, Server, ask
-from konik.sdk.cli.output import console
+from konik.sdk.cli.output import Format, Output, print_all
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError
 
@@ -29,7 +29,7 @@ leader_app = typer.Typer(no_args_is_help=True, add_completion=False, help="Trans
 
 
 @app.command(name="list")
-def list_members(server: Server = None, certificates: Certificates = None) -> None:
+def list_members(output: Output = Format.TABLE, server: Server = None, certificates: Certificates = None) -> None:
     """Show the members, and which of them are voters."""
     found = ask(server, certificates, cluster_status)
     table = Table("node", "address", "vote", "role")
@@ -37,7 +37,10 @@ def list_members(server: Server = None, certificates: Certificates = None) -> No
         table.add_row(
             member.node, member.address, "yes" if member.votes else "not yet, it is catching up", member.state
         )
-    console().print(table)
+    fields = (
+        {"node": each.node, "address": each.address, "votes": each.votes, "state": each.state} for each in found.members
+    )
+    print_all(output, fields, lambda: table)
     for answer in found.ignored:
         typer.echo(f"ignored: {answer}", err=True)
 

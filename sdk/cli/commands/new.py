@@ -21,11 +21,11 @@ NEXT = """{folder} has a workflow and its tests. In that folder:
   pytest                             # tests it, without a server
   konik dev                          # a cluster on this machine; leave it running
   konik worker workflows             # a worker, in another terminal
-  konik run welcome name=Ada --wait"""
+  konik start welcome name=Ada --wait"""
 
 
 def new(folder: Annotated[Path, typer.Argument(help="The project's folder, which must be new or empty.")]) -> None:
-    """Create a project with a workflow, its tests and a pyproject.toml."""
+    """Create a project with a workflow and its tests."""
     if folder.exists() and (not folder.is_dir() or any(folder.iterdir())):
         raise UsageError(f"{folder} is not an empty folder; name another one")
     folder.mkdir(parents=True, exist_ok=True)

@@ -9,7 +9,6 @@ from typing import Annotated, Any
 import typer
 
 from konik.api.pb.enums_pb2 import COMPLETED, LHStatus
-from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
 from konik.sdk.cli.arguments import duration
@@ -19,7 +18,7 @@ from konik.sdk.cli.envelopes import sending_to
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import event_content
 from konik.sdk.cli.output import is_terminal, printable
-from konik.sdk.cli.values import as_json, in_full
+from konik.sdk.cli.values import as_json, in_full, upcoming
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.failures import cause_of
 from konik.sdk.client.inspection import main_variables
@@ -28,6 +27,7 @@ from konik.sdk.client.runs import Run
 from konik.sdk.errors import KonikError
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.primitives import Request, WorkflowEvent
+from konik.sdk.names import TASK_OPTIONS
 from konik.sdk.values.conversion import from_value, to_value
 from konik.sdk.values.envelopes import envelopes_in, opened
 from konik.sdk.values.narrowing import is_dict, is_list
@@ -41,14 +41,16 @@ def result(run: Id, timeout: Timeout = None, server: Server = None, certificates
     """Wait for a run to finish, and print its result. The exit code is 1 if the run fails."""
 
     async def wait(client: Client) -> WfRun:
-        return await ended(client, (await existing(client, run)).id, timeout)
+        return await ended(client, await existing(client, run), timeout)
 
     print_result(ask_cluster(server, certificates, wait))
 
 
-async def ended(client: Client, id: WfRunId, timeout_s: float | None) -> WfRun:
-    """Waits until the run has finished. A hold can last for days, so standard error tells of it."""
-    run = Run[Any](client, id, object)
+async def ended(client: Client, found: WfRun, timeout_s: float | None) -> WfRun:
+    """Waits until the run has finished. A delay or a hold can last for days, so standard error tells of it."""
+    run = Run[Any](client, found.id, object)
+    if found.is_delayed and not found.HasField("end_time"):
+        typer.echo(f"{run.id} is delayed until {upcoming(found.delayed_until)}", err=True)
 
     async def tell_of_hold() -> None:
         with suppress(KonikError):  # The wait itself reports what is wrong with the cluster.
@@ -99,7 +101,8 @@ def variables(
     """Print a run's current inputs and variables as one JSON object."""
 
     async def read(client: Client) -> dict[str, VariableValue]:
-        return {each.id.name: each.value for each in await main_variables(client, (await existing(client, run)).id)}
+        found = await main_variables(client, (await existing(client, run)).id)
+        return {each.id.name: each.value for each in found if each.id.name != TASK_OPTIONS}
 
     values = ask_cluster(server, certificates, read)
     if name is None:

@@ -14,11 +14,12 @@ from konik.api.pb.incidents_pb2 import CurrentStep
 from konik.api.pb.overview_pb2 import RunList, RunSummary
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk.cli.commands.run import latest_spec, request_of
+from konik.sdk.cli.commands.start import request_of
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.filters import equalities, input_values, period, refuse_doubled_equals
 from konik.sdk.cli.output import REFRESH_S, Format, Output, Watch, as_dict, coloured, print_all, watch
+from konik.sdk.cli.parameters import current_spec, spec_name
 from konik.sdk.cli.values import moment, shortened, took
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.deployment.contracts import Contract
@@ -29,6 +30,7 @@ from konik.sdk.client.recordings import changed_variables
 from konik.sdk.client.searches import every_page, search_request
 from konik.sdk.errors import FailedPrecondition, InvalidArgument, NotFound
 from konik.sdk.ids import wf_run_id_text
+from konik.sdk.names import TASK_PREFIX
 
 PAGE = 1_000
 ENDED = (COMPLETED, ERROR, EXCEPTION)
@@ -53,7 +55,7 @@ Until = Annotated[
 
 
 def list_runs(
-    workflow: Annotated[str | None, typer.Argument(help="Only runs of this workflow.")] = None,
+    workflow: Annotated[str | None, typer.Argument(help="Only runs of this workflow or task.")] = None,
     status: Status = None,
     version: Annotated[
         str | None, typer.Option(help="Only runs that are in this version of the workflow now, such as 0.3.")
@@ -73,9 +75,10 @@ def list_runs(
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
-    """Show runs, the latest first: `konik list buy --status failed --where order.customer=Ada`.
+    """List runs, the latest first.
 
-    The last column has the step at which each run waits, or the cause of its failure.
+    For example: `konik list buy --status failed --where order.customer=Ada`. The last column has the step at which each
+    run waits, or the cause of its failure.
     """
     if where and workflow is None:
         raise UsageError("--where filters by the inputs or variables of one workflow; name the workflow")
@@ -90,6 +93,8 @@ def list_runs(
     request.id_prefix, request.roots_only = (id or "").strip(), not children and workflow is None
 
     async def read(client: Client) -> list[RunSummary]:
+        if workflow is not None:
+            request.wf_spec_name = await spec_name(client, workflow)
         if version is not None:
             (found,) = await stored_versions(client, request.wf_spec_name, version)
             request.wf_spec_major_version, request.wf_spec_revision = found.major_version, found.revision
@@ -99,10 +104,10 @@ def list_runs(
             runs = await _latest(client, request, limit)
         except InvalidArgument:
             if workflow is not None:
-                await latest_spec(client, workflow)  # Its message for an unknown name is clearer than the cluster's.
+                await current_spec(client, workflow)  # Its message for an unknown name is clearer than the cluster's.
             raise
         if workflow is not None and not runs:
-            await latest_spec(client, workflow)  # Raises if the name is misspelt.
+            await current_spec(client, workflow)  # Raises if the name is misspelt.
         return runs
 
     async def in_full(client: Client) -> list[WfRun]:
@@ -123,7 +128,7 @@ def list_runs(
 
 
 def tail(
-    workflow: Annotated[str | None, typer.Argument(help="Only runs of this workflow.")] = None,
+    workflow: Annotated[str | None, typer.Argument(help="Only runs of this workflow or task.")] = None,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
@@ -131,7 +136,7 @@ def tail(
 
     async def follow(client: Client) -> None:
         known: dict[str, int] = {}
-        request = SearchWfRunRequest(wf_spec_name=workflow, limit=PAGE)
+        request = SearchWfRunRequest(wf_spec_name=await spec_name(client, workflow) or None, limit=PAGE)
         request.earliest_start.GetCurrentTime()
         while True:
             for id in await every_page(client, "SearchWfRun", request, WfRunIdList):
@@ -156,7 +161,9 @@ async def _latest_where(
 
     The two are the same for a searchable parameter that the workflow never assigns, so the index is tried first.
     """
-    spec = await latest_spec(client, search.wf_spec_name)
+    spec = await current_spec(client, search.wf_spec_name)
+    if spec.id.name.startswith(TASK_PREFIX):
+        raise UsageError("the inputs of a task are not indexed; give its runs ids, and find them with --id")
     if (problem := unsearchable(Contract.of(spec).types, where)) is not None:
         raise UsageError(problem)
     variables = {each.var_def.name for each in spec.thread_specs[spec.entrypoint_thread_name].variable_defs}
@@ -211,9 +218,15 @@ def _table(runs: list[RunSummary]) -> Table:
             coloured(LHStatus.Name(run.status)),
             moment(run.start_time),
             took(run.start_time, run.end_time),
-            Text(shortened(", ".join(map(_step, run.steps)))),
+            Text(shortened(_current(run))),
         )
     return table
+
+
+def _current(run: RunSummary) -> str:
+    if run.HasField("delayed_until"):
+        return f"delayed until {moment(run.delayed_until)}"
+    return ", ".join(map(_step, run.steps))
 
 
 def _step(current: CurrentStep) -> str:

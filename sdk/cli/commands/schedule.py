@@ -1,4 +1,4 @@
-"""`konik schedule` manages cron schedules that start runs."""
+"""`konik schedule` manages schedules that start runs."""
 
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
@@ -13,10 +13,11 @@ from konik.api.inputs.times import parse_time
 from konik.api.pb.ids_pb2 import ScheduledWfRunId
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.sdk.cli import schedule_tables
-from konik.sdk.cli.commands.run import Inputs, Workflow, request_of
+from konik.sdk.cli.commands.start import Inputs, Name, request_of
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import Format, Output, as_dict, print_all, print_one, printable
+from konik.sdk.cli.parameters import spec_name
 from konik.sdk.client import schedule_ids, time_zones
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.machine_version import require_version
@@ -26,9 +27,11 @@ from konik.sdk.values.transfers import owned_by
 
 T = TypeVar("T")
 
-KEEPS_ROUNDED = "This schedule exists, and keeps its rounded numbers. For all digits, stop it and start it again."
+KEEPS_ROUNDED = "This schedule exists, and keeps its rounded numbers. For all digits, delete it and start it again."
 
-app = typer.Typer(no_args_is_help=True, add_completion=False, help="Start runs on a cron schedule.")
+app = typer.Typer(
+    no_args_is_help=True, add_completion=False, help="Start runs at an interval, or by a cron expression."
+)
 
 Id = Annotated[str, typer.Argument(help="The schedule's id, from `konik schedule list`.")]
 
@@ -42,8 +45,13 @@ class Overlap(StrEnum):
 
 @app.command()
 def start(
-    workflow: Workflow,
-    cron: Annotated[str, typer.Argument(help='A cron expression: "0 8 * * *" is daily at 08:00.')],
+    workflow: Name,
+    cron: Annotated[
+        str,
+        typer.Argument(
+            metavar="WHEN", help='An interval such as 30s, or a cron expression: "0 8 * * *" is daily at 08:00.'
+        ),
+    ],
     inputs: Inputs = None,
     id: Annotated[
         str | None, typer.Option(help="Updates the schedule with this id. Default: derived from its times and inputs.")
@@ -60,9 +68,9 @@ def start(
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
-    """Create or update a schedule that starts runs of a workflow, and print its id."""
+    """Create or update a schedule that starts runs of a workflow or a task, and print its id."""
     try:
-        timing = Timing(cron, timezone, overlap.value, _catch_up(catch_up))
+        timing = Timing(_when(cron), timezone, overlap.value, _catch_up(catch_up))
     except WorkflowError as error:
         raise UsageError(str(error)) from None
 
@@ -90,6 +98,14 @@ def start(
     typer.echo(printable(ask_cluster(server, certificates, put).id.id))
 
 
+def _when(text: str) -> str | timedelta:
+    """A bare number is no interval, because the shell may have split a cron expression that lacks its quotes."""
+    if text.strip()[-1].isalpha():
+        with suppress(ValueError, OverflowError):
+            return timedelta(seconds=parse_seconds(text))
+    return text
+
+
 def _catch_up(text: str | None) -> timedelta | None:
     if text is None:
         return None
@@ -101,13 +117,17 @@ def _catch_up(text: str | None) -> timedelta | None:
 
 @app.command("list")
 def list_(
-    workflow: Annotated[str, typer.Argument(help="Only the schedules of this workflow.")] = "",
+    workflow: Annotated[str, typer.Argument(help="Only the schedules of this workflow or task.")] = "",
     output: Output = Format.TABLE,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
     """List schedules, with their next times and what they have skipped."""
-    found = ask_cluster(server, certificates, lambda client: list_schedules(client, workflow))
+
+    async def read(client: Client) -> list[ScheduledWfRun]:
+        return await list_schedules(client, await spec_name(client, workflow))
+
+    found = ask_cluster(server, certificates, read)
     print_all(output, map(as_dict, found), lambda: schedule_tables.overview(found))
 
 
@@ -191,9 +211,12 @@ def refresh(
 
 
 @app.command()
-def stop(schedule: Id, server: Server = None, certificates: Certificates = None) -> None:
+def delete(schedule: Id, server: Server = None, certificates: Certificates = None) -> None:
     """Delete a schedule. Runs that have already started continue."""
-    _control(server, certificates, schedule, Schedule[object].end)
+    _control(server, certificates, schedule, Schedule[object].delete)
+
+
+app.command("stop", hidden=True)(delete)
 
 
 def _control(server: Server, certificates: Certificates, id: str, act: Callable[[Schedule[object]], Awaitable[T]]) -> T:

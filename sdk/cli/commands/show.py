@@ -48,7 +48,7 @@ def show(
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
-    """Show a run's steps and variables, what it waits for or why it failed, and what can be done."""
+    """Show a run's steps, why it waits or failed, and what to do next."""
     terminal = console()
     if at is not None:
         if watch:
@@ -122,7 +122,9 @@ def _head(run: WfRun) -> str:
     version = f"{run.wf_spec_id.major_version}.{run.wf_spec_id.revision}"
     time = took(run.start_time, run.end_time)
     status = coloured(LHStatus.Name(run.status)) + f", {coloured('HELD')}" * bool(run.threads_held)
-    return f"{run.wf_spec_id.name} {version}  {status}  started {moment(run.start_time)}{time and f', took {time}'}"
+    delay = f", delayed until {moment(run.delayed_until)}" * run.HasField("delayed_until")
+    times = f"started {moment(run.start_time)}{delay}{time and f', took {time}'}"
+    return f"{run.wf_spec_id.name} {version}  {status}  {times}"
 
 
 def _as_data(page: Page) -> dict[str, Any]:

@@ -17,6 +17,7 @@ from konik.sdk.cli.connection import Certificates, Server, ask
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import log_to_stderr
 from konik.sdk.client.async_client import Client
+from konik.sdk.client.deployment import families
 from konik.sdk.client.deployment.registration import register_workflows
 from konik.sdk.client.deployment.tasks import is_stub
 from konik.sdk.language.interceptors import Interceptor
@@ -90,10 +91,10 @@ def worker(
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
-    """Run the tasks of these modules and of their workflows, until Ctrl-C or SIGTERM.
+    """Run the tasks of modules and their workflows, until Ctrl-C.
 
-    In a Django project, it loads the settings that DJANGO_SETTINGS_MODULE or manage.py names, and manages the tasks'
-    database connections.
+    SIGTERM ends it too. In a Django project, it loads the settings that DJANGO_SETTINGS_MODULE or manage.py names, and
+    manages the tasks' database connections.
     """
     of_worker = {
         "concurrency": concurrency,
@@ -116,9 +117,8 @@ def worker(
 
 async def _register(client: Client, workflows: Sequence[WorkflowFunction[..., Any]]) -> None:
     """Registers them together, so that a limit that they share can change. Children with one name cannot be."""
-    families = [with_children(each) for each in workflows]
-    every = list(dict.fromkeys(each for family in families for each in family))
-    for group in [every] if len({each.name for each in every}) == len(every) else families:
+    every = families.in_order(workflows)
+    for group in [every] if len({each.name for each in every}) == len(every) else map(with_children, workflows):
         await register_workflows(client, [each.compiled for each in group])
 
 

@@ -49,7 +49,7 @@ class History:
     @property
     def steps(self) -> list[NodeRun]:
         """The NodeRuns that the author of the workflow knows as its steps."""
-        return [each for each in self.node_runs if _is_step(each)]
+        return [] if self.run.is_delayed else [each for each in self.node_runs if _is_step(each)]
 
     @property
     def switches(self) -> list[NodeRun]:

@@ -39,7 +39,7 @@ from konik.sdk.client.async_client import Client
 from konik.sdk.client.failures import read_sealed_compensations
 from konik.sdk.client.searches import every_page
 from konik.sdk.errors import FailedPrecondition, NotFound, PermissionDenied
-from konik.sdk.names import is_generated_variable, step_label
+from konik.sdk.names import TASK_OPTIONS, is_generated_variable, step_label
 
 M = TypeVar("M", bound=Message)
 
@@ -198,7 +198,7 @@ class _Reader:
         request = ListVariablesRequest(wf_run_id=self._run.id, limit=VARIABLES_MAX)
         listed = await self.get("ListVariables", request, VariableList) or VariableList()
         own = (each for each in listed.results if each.id.thread_run_number == 0 and each.value.WhichOneof("value"))
-        return [each for each in own if not is_generated_variable(each.id.name)]
+        return [each for each in own if not is_generated_variable(each.id.name) and each.id.name != TASK_OPTIONS]
 
     async def carried(self, switch: NodeRun) -> StepVariables:
         with suppress(NotFound, PermissionDenied, FailedPrecondition):

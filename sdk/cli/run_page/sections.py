@@ -17,7 +17,7 @@ from konik.sdk.cli.values import moment, shown, upcoming
 from konik.sdk.client.failures import cause_of, message_of
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.sealed_errors import opened_log
-from konik.sdk.names import step_label
+from konik.sdk.names import TASK_PREFIX, step_label
 
 LOG_LINES_MAX = 100
 EVENTS_MAX = 20
@@ -120,8 +120,8 @@ def _compensations(page: Page) -> list[str]:
     lines += [f"  [red]{each.task_name} failed:[/] {escape(str(cause_of(each.failure)))}" for each in failed]
     if run.compensations_failed:
         id, listing = shlex.quote(wf_run_id_text(run.id)), f"`konik incidents {run.wf_spec_id.name}`"
-        can_retry = f"`konik rescue {id} --compensations` retries them, and {listing} lists those of all runs."
-        lines.append(escape(f"  {can_retry}" if run.compensations_unresolved else f"  {listing} lists the open ones."))
+        can_rescue = f"`konik rescue {id} --compensations` repeats them, and {listing} lists those of all runs."
+        lines.append(escape(f"  {can_rescue}" if run.compensations_unresolved else f"  {listing} lists the open ones."))
     return lines
 
 
@@ -143,6 +143,9 @@ def _advice(page: Page) -> list[str]:
         return [escape(_after_failure(page, id))]
     if run.status == COMPLETED:
         return [escape(f"It has returned {shown(main.output)}")] if main.HasField("output") else []
+    if run.is_delayed:
+        paused = f" It is paused, and also needs `konik resume {id}`." * (run.status == HALTED)
+        return [escape(f"It is delayed until {upcoming(run.delayed_until)}.{paused} `konik abort {id}` cancels it.")]
     held = [] if page.origin is None else list(map(escape, _while_held(page, page.origin.step, id)))
     if run.status == HALTED:
         return [*held, escape(f"It is paused. `konik resume {id}` continues it.")]
@@ -156,10 +159,12 @@ def _advice(page: Page) -> list[str]:
 def _while_held(page: Page, step: NodeRun, id: str) -> list[str]:
     others = f", and {page.run.threads_held - 1:,} more in other branches" if page.run.threads_held > 1 else ""
     is_code = is_program(step) or step.failures[-1].failure_name == "VAR_ERROR"
-    fix = "  `konik deploy FILE --migrate` moves it to fixed code."
+    rescue = "runs the failed code again" if is_code else "repeats the step, and with --skip continues after it"
     return [
         f"It holds this failure until {upcoming(step.hold.until)}{others}. It has not cleaned up yet.",
-        fix if is_code else f"  `konik rescue {id}` retries the step, and with --skip continues after it.",
+        *[f"  `konik set {id} NAME=VALUE` corrects an input or a variable, before a rescue."] * bool(page.variables),
+        f"  `konik rescue {id}` {rescue}.",
+        *["  `konik deploy FILE --migrate` moves it to fixed code."] * is_code,
         f"  `konik fail {id}` lets it fail now, with its `finally` blocks and compensations.",
     ]
 
@@ -173,19 +178,20 @@ def _while_interrupted(page: Page) -> str:
 
 
 def _after_failure(page: Page, id: str) -> str:
-    run, retry = page.run, f"`konik retry {id}` starts another run with the same inputs."
+    run, rerun = page.run, f"`konik rerun {id}` starts another run with the same inputs."
     if page.rescues:
         commands = " and ".join(f"`{each}`" for each in page.rescues)
-        return f"Once the cause is fixed, retry the failed step and continue the run with {commands}."
+        return f"Once the cause is fixed, repeat the failed step and continue the run with {commands}."
     if run.failure.failure_name in ENDED_BY_A_USER:
-        return f"It was {run.failure.failure_name}. {retry}"
+        return f"It was {run.failure.failure_name}{' before it began' * run.is_delayed}. {rerun}"
     if page.history.is_undone or run.compensations:
-        return f"It has run its compensations, so it cannot be rescued. {retry}"
+        return f"It has run its compensations, so it cannot be rescued. {rerun}"
+    is_task = run.wf_spec_id.name.startswith(TASK_PREFIX)
     if run.status == EXCEPTION:
-        return f"The workflow does not catch this business error. {retry}"
-    if page.history.has_python_failure:
+        return f"The {'task has raised' if is_task else 'workflow does not catch'} this business error. {rerun}"
+    if page.history.has_python_failure and not is_task:
         return (
             f"It cannot be rescued. To keep its finished steps, deploy fixed code and run `konik migrate {id}`, or "
-            f"correct a value with `konik set {id}` and `konik rewind {id}`. {retry}"
+            f"correct a value with `konik set {id}` and `konik rewind {id}`. {rerun}"
         )
-    return f"It cannot be rescued. {retry}"
+    return f"It cannot be rescued. {rerun}"

@@ -115,7 +115,7 @@ def _repairs(step: Step) -> Iterator[tuple[str, str]]:
         done = {Repair.RESCUE: "rescued", Repair.SKIP: "skipped", Repair.MIGRATION: f"migrated to version {version}"}
         done[Repair.ASSIGNMENT] = escape(f"set {', '.join(repair.variables)}")
         done[Repair.REWIND] = f"rewound to #{repair.position}"
-        yield {**done, Repair.RELEASE: "let fail"}.get(repair.kind, "repaired"), moment(repair.time)
+        yield {**done, Repair.RELEASE: "failed by an operator"}.get(repair.kind, "repaired"), moment(repair.time)
     if step.node_run.hold.outcome == FailureHold.EXPIRED:
         yield "hold expired", moment(step.node_run.hold.until)
 

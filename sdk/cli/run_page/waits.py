@@ -39,7 +39,7 @@ def explanation(step: Step, run: WfRun) -> list[str]:
             what = _event(step, id)
         case "user_task":
             form = id if step.form is None else shlex.quote(str(FormId.of(step.form)))
-            what = f"It waits for {_assignee(step)} to fill in {step.label}: `konik complete {form} FIELD=VALUE …`"
+            what = f"It waits for {_assignee(step)} to answer {step.label}: `konik answer {form} FIELD=VALUE …`"
         case "wait_for_condition":
             what = "It waits for a condition to become true."
         case "send_event":

@@ -73,6 +73,7 @@ ANY_TEXT = {
     "--principal",
     "--queue",
     "--reason",
+    "--run",
     "--time-input",
     "--to",
     "--user",
@@ -224,4 +225,4 @@ def test_arguments_that_contradict_each_other(said: Any) -> None:
 
 def test_without_a_command_the_help_is_shown() -> None:
     result = CliRunner().invoke(app, [])
-    assert result.exit_code == 2 and "konik dev --nodes 3" in result.output and result.output.count("Usage") == 1
+    assert result.exit_code == 2 and "Everyday commands" in result.output and result.output.count("Usage") == 1

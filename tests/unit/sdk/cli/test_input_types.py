@@ -1,4 +1,4 @@
-"""`konik run` reads an input as its Python type, and refuses one that does not fit before a run starts."""
+"""`konik start` reads an input as its Python type, and refuses one that does not fit before a run starts."""
 
 import asyncio
 import enum
@@ -12,7 +12,7 @@ import pydantic
 import pytest
 
 from konik.sdk import Client, from_value, struct, workflow
-from konik.sdk.cli.commands.run import request_of
+from konik.sdk.cli.commands.start import request_of
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.transport.connection import Connection
 from konik.testing import Cluster

@@ -7,12 +7,15 @@ from datetime import timedelta
 import pytest
 from rich.console import Console
 
-from konik.sdk import Event, interrupt, parallel, sleep, task, timeout, wait_until, workflow
+from konik.sdk import Event, Limit, interrupt, parallel, sleep, task, timeout, wait_until, workflow
 from konik.sdk.cli.run_page.page import read_page
 from konik.sdk.cli.run_page.sections import sections
 from konik.sdk.cli.run_page.table import steps_view
 from konik.sdk.cli.run_page.waits import explanation
+from konik.sdk.cli.values import shown
+from konik.sdk.values.conversion import to_value
 from konik.testing import Cluster
+from tests.unit.sdk.cli.terminal import connect, konik
 
 
 @task
@@ -122,10 +125,48 @@ def test_a_held_run_says_why_and_what_can_be_done(is_bug, way_on):
 
     def shown():
         console, page = Console(file=io.StringIO(), width=200), page_of(cluster, run)
-        console.print(steps_view(page, 200), *(line for section in sections(page) for line in section))
+        console.print(steps_view(page, 200), *(line for section in sections(page) for line in section), sep="\n")
         return console.file.getvalue()
 
     error = "ValueError: a bug" if is_bug else "ConnectionError"
     assert all(each in shown() for each in ("HELD", error, "It holds this failure until", way_on, "`konik fail run`"))
     cluster.skip(timedelta(days=3))
     assert "HELD" not in shown() and "hold expired" in shown()
+
+
+@workflow(hold_failures=timedelta(days=3))
+def share(parts: int) -> float:
+    return 12 / parts
+
+
+def test_a_run_that_is_held_on_a_bad_input_is_repaired_as_its_page_says(monkeypatch):
+    run = connect(monkeypatch, Cluster(share)).start(share.options(id="run"), 0)
+    text = konik("show", "run").stdout
+    assert text.index("`konik set run NAME=VALUE`") < text.index("`konik rescue run`")
+    konik("set", "run", "parts=4", "--yes")
+    konik("rescue", "-y", "run")
+    assert run.result == 3
+
+
+@pytest.mark.parametrize("kind", ["stored", "sealed", "stored+sealed"])
+def test_an_envelope_is_shown_as_its_kind(kind):
+    envelope = {f"${kind}": "one:bytes:c2VjcmV0"}
+    assert shown(to_value(envelope)) == f"<{kind}>"
+    assert shown(to_value({"scan": envelope, "name": "Ada"})) == f'{{"scan": <{kind}>, "name": "Ada"}}'
+
+
+ledger = Limit("ledger", concurrent=1)
+
+
+@workflow(hold_failures=timedelta(days=3))
+def book() -> None:
+    with ledger("acme"):
+        charge()
+
+
+def test_a_limit_says_that_the_run_which_uses_it_is_held(monkeypatch):
+    cluster = connect(monkeypatch, Cluster(book))
+    for id in ("first", "second"):
+        cluster.start(book.options(id=id))
+    text = konik("limit", "show", "ledger", "acme").stdout
+    assert "1 run that uses it is held" in text and "first (held)" in text and "second (held)" not in text

@@ -66,3 +66,11 @@ def test_only_the_newest_versions_with_live_runs_are_compared(cluster, new, tmp_
         cluster.start(between.buy, between.Order(str(number), 100), wait=True)
     shown = konik("deploy", new.__file__, "--dry-run").stdout
     assert shown.count(DIFFERENCE) == 4 and "also has live runs in 0.0" in shown and "5 live runs will" in shown
+
+
+def test_a_declaration_gives_way_to_its_workflow_and_is_not_deployed(cluster, tmp_path):
+    (folder := tmp_path / "teams").mkdir()
+    for module, body in (("bill_caller", "..."), ("bill_owner", "return 1")):
+        (folder / f"{module}.py").write_text(f"from konik.sdk import workflow\n@workflow\ndef bill() -> int: {body}\n")
+    assert "bill 0.0 is registered" in konik("deploy", str(folder), "--yes").stdout
+    assert "bill is only declared here, so 0.0 stays current" in konik("deploy", str(folder / "bill_caller.py")).stdout

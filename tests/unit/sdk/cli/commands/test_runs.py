@@ -33,7 +33,7 @@ async def konik(node, answers, *arguments):
 
 async def test_listing_an_unknown_workflow_names_it(nodes):
     answers = {"ListRuns": grpc.StatusCode.INVALID_ARGUMENT, "GetLatestWfSpec": grpc.StatusCode.NOT_FOUND}
-    assert "there is no workflow lone" in await konik(nodes[0], answers, "list", "lone")
+    assert "there is no workflow or task lone" in await konik(nodes[0], answers, "list", "lone")
     assert "refused" in await konik(nodes[0], {"GetLatestWfSpec": None}, "list", "lone")
 
 

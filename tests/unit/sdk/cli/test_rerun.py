@@ -1,4 +1,4 @@
-"""`konik retry` repeats what the first start has carried."""
+"""`konik rerun` repeats what the first start has carried."""
 
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.sdk import Workflow, task, task_context, workflow
@@ -20,7 +20,7 @@ def test_the_new_run_has_the_headers(monkeypatch):
     cluster = connect(monkeypatch, Cluster(bill))
     headers = [{"name": "customer", "value": "acme"}]
     cluster.engine.call("RunWf", RunWfRequest(wf_spec_name="bill", id="first", headers=headers))
-    assert cluster.run(bill, konik("retry", "first").stdout.strip()).result == "acme"
+    assert cluster.run(bill, konik("rerun", "first").stdout.strip()).result == "acme"
 
 
 def test_a_run_that_inherits_variables_keeps_its_parent(monkeypatch):

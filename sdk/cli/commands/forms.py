@@ -1,4 +1,4 @@
-"""`konik complete` completes a run's open form, and `konik assign` assigns it."""
+"""`konik answer` answers a run's open form, and `konik assign` assigns it."""
 
 from contextlib import suppress
 from typing import Annotated
@@ -32,18 +32,21 @@ Form = Annotated[
 ]
 
 
-def complete(
+def answer(
     run: Form,
     fields: Annotated[list[str] | None, typer.Argument(metavar="[FIELD=VALUE]…", help="The form's values.")] = None,
-    user: Annotated[str, typer.Option(help="The user who completes the form.")] = "operator",
+    user: Annotated[str, typer.Option(help="The user who answers the form.")] = "operator",
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
-    """Complete a form. With a form's id, repeating the command does nothing."""
+    """Answer a form that a run waits for.
+
+    With a form's id, repeating the command does nothing.
+    """
 
     async def fill_in(client: Client) -> None:
         asked = await _asked(client, run, user)
-        await _complete(client, asked, inputs_of(fields), user)
+        await _submit(client, asked, inputs_of(fields), user)
         if open_forms.SEPARATOR not in run:
             await open_forms.warn_of_repetition(client, FormId.of(asked))
 
@@ -82,12 +85,12 @@ async def _asked(client: Client, id: str, user: str | None = None) -> UserTaskRu
 
 
 async def _spec_of(client: Client, asked: UserTaskRun) -> WfSpec | None:
-    with suppress(PermissionDenied):  # Completing a form needs no permission to read its run.
+    with suppress(PermissionDenied):  # Answering a form needs no permission to read its run.
         return await readable(client, (await client.get_wf_run(asked.id.wf_run_id)).wf_spec_id)
     return None
 
 
-async def _complete(client: Client, asked: UserTaskRun, given: dict[str, str], user: str) -> None:
+async def _submit(client: Client, asked: UserTaskRun, given: dict[str, str], user: str) -> None:
     id = UserTaskDefId(name=asked.user_task_def_id.name, version=asked.user_task_def_id.version)
     form = await client.call("GetUserTaskDef", id, UserTaskDef)
     results: dict[str, VariableValue] = {}

@@ -1,12 +1,16 @@
-"""`konik run` and `retry` start runs, and `konik send` and `interrupt` send events."""
+"""`konik start` and `rerun` start runs, and `konik send` and `interrupt` send events."""
 
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from datetime import UTC, datetime, timedelta
 from enum import StrEnum
 from typing import Annotated
 
 import typer
 
+from konik.api.inputs.quantities import parse_seconds
+from konik.api.inputs.times import parse_time
 from konik.api.pb.external_event_pb2 import CorrelatedEvent
-from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import ThreadVarDef, WfSpec
@@ -16,24 +20,32 @@ from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.envelopes import copied, sending_to, starting
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import event_content, inputs_of, typed
-from konik.sdk.cli.markers import places_in, require_markers
+from konik.sdk.cli.markers import require_markers
 from konik.sdk.cli.output import printable
+from konik.sdk.cli.parameters import current_spec, parameters_of
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.input_types import input_types
 from konik.sdk.client.owners import tenant_of
 from konik.sdk.client.recordings import assigned_variables, changed_variables
-from konik.sdk.client.starts import set_id, start_run
-from konik.sdk.errors import NotFound
+from konik.sdk.client.starts import set_delay, set_id, start_run
 from konik.sdk.ids import wf_run_id_text
+from konik.sdk.names import TASK_OPTIONS
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.object_names import Owner
 from konik.sdk.values.transfers import owned_by
 
-Workflow = Annotated[str, typer.Argument(help="The workflow's name.")]
+Name = Annotated[
+    str, typer.Argument(metavar="NAME", help="A workflow or a task. Write task:NAME if a workflow has the task's name.")
+]
 Inputs = Annotated[
     list[str] | None, typer.Argument(metavar="[NAME=VALUE]…", help="The inputs. Lists, objects and structs are JSON.")
 ]
 Content = Annotated[str | None, typer.Argument(help="The event's content: a string, or a value as JSON.")]
+NewId = Annotated[str | None, typer.Option(help="The run's id (default: a random one).")]
+Delay = Annotated[
+    str | None,
+    typer.Option(metavar="DURATION|TIME", help="Begin later: 1h30m, or 2026-12-31T18:00. `konik abort` cancels that."),
+]
+Wait = Annotated[bool, typer.Option("--wait", help="Wait for the run to finish, and print its result.")]
 
 
 class Policy(StrEnum):
@@ -45,10 +57,11 @@ class Policy(StrEnum):
     REPLACE = "replace"
 
 
-def run(
-    workflow: Workflow,
+def start(
+    workflow: Name,
     inputs: Inputs = None,
-    id: Annotated[str | None, typer.Option(help="The run's id (default: a random one).")] = None,
+    id: NewId = None,
+    delay: Delay = None,
     if_exists: Annotated[
         Policy,
         typer.Option(help="What to do if a run of this workflow has the id. use-running replaces only a finished run."),
@@ -56,70 +69,95 @@ def run(
     event: Annotated[
         str | None, typer.Option(metavar="NAME=CONTENT", help="Send this event to the run, atomically with its start.")
     ] = None,
-    wait: Annotated[bool, typer.Option("--wait", help="Wait for the run to finish, and print its result.")] = False,
+    wait: Wait = False,
     timeout: Timeout = None,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
-    """Start a run of a workflow, and print its id.
+    """Start a run of a workflow or a task, and print its id.
 
     With --wait the exit code is 1 if the run fails.
     """
-
     if id is None and if_exists is not Policy.FAIL:
         raise UsageError(f"--if-exists {if_exists} needs --id")
-    if timeout is not None and not wait:
-        raise UsageError("--timeout needs --wait")
     event_name, equals, content = (event or "").partition("=")
     if event is not None and not (event_name and equals):
         raise UsageError(f"--event is {event!r}; write NAME=CONTENT")
 
-    async def start(client: Client) -> tuple[str, WfRun | None]:
-        async with starting(client, id) as options:
-            request = await request_of(client, workflow, inputs)
-            if event_name:
-                request.event_def_id.name = event_name
-                request.event_content.CopyFrom(to_value(await event_content(client, event_name, content, workflow)))
-        request.MergeFrom(options)
+    async def build(client: Client) -> RunWfRequest:
+        request = await request_of(client, workflow, inputs)
+        if event_name:
+            value = await event_content(client, event_name, content, request.wf_spec_name)
+            request.event_def_id.name = event_name
+            request.event_content.CopyFrom(to_value(value))
         set_id(request, id, if_exists.value)
-        started = await start_run(client, request)
-        if not wait:
-            return wf_run_id_text(started.id), None
-        return wf_run_id_text(started.id), await ended(client, started.id, timeout)
+        return request
 
-    name, finished = ask_cluster(server, certificates, start)
+    _start(build, id, delay, wait, timeout, server, certificates)
+
+
+def _start(
+    build: Callable[[Client], Awaitable[RunWfRequest]],
+    id: str | None,
+    delay: str | None,
+    wait: bool,
+    timeout: float | None,
+    server: Server,
+    certificates: Certificates,
+) -> None:
+    """Starts a run, and prints its id or its result."""
+    if timeout is not None and not wait:
+        raise UsageError("--timeout needs --wait")
+    later = None if delay is None else _delay(delay)
+
+    async def begin(client: Client) -> tuple[str, WfRun | None]:
+        async with starting(client, id) as options:
+            request = await build(client)
+        request.MergeFrom(options)
+        if later is not None:
+            set_delay(request, later)
+        started = await start_run(client, request)
+        return wf_run_id_text(started.id), await ended(client, started, timeout) if wait else None
+
+    name, finished = ask_cluster(server, certificates, begin)
     if finished is None:
         typer.echo(name)
     else:
         print_result(finished)
 
 
-async def latest_spec(client: Client, workflow: str) -> WfSpec:
-    """Returns the workflow's current version. Raises UsageError if there is none."""
+def _delay(text: str) -> timedelta | datetime:
+    """A duration stays one, so that the cluster's clock measures it. Raises UsageError."""
+    with suppress(ValueError, OverflowError):
+        return timedelta(seconds=parse_seconds(text))
     try:
-        return await client.call("GetLatestWfSpec", GetLatestWfSpecRequest(name=workflow), WfSpec)
-    except NotFound as error:
-        raise UsageError(f"there is no workflow {workflow}; `konik deploy` registers one") from error
+        time = parse_time(text)
+    except ValueError as error:
+        raise UsageError(f"--delay takes a duration such as 1h30m, or a time: {error}") from None
+    if time < datetime.now(UTC):
+        raise UsageError(f"--delay {text} is in the past; leave it out to begin now")
+    return time
 
 
 async def request_of(
     client: Client, workflow: str, inputs: list[str] | None, *, complete: bool = False
 ) -> RunWfRequest:
-    """Builds a RunWfRequest, and parses the inputs as the workflow's current version declares them.
+    """Builds a RunWfRequest, and parses the inputs as the current version declares them.
 
     Raises UsageError for a bad input. With `complete`, it also does for a missing one.
     """
-    spec = await latest_spec(client, workflow)
-    request = RunWfRequest(wf_spec_name=workflow)
+    spec = await current_spec(client, workflow)
+    request = RunWfRequest(wf_spec_name=spec.id.name)
     variables = spec.thread_specs[spec.entrypoint_thread_name].variable_defs
-    declared = {each.var_def.name: each.var_def for each in variables}
+    declared = {each.var_def.name: each.var_def for each in variables if each.var_def.name != TASK_OPTIONS}
     asked = [each.var_def.name for each in variables if each.required or each.var_def.HasField("default_value")]
-    python_types = input_types(spec.module)
+    parameters = await parameters_of(client, spec)
     for name, text in inputs_of(inputs).items():
         if name not in declared:
-            raise UsageError(f"{workflow} has no input {name!r}; it has {', '.join(asked or declared)}")
-        value = await typed(client, name, text, declared[name].type_def, python_types.get(name))
-        require_markers(places_in(spec, ("input", name)), name, value)
+            raise UsageError(f"{workflow} has no input {name!r}; it has {', '.join(asked or declared) or 'none'}")
+        python_type, places = parameters.get(name, (None, []))
+        value = await typed(client, name, text, declared[name].type_def, python_type)
+        require_markers(places, name, value)
         request.variables[name].CopyFrom(value)
     missing = [each.var_def.name for each in variables if each.required and each.var_def.name not in request.variables]
     if complete and missing:
@@ -135,7 +173,7 @@ def send(
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
-    """Publish an event to the runs that wait for it with this key, now or later."""
+    """Send an event to the runs that wait for its key, now or later."""
 
     async def put(client: Client) -> CorrelatedEvent:
         with owned_by(lambda: Owner(tenant_of(client), "events", (event, key))):
@@ -146,7 +184,7 @@ def send(
     if sent.repeated:
         typer.echo(f"{subject} and the id {printable(id or '')} was sent before; nothing was sent now")
     elif sent.events_ahead:
-        typer.echo(f"the event is number {sent.events_ahead + 1} in the queue of {subject}")
+        typer.echo(f"the event is number {sent.events_ahead + 1} in the event queue of {subject}")
     elif not sent.external_events:
         typer.echo(f"no run waits for {subject} yet; the event is stored")
         typer.echo("Only a `wait` receives it. To reach an @interrupt handler, use `konik interrupt`.", err=True)
@@ -170,8 +208,20 @@ def interrupt(
     ask_cluster(server, certificates, put)
 
 
-def retry(run: Id, inputs: Inputs = None, server: Server = None, certificates: Certificates = None) -> None:
-    """Start a new run with the inputs and headers of an earlier one, and print its id. Given inputs replace its own."""
+def rerun(
+    run: Id,
+    inputs: Inputs = None,
+    id: NewId = None,
+    delay: Delay = None,
+    wait: Wait = False,
+    timeout: Timeout = None,
+    server: Server = None,
+    certificates: Certificates = None,
+) -> None:
+    """Start a new run with the inputs and headers of an earlier one, and print its id.
+
+    Given inputs replace the earlier ones. A task also keeps the options of its start.
+    """
 
     async def repeated(client: Client) -> RunWfRequest:
         earlier = await existing(client, run)
@@ -182,23 +232,19 @@ def retry(run: Id, inputs: Inputs = None, server: Server = None, certificates: C
             request.parent_wf_run_id.CopyFrom(earlier.id.parent_wf_run_id)
         entrypoint = spec.thread_specs[spec.entrypoint_thread_name]
         asked = {each.var_def.name for each in entrypoint.variable_defs if each.required or _has_default(each)}
+        asked.add(TASK_OPTIONS)
         changed = changed_variables(spec)
         for each in await assigned_variables(client, earlier.id):
             name = each.id.name
             if name in asked and name not in request.variables and earlier.passed_inputs.get(name, True):
                 if each.masked or name in changed:
                     why = "is masked" if each.masked else "may have changed during the run"
-                    raise UsageError(f"{name} {why}, so it must be given: konik retry {run} {name}=VALUE")
+                    raise UsageError(f"{name} {why}, so it must be given: konik rerun {run} {name}=VALUE")
                 request.variables[name].CopyFrom(copied(each.value))
+        set_id(request, id)
         return request
 
-    async def start(client: Client) -> str:
-        async with starting(client, None) as options:
-            request = await repeated(client)
-        request.MergeFrom(options)
-        return wf_run_id_text((await client.call("RunWf", request, WfRun)).id)
-
-    typer.echo(ask_cluster(server, certificates, start))
+    _start(repeated, id, delay, wait, timeout, server, certificates)
 
 
 def _has_default(variable: ThreadVarDef) -> bool:

@@ -1,0 +1,99 @@
+"""Finds a workflow or a task by its name, and the types of its inputs.
+
+A task that starts by itself has the WfSpec `task:NAME`. The prefix is optional, unless a workflow has the name.
+"""
+
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from konik.api.pb.ids_pb2 import TaskDefId
+from konik.api.pb.task_def_pb2 import TaskDef
+from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.markers import places_in
+from konik.sdk.client.async_client import Client
+from konik.sdk.client.deployment.descriptions import UTF8_BYTES, Described, Record, is_marking, type_text
+from konik.sdk.client.deployment.signatures import Signature
+from konik.sdk.client.deployment.specs import latest_version, nodes_of, task_calls
+from konik.sdk.client.input_types import InputType, input_types
+from konik.sdk.client.marked_places import MarkedPlaces
+from konik.sdk.errors import InvalidArgument, PermissionDenied
+from konik.sdk.names import TASK_PREFIX
+from konik.sdk.values.codec.shape import TypeJson
+
+
+class Parameter(NamedTuple):
+    """What Python declares about an input."""
+
+    type: InputType
+    places: list[MarkedPlaces]
+
+
+async def current_spec(client: Client, name: str) -> WfSpec:
+    """Returns the current version of the workflow, or else of the task. Raises UsageError if there is neither."""
+    spec = await latest_version(client, name)
+    if spec is None and not name.startswith(TASK_PREFIX):
+        with suppress(InvalidArgument, PermissionDenied):  # An older cluster may refuse the name.
+            spec = await latest_version(client, TASK_PREFIX + name)
+    if spec is None:
+        hint = "; write - in place of _" * ("_" in name)
+        raise UsageError(
+            f"there is no workflow or task {name}{hint}. `konik deploy` registers a workflow, and `konik worker` a task"
+        )
+    return spec
+
+
+async def spec_name(client: Client, name: str | None) -> str:
+    """Returns the name to filter by. One that cannot be looked up stays, since runs can outlive their workflow."""
+    with suppress(UsageError, InvalidArgument, PermissionDenied):
+        return (await current_spec(client, name)).id.name if name else ""
+    return name or ""
+
+
+async def parameters_of(client: Client, spec: WfSpec) -> dict[str, Parameter]:
+    """Returns the inputs whose Python types are known, by name."""
+    if not spec.id.name.startswith(TASK_PREFIX):
+        types = input_types(spec.module)
+        return {name: Parameter(each, places_in(spec, ("input", name))) for name, each in types.items()}
+    (call,) = (call for node in nodes_of(spec) for call in task_calls(node))
+    revisions = (await client.call("GetTaskDef", TaskDefId(name=call.task_def_id.name), TaskDef)).revisions
+    if not revisions or not (text := revisions[max(0, call.task_def_revision - 1)].signature):
+        return {}
+    signature = Signature.parse(text).detailed or Signature.parse(text)
+    classes = {id: _class_entry(id, record) for id, record in signature.classes.items()}
+    return {
+        each["name"]: Parameter(
+            InputType(_module_type(each["type"]), classes),
+            [MarkedPlaces(Described.within(each["type"], signature.classes))],
+        )
+        for each in signature.parameters
+    }
+
+
+def _module_type(described: TypeJson) -> TypeJson:
+    """Translates a signature's type into the grammar of a module, which `InputType` reads."""
+    match described:
+        case ["choice", _, _, {"is_flag": True} | {"has_hook": True}] | ["back"]:
+            return "any"
+        case ["choice", _, values, *_]:
+            return ["literal", "str", values]
+        case ["opaque", name, content] if is_marking(name):
+            return ["opaque", f"{name}[{type_text(content)}]", ["typeddict", {}, [f"${name.lower()}"]]]
+        case ["typeddict", fields, required]:
+            return ["typeddict", {key: _module_type(each) for key, each in fields.items()}, required]
+        case ["checked", inner, _]:
+            return _module_type(inner)
+        case [str(kind), *parts] if kind not in ("record", "opaque"):
+            return [kind, *map(_module_type, parts)]
+        case _:
+            return "str" if described == UTF8_BYTES else described
+
+
+def _class_entry(id: str, record: Record) -> dict[str, Any]:
+    fields = [
+        {"name": each.get("attribute", each["name"]), "key": each["name"], "type": _module_type(each["type"])}
+        | ({"default": None} if each["has_default"] else {})
+        for each in record["fields"]
+    ]
+    form = {"object": {}, "root": {"root": True}, "array": {"library": "namedtuple"}}
+    return {"name": id, "fields": fields, "tag": record["tag"], **form.get(record["form"], {"struct": True})}

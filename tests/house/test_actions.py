@@ -1,0 +1,111 @@
+"""The SDK, the commands, the console and the docs use the verbs of docs/reference/actions.md."""
+
+import re
+from collections import defaultdict
+from pathlib import Path
+
+import pytest
+
+from konik.sdk.cli.overview import EVERYDAY, GROUPS
+from konik.sdk.client.async_client import Client
+from konik.sdk.client.runs import Run
+from konik.sdk.client.schedules import Schedule
+from konik.sdk.client.sync_client import SyncClient, SyncRun, SyncSchedule
+from tests.unit.sdk.cli.terminal import konik
+from tests.unit.sdk.cli.test_errors import COMMANDS, KONIK
+
+ROOT = Path(__file__).parents[2]
+PAGE = ROOT / "docs/reference/actions.md"
+ROWS = [[cell.strip() for cell in line.split("|")[1:-1]] for line in PAGE.read_text().splitlines()]
+ACTIONS = [row for row in ROWS if len(row) == 5 and row[0].islower()]
+EARLIER = {row[0].strip("`"): row[1].strip("`") for row in ROWS if len(row) == 2 and row[0].startswith("`")}
+CLASSES = {"client": (Client, SyncClient), "run": (Run, SyncRun), "schedule": (Schedule, SyncSchedule)}
+
+OTHER_LABELS = {"New tenant", "Set quota", "Reset", "Cancel the form"}
+"""Buttons for which the SDK and the command line have no verb of their own."""
+
+
+def sources(folder, *suffixes):
+    return [path for suffix in suffixes for path in sorted((ROOT / folder).rglob(f"*.{suffix}"))]
+
+
+def command(text):
+    return COMMANDS[tuple(text.split()[1:])]
+
+
+def test_the_sdk_and_the_commands_have_each_verb():
+    assert len(ACTIONS) > 20
+    for verb, _, sdk, commands, _ in ACTIONS:
+        for owner, method in re.findall(r"`(\w+)\.(\w+)\(\)`", sdk):
+            assert method.split("_")[0] == verb and all(hasattr(each, method) for each in CLASSES[owner]), method
+        for text in re.findall("`(.+?)`", commands):
+            assert text.split()[-1].split("-")[0] == verb and not command(text).hidden, text
+
+
+def test_the_buttons_of_the_console_are_those_of_the_table():
+    button = re.compile(r'<(?:Action|Each|End|Rewind)\b[^>]*?\bname="(.+?)"|<button class="primary">(\w+)<')
+    pages = "".join(path.read_text() for path in sources("console/src/pages", "tsx"))
+    labels = {"".join(each) for each in button.findall(pages)}
+    for verb, *_, console in ACTIONS:
+        assert {label.split()[0].lower() for label in re.findall(r"\*(.+?)\*", console)} <= {verb}
+    assert labels - OTHER_LABELS == set(re.findall(r"(?<!\*)\*(\w[\w ]*)\*(?!\*)", PAGE.read_text()))
+
+
+def test_the_earlier_names_are_the_hidden_ones_and_keep_working():
+    hidden = {" ".join(("konik", *path)) for path, each in COMMANDS.items() if each.hidden}
+    assert hidden == {name for name in EARLIER if name.startswith("konik")}
+    for name in hidden:
+        assert command(name).callback.__wrapped__ is command(EARLIER[name]).callback.__wrapped__
+    for owner, method in (name.removesuffix("()").split(".") for name in EARLIER.keys() - hidden):
+        assert all(hasattr(each, method) for each in CLASSES[owner])
+
+
+def test_no_message_or_page_uses_an_earlier_name():
+    names = (re.escape(name.removesuffix(")")) + r"\b" * name.startswith("konik") for name in EARLIER)
+    earlier = re.compile(
+        "|".join(
+            [
+                *(rf"(?<![\w.]){each}" for each in names),
+                r"\*(Retry|Retry now|Retry compensations|Run again|Let it fail)\*",
+            ]
+        )
+    )
+    code = [path for folder in ("sdk", "api", "statemachine", "testing") for path in sources(folder, "py", "txt")]
+    pages = [ROOT / "README.md", *sources("docs", "md"), *sources("console/src", "ts", "tsx")]
+    lines = ((path, line) for path in (*code, *pages) for line in path.read_text().splitlines() if path != PAGE)
+    found = [f"{path.relative_to(ROOT)}: {line}" for path, line in lines if earlier.search(line)]
+    assert [each for each in found if "deprecated" not in each.lower()] == []
+
+
+def test_a_flag_has_the_same_short_form_in_every_command():
+    spellings = defaultdict(set)
+    for option in (each for command in COMMANDS.values() for each in command.params):
+        for flag in option.opts:
+            spellings[flag].add(tuple(option.opts))
+    assert {flag: each for flag, each in spellings.items() if len(each) > 1} == {}
+
+
+def test_commands_of_one_kind_share_their_flags():
+    def flags(*path):
+        return {each.opts[0] for each in COMMANDS[path].params if each.opts[0].startswith("-") and not each.hidden}
+
+    assert [path for path in COMMANDS if path[-1] in ("list", "show") and "--output" not in flags(*path)] == []
+    assert flags("start") - flags("rerun") == {"--if-exists", "--event"}
+    assert flags("migrate") - flags("deploy") == {"--failed", "--all"}
+    for verb in ("abort", "fail", "set", "rewind"):
+        assert flags("incidents", verb) == flags(verb) | {"--workflow", "--yes"}
+
+
+def test_the_help_fits_on_one_screen_and_names_every_command(monkeypatch):
+    monkeypatch.setenv("COLUMNS", "80")
+    lines = konik("--help").stdout.splitlines()
+    assert len(lines) <= 40 and max(map(len, lines)) <= 80
+    listed = [*EVERYDAY, *(name for group in GROUPS.values() for name in group.split(", "))]
+    assert sorted(listed) == sorted(name for name in KONIK.list_commands(None) if f"konik {name}" not in EARLIER)
+    assert set(listed) <= set(re.findall(r"\w+", " ".join(lines)))
+
+
+@pytest.mark.parametrize(("typed", "meant"), [("retyr", None), ("rerum", "rerun"), ("sever", "server")])
+def test_a_misspelt_command_suggests_no_earlier_name(typed, meant):
+    said = konik(typed, code=2).stderr
+    assert "retry" not in said and (meant is None or f"Did you mean {meant!r}?" in said)

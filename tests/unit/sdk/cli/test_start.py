@@ -1,0 +1,149 @@
+"""Tasks, delays and intervals on the command line."""
+
+from dataclasses import dataclass
+from datetime import date, timedelta
+from decimal import Decimal
+from enum import Enum
+from typing import Annotated
+
+import pytest
+
+from konik.sdk import Sealed, configure_values, task, workflow
+from konik.testing import Cluster
+from tests.unit.sdk.cli.terminal import connect, konik
+from tests.workflows.envelopes.clinic import KEY
+
+outages: list[str] = []
+
+
+class Size(Enum):
+    SMALL = "s"
+    LARGE = "l"
+
+
+@dataclass
+class Parcel:
+    size: Size
+    price: Decimal
+    keep: timedelta = timedelta(days=1)
+
+
+@task(retries=0)
+def send_mail(to: str, copies: int = 1) -> str:
+    if outages:
+        raise ConnectionError(outages.pop())
+    return f"{copies} to {to}"
+
+
+@task
+def ship(parcel: Parcel, within: timedelta, on: date | None = None) -> str:
+    return repr((parcel, within, on))
+
+
+@task
+def check_pin(pin: Annotated[str, Sealed()]) -> int:
+    return len(pin)
+
+
+@task(name="greet")
+def greet_task() -> str:
+    return "task"
+
+
+@workflow
+def greet() -> str:
+    return "workflow"
+
+
+@pytest.fixture
+def cluster(monkeypatch):
+    outages.clear()
+    return connect(monkeypatch, Cluster(greet, tasks=[send_mail, ship, check_pin, greet_task], retries=True))
+
+
+def test_a_task_starts_by_its_name_and_is_listed_and_shown(cluster):
+    assert konik("start", "send-mail", "to=ada", "--id", "one").stdout == "one\n"
+    assert konik("result", "one").stdout == "1 to ada\n"
+    assert konik("rerun", "one", "copies=2", "--wait").stdout == "2 to ada\n"
+    assert konik("list", "send-mail").stdout.count("task:send-mail") == 2
+    assert "It has returned 1 to ada" in konik("show", "one").stdout
+
+
+def test_a_workflow_comes_before_a_task_of_its_name(cluster):
+    assert konik("start", "greet", "--wait").stdout == "workflow\n"
+    assert konik("start", "task:greet", "--wait").stdout == "task\n"
+
+
+def test_a_task_gets_its_python_types(cluster):
+    inputs = ('parcel={"size": "l", "price": 9.50, "keep": "2h"}', "within=1h30m", "on=2026-12-31")
+    expected = Parcel(Size.LARGE, Decimal("9.50"), timedelta(hours=2)), timedelta(minutes=90), date(2026, 12, 31)
+    assert konik("start", "ship", *inputs, "--wait").stdout == f"{expected!r}\n"
+
+
+def test_a_sealed_input_of_a_task_is_sealed(cluster):
+    configure_values(keys={"one": KEY})
+    try:
+        assert konik("start", "check-pin", "pin=s3cret", "--id", "pin", "--wait").stdout == "6\n"
+    finally:
+        configure_values()
+    assert "s3cret" not in konik("show", "pin", "-o", "json").stdout
+    assert "pin = <sealed>" in konik("show", "pin").stdout
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        (("start", "send_mail"), "there is no workflow or task send_mail; write - in place of _"),
+        (("start", "send-mail", "%options=x"), "has no input '%options'; it has to, copies"),
+        (("start", "ship", 'parcel={"size": "xl", "price": 1}', "within=1s"), "parcel.size: expected one of s, l"),
+        (("start", "ship", 'parcel={"size": "s", "prize": 1}', "within=1s"), "no field 'prize'; did you mean 'price'"),
+        (("start", "greet", "--delay", "soon"), "--delay takes a duration"),
+        (("start", "greet", "--delay", "2020-01-01"), "is in the past"),
+        (("list", "send-mail", "--where", "to=ada"), "the inputs of a task are not indexed"),
+        (("schedule", "start", "greet", "30s", "--timezone", "Europe/Berlin"), "an interval has no time zone"),
+    ],
+)
+def test_a_mistake_is_refused_with_its_reason(cluster, arguments, message):
+    assert message in konik(*arguments, code=2).stderr
+
+
+def test_a_failed_task_is_an_incident_and_is_rescued(cluster):
+    outages.append("the mail server is down")
+    konik("start", "send-mail", "to=ada", "--id", "one", "--wait", code=1)
+    assert "the mail server is down" in konik("incidents", "send-mail").stdout
+    assert "`konik rescue one`" in konik("show", "one").stdout
+    konik("rescue", "one")
+    assert konik("result", "one").stdout == "1 to ada\n"
+
+
+def test_a_rerun_keeps_the_options_of_the_start_but_shows_none(cluster):
+    cluster.start(send_mail.options(id="one", retries=1), "ada")
+    outages.append("the mail server is down")
+    konik("rerun", "one", "--id", "two")
+    cluster.skip(timedelta(minutes=1))
+    assert konik("result", "two").stdout == "1 to ada\n"
+    assert "%options" not in konik("show", "one").stdout + konik("variables", "one").stdout
+
+
+@pytest.mark.parametrize("start", [("greet",), ("send-mail", "to=ada")])
+def test_a_delayed_run_says_so_and_can_be_aborted(cluster, start):
+    for id in ("kept", "dropped"):
+        konik("start", *start, "--delay", "1h", "--id", id)
+    assert konik("list").stdout.count("delayed until") == 2
+    assert "`konik abort dropped` cancels it" in konik("show", "dropped").stdout
+    assert "dropped is delayed until" in konik("result", "dropped", "--timeout", "0.01", code=1).stderr
+    konik("abort", "dropped")
+    assert "It was aborted before it began" in konik("show", "dropped").stdout
+    cluster.skip(timedelta(minutes=59))
+    assert "kept" in konik("list", "--status", "running").stdout
+    cluster.skip(timedelta(minutes=1))
+    assert "COMPLETED" in konik("show", "kept").stdout and "COMPLETED" not in konik("show", "dropped").stdout
+
+
+def test_a_schedule_starts_a_task_at_an_interval(cluster):
+    konik("schedule", "start", "send-mail", "30s", "to=ada", "--id", "often")
+    assert "every 30 s" in konik("schedule", "list", "send-mail").stdout
+    cluster.skip(timedelta(seconds=90))
+    assert konik("schedule", "show", "often").stdout.count("COMPLETED") == 3
+    konik("schedule", "delete", "often")
+    assert "often" not in konik("schedule", "list").stdout
