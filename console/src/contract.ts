@@ -1570,6 +1570,13 @@ export interface PutRequestRequest {
   content?: VariableValue;
 }
 
+export interface PutStandaloneTaskRequest {
+  task?: TaskNode;
+  inputs?: VariableDef[];
+  fingerprint?: string;
+  isOfCaller?: boolean;
+}
+
 export interface PutStructDefRequest {
   name?: string;
   description?: string;
@@ -1891,6 +1898,7 @@ export interface RunSummary {
   steps?: CurrentStep[];
   inputs?: IdentifyingInput[];
   failureName?: string;
+  delayedUntil?: string;
 }
 
 export interface RunWfRequest {
@@ -1906,6 +1914,30 @@ export interface RunWfRequest {
   ifExists?: IfExists;
   traceParent?: string;
   headers?: Header[];
+  taskSignature?: string;
+  delayMs?: string;
+  delayFrom?: string;
+  answerWithId?: boolean;
+}
+
+export interface RunWfsRequest {
+  starts?: RunWfsRequest_Start[];
+}
+
+export interface RunWfsRequest_Start {
+  number?: string;
+  request?: string;
+}
+
+export interface RunWfsResponse {
+  outcomes?: RunWfsResponse_Outcome[];
+}
+
+export interface RunWfsResponse_Outcome {
+  code?: number;
+  message?: string;
+  retryMs?: number;
+  wfRun?: string;
 }
 
 export interface SaveUserTaskRunProgressRequest {
@@ -1955,6 +1987,7 @@ export interface ScheduleWfRequest {
   parentWfRunId?: WfRunId;
   cronExpression?: string;
   options?: ScheduleOptions;
+  intervalSeconds?: string;
 }
 
 export interface ScheduledBy {
@@ -1973,6 +2006,7 @@ export interface ScheduledWfRun {
   equivalentCronExpression?: string;
   options?: ScheduleOptions;
   state?: ScheduleState;
+  intervalSeconds?: string;
 }
 
 export interface ScheduledWfRunId {
@@ -3152,6 +3186,8 @@ export interface WfRun {
   switchedRoundMs?: string;
   pendingSwitch?: PendingSwitch;
   startArrival?: string;
+  delayedUntil?: string;
+  isDelayed?: boolean;
   hasBeenIdle?: boolean;
   differingInputs?: string[];
   eventContentDiffers?: boolean;
@@ -3445,6 +3481,7 @@ export interface Methods {
   "konik.v1.Runs/GetVariablesAtStep": [NodeRunId, StepVariables];
   "konik.v1.Runs/MigrateWfRuns": [MigrateWfRunsRequest, BulkJob];
   "konik.v1.Runs/PutSwitchRule": [SwitchRule, SwitchRule];
+  "konik.v1.Runs/PutStandaloneTask": [PutStandaloneTaskRequest, WfSpec];
   "konik.v1.Runs/CancelBulkJob": [BulkJobId, BulkJob];
   "konik.v1.Runs/PreviewMigration": [PreviewMigrationRequest, MigrationPreview];
   "konik.v1.Runs/ListThreadRuns": [ListThreadRunsRequest, ThreadRunList];
@@ -3473,4 +3510,5 @@ export interface Methods {
   "konik.v1.Cluster/Audit": [AuditRequest, AuditPart];
   "konik.v1.Splits/SplitPartition": [SplitPartitionRequest, Split];
   "konik.v1.Splits/GetSplit": [GetSplitRequest, Split];
+  "konik.v1.Starts/RunWfs": [RunWfsRequest, RunWfsResponse];
 }

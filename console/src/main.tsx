@@ -27,7 +27,7 @@ const PAGES: Entry[][] = [
   [
     { path: "runs", title: "Runs", icon: "runs" },
     { path: "incidents", title: "Incidents", icon: "incidents" },
-    { path: "people", title: "User tasks", icon: "person" },
+    { path: "people", title: "Forms", icon: "person" },
   ],
   [
     { path: "workflows", title: "Workflows", icon: "workflows" },

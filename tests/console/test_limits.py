@@ -48,15 +48,17 @@ def test_a_waiting_run_leads_to_its_key_where_an_operator_raises_the_limit(page,
     waiting = page.get_by_role("region", name="Waiting for")
     expect(waiting).to_contain_text("Waits for the limit imports with the key acme, behind 1.")
     waiting.get_by_role("link", name="imports").click()
-    holders, waiters = (page.get_by_role("region", name=name).get_by_role("link") for name in ("Holders", "Waiters"))
+    holders, waiters = (
+        page.get_by_role("region", name=name).get_by_role("link") for name in ("Permits in use", "Waiters")
+    )
     expect(waiters).to_have_text(["import-3", "import-1", "import-2"])
     assert serious(page) == []
     take(page, images / "limit.png")
-    answer(page, "Override", {"At once": "3"})
+    answer(page, "Set", {"At once": "3"})
     expect(holders).to_have_count(3)
 
     page.get_by_role("link", name="imports", exact=True).click()
-    answer(page, "Override", {"At once": "0"})
+    answer(page, "Set", {"At once": "0"})
     expect(page.get_by_role("row").filter(has_text="3 at once")).to_contain_text("acme")
     page.get_by_role("link", name=HOSTILE).click()
     expect(holders).to_have_count(1)
@@ -65,12 +67,12 @@ def test_a_waiting_run_leads_to_its_key_where_an_operator_raises_the_limit(page,
     assert serious(page) == []
 
     page.get_by_role("link", name="imports", exact=True).click()
-    page.get_by_role("button", name="Override", exact=True).click()
+    page.get_by_role("button", name="Set", exact=True).click()
     dialog = page.get_by_role("dialog")
     dialog.get_by_label("At once").fill("1")
     dialog.get_by_label("Starts per period").fill("10")
     dialog.get_by_label("Strict").select_option("yes")
-    dialog.get_by_role("button", name="Override", exact=True).click()
+    dialog.get_by_role("button", name="Set", exact=True).click()
     expect(page.get_by_role("main")).to_contain_text("(strict)")
 
 

@@ -81,14 +81,14 @@ def test_a_list_has_the_inputs_before_a_generated_id(page):
 
 def test_a_run_is_started_again_with_its_first_inputs_and_a_masked_one_is_asked_for(page):
     id = lend(page, "Edsger", "Dune", "error")
-    page.get_by_role("button", name="Run again").click()
+    page.get_by_role("button", name="Rerun").click()
     dialog = page.get_by_role("dialog")
     expect(dialog.get_by_label(re.compile("^loan"))).to_have_value(re.compile("Edsger"))
     expect(dialog.get_by_label(re.compile("^pin"))).to_have_value("")
     expect(dialog.get_by_label(re.compile("^renewals"))).to_have_value("2")
     look(page, "run-again")
     dialog.get_by_label(re.compile("^pin")).fill(library.PIN)
-    dialog.get_by_role("button", name="Run again").click()
+    dialog.get_by_role("button", name="Rerun").click()
     expect(page.get_by_role("heading", level=1)).not_to_contain_text(id)
     expect(page.get_by_role("region", name="Variables")).to_contain_text("Edsger")
 
@@ -99,7 +99,7 @@ def test_a_schedule_shows_its_failed_runs(page):
         "/littlehorse.LittleHorse/ScheduleWf", data=schedule | {"variables": {"title": {"str": "Dune"}}}
     ).ok
     page.goto("/#/schedules/weekly")
-    answer(page, "Run now", {})
+    answer(page, "Trigger", {})
     failed = page.get_by_role("region", name="Failed runs")
     expect(failed).to_contain_text("ConnectionError: the catalogue does not answer")
     look(page, "failed-runs")

@@ -28,9 +28,9 @@ def test_why_did_this_customers_order_fail(page: Page, images: Path) -> None:
 def test_a_run_is_followed_while_it_goes_on(page: Page) -> None:
     open_run(page, "buy", "running")
     expect(page.get_by_role("button", name="event payment-given, running")).to_be_visible()
-    page.get_by_role("button", name="Send event").click()
+    page.get_by_role("button", name="Interrupt", exact=True).click()
     page.get_by_label("Content").fill("visa")
-    page.get_by_role("dialog").get_by_role("button", name="Send event").click()
+    page.get_by_role("dialog").get_by_role("button", name="Interrupt", exact=True).click()
     expect(page.get_by_role("heading", level=1)).to_contain_text("completed")
     expect(page.get_by_role("button", name="end, completed")).to_be_visible()
 
@@ -49,7 +49,7 @@ def test_what_waits_for_me_is_done_here(page: Page, images: Path) -> None:
     answer(page, "Assign", {"Person": "alan"})
     expect(page.get_by_role("region", name="History")).to_contain_text("assigned to alan")
     take(page, images / "user-task.png")
-    page.get_by_role("button", name="Complete").click()
+    page.get_by_role("button", name="Answer").click()
     expect(page.get_by_role("heading", level=1)).to_contain_text("done")
     page.get_by_role("link", name=re.compile("^[0-9a-f]{32}$")).click()
     expect(page.get_by_text("too late").first).to_be_visible()
@@ -61,11 +61,11 @@ def test_what_waits_for_me_is_done_here(page: Page, images: Path) -> None:
 def test_a_run_is_started_paused_resumed_and_deleted(page: Page) -> None:
     page.goto("/#/workflows")
     page.get_by_role("link", name="buy").click()
-    page.get_by_role("button", name="Run").click()
+    page.get_by_role("button", name="Start", exact=True).click()
     order = {"id": "o-9", "customer": "Mary", "price": 3}
     page.get_by_label(re.compile("^order")).fill(json.dumps(order))
-    page.get_by_role("dialog").get_by_role("button", name="Run").click()
-    for action, state in (("Pause", "halted"), ("Resume", "running")):
+    page.get_by_role("dialog").get_by_role("button", name="Start", exact=True).click()
+    for action, state in (("Pause", "paused"), ("Resume", "running")):
         page.get_by_role("button", name=action).click()
         page.get_by_role("dialog").get_by_role("button", name=action).click()
         expect(page.get_by_role("heading", level=1)).to_contain_text(state)
@@ -213,7 +213,7 @@ def test_many_runs_are_changed_at_once(page: Page) -> None:
 def test_events_are_sent_and_seen(page: Page, images: Path) -> None:
     page.goto("/#/events")
     expect(page.get_by_role("row").filter(has_text="consumed").first).to_be_visible()
-    answer(page, "Send event", {"Key": "order 12", "Content": "mastercard"})
+    answer(page, "Send", {"Key": "order 12", "Content": "mastercard"})
     expect(page.get_by_role("row").filter(has_text="waiting")).to_contain_text("mastercard")
     take(page, images / "events.png")
 
@@ -221,15 +221,15 @@ def test_events_are_sent_and_seen(page: Page, images: Path) -> None:
 @pytest.mark.thorough
 def test_schedules_are_made_and_deleted(page: Page) -> None:
     page.goto("/#/schedules")
-    page.get_by_role("button", name="New schedule").click()
+    page.get_by_role("button", name="Start a schedule").click()
     dialog = page.get_by_role("dialog")
     dialog.get_by_label("Workflow").select_option("bill")
     dialog.get_by_label("Minute").fill("every day")
     dialog.get_by_label(re.compile("^number")).fill("3")
-    dialog.get_by_role("button", name="New schedule").click()
+    dialog.get_by_role("button", name="Start a schedule").click()
     expect(dialog.get_by_role("alert")).to_contain_text("cron")
     dialog.get_by_label("Minute").fill("30 2 * * 1")
-    dialog.get_by_role("button", name="New schedule").click()
+    dialog.get_by_role("button", name="Start a schedule").click()
     made = page.get_by_role("row").filter(has_text="30 2 * * 1")
     expect(made).to_be_visible()
     made.get_by_role("button", name="Delete").click()
@@ -256,9 +256,9 @@ def test_who_may_do_what(page: Page, images: Path) -> None:
 @pytest.mark.thorough
 def test_what_does_not_fit_is_said_where_it_was_typed(page: Page) -> None:
     page.goto("/#/workflows/bill")
-    page.get_by_role("button", name="Run").click()
+    page.get_by_role("button", name="Start", exact=True).click()
     page.get_by_label(re.compile("^number")).fill("seven")
-    page.get_by_role("dialog").get_by_role("button", name="Run").click()
+    page.get_by_role("dialog").get_by_role("button", name="Start", exact=True).click()
     expect(page.get_by_role("alert")).to_contain_text("seven is not a whole number.")
 
 

@@ -46,7 +46,6 @@ def test_one_picture_has_the_branches_the_handlers_and_the_source(page: Page) ->
     expect(page.get_by_role("tab")).to_have_count(0)
     assert generated_names(page) == []
 
-    page.get_by_role("button", name="Show everything").click()
     for name in ("start, completed", "end"):
         expect(step(page, name)).to_be_in_viewport()
     small = step(page, "end").bounding_box()
@@ -75,7 +74,7 @@ def test_a_retrying_task_is_explained_and_counted_at_its_step(page: Page, images
     expect(waiting(page)).to_contain_text("Last error: ConnectionError: the payment gateway answered 503")
     expect(step(page, "task take-deposit, retrying")).to_contain_text("attempt 2 of 5")
     page.set_viewport_size({"width": 1440, "height": 1060})
-    page.get_by_role("region", name="Graph").locator(".view").evaluate("view => view.scrollTo(0, 0)")
+    page.get_by_role("button", name="Show everything").click()
     take(page, images / "run.png")
 
     page.goto("/#/workflows/plan-trip")
@@ -95,7 +94,7 @@ def test_a_compensation_is_shown_at_its_undo(page: Page, images: Path) -> None:
     expect(step(page, "task take-deposit, error")).to_be_in_viewport()
     assert generated_names(page) == []
     page.set_viewport_size({"width": 1440, "height": 1060})
-    page.get_by_role("region", name="Graph").locator(".view").evaluate("view => view.scrollTo(0, 0)")
+    page.get_by_role("button", name="Show everything").click()
     take(page, images / "compensated-run.png")
 
 
@@ -117,7 +116,7 @@ def test_control_flow_is_drawn_as_it_was_written(page: Page) -> None:
     expect(page.get_by_role("region", name="Graph")).to_contain_text('case "Rome" | "Venice"')
     expect(step(page, "event signed, cancelled")).to_be_attached()
     expect(waiting(page)).to_contain_text("in 2 hours")
-    expect(page.get_by_label("Zoom", exact=True)).to_have_text(re.compile("^(9.|100)%"))
+    expect(page.get_by_label("Zoom", exact=True)).to_have_text(re.compile("^([5-9].|100)%"))
     assert generated_names(page) == []
 
 

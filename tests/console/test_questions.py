@@ -38,7 +38,7 @@ def why_did_it_fail(hand: Hand) -> Locator:
 
 
 def what_waits_for_me(hand: Hand) -> Locator:
-    hand.open("User tasks")
+    hand.open("Forms")
     return hand.page.get_by_role("heading", name="Waiting for me")
 
 

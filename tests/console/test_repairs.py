@@ -68,9 +68,9 @@ def test_a_held_run_says_until_when_and_is_retried(page, images):
     expect(step(page, "task charge, 1 held")).to_be_visible()
     page.get_by_role("link", name="Ada").click()
     declined.clear()
-    answer(page, "Retry", {})
+    answer(page, "Rescue", {})
     expect(step(page, "event renewed, running")).to_be_visible()
-    expect(region(page, "Timeline")).to_contain_text("Retried")
+    expect(region(page, "Timeline")).to_contain_text("Rescued")
 
 
 def test_a_held_step_is_skipped(page):
@@ -83,12 +83,12 @@ def test_a_held_step_is_skipped(page):
 def test_a_held_run_is_let_fail_and_its_failed_compensation_is_retried(page):
     locked.add("Alan")
     subscribe(page, "Alan", is_held=True)
-    answer(page, "Let it fail", {})
+    answer(page, "Fail", {})
     expect(region(page, "Compensations")).to_contain_text("0 succeeded, 1 failed")
-    expect(region(page, "Timeline")).to_contain_text("Let fail")
+    expect(region(page, "Timeline")).to_contain_text("Failed by an operator")
     look(page, "failed-compensation")
     locked.clear()
-    answer(page, "Retry compensations", {})
+    answer(page, "Rescue compensations", {})
     expect(region(page, "Compensations")).to_contain_text("1 succeeded, 0 failed")
 
 
@@ -197,7 +197,7 @@ def test_an_incident_of_the_workflows_own_code_is_migrated(page, cluster):
     expect(page.locator("tbody tr")).to_contain_text("2held")
     look(page, "held-incidents")
     page.get_by_role("link", name="ZeroDivisionError").click()
-    confirm(ask(page, "Retry"))
+    confirm(ask(page, "Rescue"))
     expect(page.get_by_role("main")).to_contain_text("fails again with ZeroDivisionError")
     deploy(cluster, subscriptions.share_without_seats)
     page.reload()
@@ -227,8 +227,8 @@ def test_all_runs_of_an_incident_get_a_value_are_rewound_and_are_let_fail(page):
     eventually(lambda: calls.count("open Frances") == calls.count("open Radia") == 2, "the new calls")
     page.reload()
     expect(page.locator("tbody tr")).to_have_count(2)
-    answer(page, "Let them fail", {})
-    expect(job(page)).to_have_text("Finished: 2 of 2 runs released")
+    answer(page, "Fail", {})
+    expect(job(page)).to_have_text("Finished: 2 of 2 runs failed")
 
 
 def test_a_caller_without_the_permission_to_repair_sees_that_reason(page):
@@ -239,9 +239,9 @@ def test_a_caller_without_the_permission_to_repair_sees_that_reason(page):
         principal = {"id": id, "globalAcls": acls, "overwrite": True}
         assert page.request.post("/littlehorse.LittleHorse/PutPrincipal", data=principal).ok
     page.reload()
-    for action in ("Let it fail", "Set a variable", "Rewind to this step"):
+    for action in ("Fail", "Set a variable", "Rewind to this step"):
         assert "anonymous lacks the permission REPAIR" in refusal(page, action)
-    ask(page, "Let it fail")
+    ask(page, "Fail")
     look(page, "denied")
 
 
@@ -265,7 +265,7 @@ def test_live_runs_switch_from_now_on_and_back_after_a_rollback(page, cluster):
         page.goto("/#/workflows/membership")
         expect(step(page, "event renewed, 2 waiting")).to_be_visible()
         client.deploy(subscriptions.membership_in_arrears)
-        dialog = ask(page, "Switch from now on")
+        dialog = ask(page, "Migrate from now on")
         expect(dialog.get_by_role("status")).to_have_text("0.0 2 runs cannot switch")
         expect(dialog.locator("[type=submit]")).to_be_disabled()
         dialog.get_by_label("Leave out the step charge").check()
@@ -291,7 +291,7 @@ def test_live_runs_switch_from_now_on_and_back_after_a_rollback(page, cluster):
         client.rollback(subscriptions.membership)
         page.goto("/#/workflows/membership")
         expect(versions).to_have_text(["0.2 0 runs current", "0.1 1 run", "0.0 1 run"])
-        dialog = ask(page, "Switch from now on")
+        dialog = ask(page, "Migrate from now on")
         dialog.get_by_label("Take the step charge twice").check()
         confirm(dialog)
         expect(versions.nth(1)).to_have_text("0.1 1 run yet to switch to 0.2")
@@ -305,7 +305,7 @@ def test_a_run_whose_own_code_is_unchanged_needs_no_switch(page, cluster):
     for name, prospect in (("holiday", "will need no switch"), ("rest", "will finish without a switch")):
         page.goto(f"/#/workflows/{name}")
         expect(region(page, "Live runs")).to_contain_text(f"0.0 1 run {prospect}")
-    expect(ask(page, "Switch from now on").get_by_role("status")).to_have_text(f"0.0 1 run {prospect}")
+    expect(ask(page, "Migrate from now on").get_by_role("status")).to_have_text(f"0.0 1 run {prospect}")
 
 
 def test_one_version_that_would_repeat_a_step_keeps_all_from_switching(page, cluster):
@@ -315,7 +315,7 @@ def test_one_version_that_would_repeat_a_step_keeps_all_from_switching(page, clu
             client.start(chain(body))
         client.deploy(chain(reminds_early))
     page.goto("/#/workflows/billing")
-    dialog = ask(page, "Switch from now on")
+    dialog = ask(page, "Migrate from now on")
     expect(dialog.get_by_role("status")).to_have_text(["0.1 1 run cannot switch", "0.0 1 run will switch"])
     expect(dialog.locator("[type=submit]")).to_be_disabled()
     dialog.get_by_label("Take the step remind twice").check()

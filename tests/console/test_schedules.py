@@ -25,7 +25,7 @@ def tile(page, name):
 @pytest.mark.thorough
 def test_a_schedule_is_created_in_a_zone_and_controlled(page, images):
     page.goto("/#/schedules")
-    page.get_by_role("button", name="New schedule").click()
+    page.get_by_role("button", name="Start a schedule").click()
     dialog = page.get_by_role("dialog")
     dialog.get_by_label("Workflow").select_option("bill")
     dialog.get_by_label("Time zone").select_option("Europe/Berlin")
@@ -35,7 +35,7 @@ def test_a_schedule_is_created_in_a_zone_and_controlled(page, images):
     dialog.get_by_label(re.compile("^number")).fill("3")
     assert serious(page) == []
     with page.expect_request("**/ScheduleWf") as sent:
-        dialog.get_by_role("button", name="New schedule").click()
+        dialog.get_by_role("button", name="Start a schedule").click()
     zone, rules = sent.value.post_data_json["options"]["timeZone"], time_zones.rules("Europe/Berlin")
     assert ([int(each) for each in zone["transitions"]], zone["offsets"]) == (rules.transitions, rules.offsets)
 
@@ -49,7 +49,7 @@ def test_a_schedule_is_created_in_a_zone_and_controlled(page, images):
     expect(firings.filter(has_text="Backfill").filter(has_text="completed")).to_have_count(3)
     times = [datetime.fromisoformat(each.get_attribute("datetime")) for each in firings.locator("time").all()]
     assert times == [datetime(2026, 10, day, hour, tzinfo=UTC) for day, hour in ((26, 7), (25, 7), (24, 6))]
-    answer(page, "Run now", {})
+    answer(page, "Trigger", {})
     expect(firings.filter(has_text="Manual")).to_contain_text("completed")
     expect(tile(page, "Started")).to_have_text("4")
     answer(page, "Resume", {})

@@ -43,13 +43,21 @@ def opened(page, cluster, workflow, argument):
 def test_a_run_with_a_stored_input_is_not_started_again(page, cluster, workflow, argument):
     id = opened(page, cluster, workflow, argument)
 
-    assert f"konik retry {id}" in refusal(page, "Run again")
+    assert f"konik rerun {id}" in refusal(page, "Rerun")
 
 
 def test_a_run_whose_sealed_input_can_have_no_object_is_started_again(page, cluster):
     id = opened(page, cluster, count, 17)
 
-    page.get_by_role("button", name="Run again").click()
-    page.get_by_role("dialog").get_by_role("button", name="Run again").click()
+    page.get_by_role("button", name="Rerun").click()
+    page.get_by_role("dialog").get_by_role("button", name="Rerun").click()
 
     expect(page.get_by_role("heading", level=1)).not_to_contain_text(id)
+
+
+@pytest.mark.parametrize(("workflow", "argument", "kind"), [(echo, b"scan", "stored"), (count, 17, "sealed")])
+def test_an_envelope_is_shown_as_its_kind(page, cluster, workflow, argument, kind):
+    opened(page, cluster, workflow, argument)
+
+    expect(page.get_by_role("region", name="Variables", exact=True).get_by_role("cell").first).to_have_text(kind)
+    expect(page.get_by_role("main")).not_to_contain_text("$s")

@@ -32,10 +32,10 @@ export function rescuedThread(run: WfRun): number | undefined {
 export function obstacleToRescue(run: WfRun): string | undefined {
   const name = run.failure?.failureName;
   if (rescuedThread(run) !== undefined) return undefined;
-  if (name === "aborted" || name === "terminated") return `The run was ${name}, so it has no failed step to retry.`;
+  if (name === "aborted" || name === "terminated") return `The run was ${name}, so it has no failed step to repeat.`;
   if (run.compensations?.length) return "The run's compensations have run, so it cannot continue where it failed.";
-  if (run.status === "EXCEPTION") return "A business error is an outcome of the workflow, and is not retried.";
-  return "The workflow's own code has raised the error or has reacted to it, so there is no step to retry. Deploy a fix and migrate the run, or rewind it.";
+  if (run.status === "EXCEPTION") return "A business error is an outcome of the workflow, and cannot be rescued.";
+  return "The workflow's own code has raised the error or has reacted to it, so there is no step to repeat. Deploy a fix and migrate the run, or rewind it.";
 }
 
 /** The thread that failed first. Rescuing it also rescues the threads that failed because of it. */

@@ -1,5 +1,6 @@
 /** The form for a workflow's inputs. */
 
+import { TASK_OPTIONS } from "../api/specs";
 import type { ThreadVarDef, VariableType, WfSpec } from "../contract";
 import { type Asked, Fields } from "./dialog";
 import { plain, text } from "./values";
@@ -10,11 +11,19 @@ function typeOf(variable: ThreadVarDef): VariableType {
 
 export function askedFor(spec?: WfSpec): Asked[] {
   const variables = spec?.threadSpecs?.[spec.entrypointThreadName ?? ""]?.variableDefs ?? [];
-  return variables.map((each): Asked => {
-    const fallback = each.varDef?.defaultValue;
-    const hint = fallback ? `otherwise ${text(plain(fallback))}` : undefined;
-    return { name: each.varDef!.name!, label: each.varDef!.name!, type: typeOf(each), isRequired: each.required, hint };
-  });
+  return variables
+    .filter((each) => each.varDef?.name !== TASK_OPTIONS)
+    .map((each): Asked => {
+      const fallback = each.varDef?.defaultValue;
+      const hint = fallback ? `otherwise ${text(plain(fallback))}` : undefined;
+      return {
+        name: each.varDef!.name!,
+        label: each.varDef!.name!,
+        type: typeOf(each),
+        isRequired: each.required,
+        hint,
+      };
+    });
 }
 
 export function isInput(asked: Asked): boolean {

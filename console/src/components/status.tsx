@@ -18,6 +18,7 @@ const MOODS: Record<string, string> = {
   HALTED: "still",
   HALTING: "still",
   RETRYING: "still",
+  DELAYED: "neutral",
   POSTPONED: "neutral",
   CANCELLED: "neutral",
   UNASSIGNED: "still",
@@ -45,15 +46,18 @@ export function outcome(status: LHStatus = "STARTING", failureName = ""): string
 
 /** A run that holds a failure keeps its status, although it needs an operator. */
 export function runStatus(run: WfRun): string {
+  if (run.isDelayed && run.status === "RUNNING") return "DELAYED";
   return run.threadsHeld ? "HELD" : outcome(run.status, run.failure?.failureName);
 }
 
 export function summaryStatus(run: RunSummary): string {
+  if (run.delayedUntil && run.status === "RUNNING") return "DELAYED";
   return run.steps?.some((step) => step.heldUntil) ? "HELD" : outcome(run.status, run.failureName);
 }
 
 export function statusText(status: string): string {
   return status
+    .replace(/^HALT/, "PAUS")
     .replace(/^TASK_/, "")
     .replaceAll("_", " ")
     .toLowerCase();

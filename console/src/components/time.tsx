@@ -108,3 +108,14 @@ function parts(ms: number, most: number, largestMs = Infinity) {
     .map((unit, index, all) => ({ ...unit, count: Math.floor((ms % (all[index - 1]?.ms ?? Infinity)) / unit.ms) }))
     .filter(({ count }) => count > 0);
 }
+
+const UNIT_SECONDS: Record<string, number> = { d: 86_400, h: 3600, m: 60, min: 60, s: 1 };
+
+/** Parses a duration such as `1h30m`. Undefined if the text is none. */
+export function secondsOf(text: string): number | undefined {
+  if (!/^\s*(\d+\s*(d|h|min|m|s)\s*)+$/.test(text)) return undefined;
+  return [...text.matchAll(/(\d+)\s*([a-z]+)/g)].reduce(
+    (sum, [, count, unit]) => sum + Number(count) * UNIT_SECONDS[unit!]!,
+    0,
+  );
+}

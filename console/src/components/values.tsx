@@ -32,10 +32,18 @@ export function editable(value: VariableValue): string {
   return value.jsonObj ?? value.jsonArr ?? (plain(value) === null ? "" : text(plain(value)));
 }
 
+/** The kind of a `Stored` or `Sealed` value. Its envelope has a path or ciphertext, which tells a reader nothing. */
+function envelopeOf(value: unknown): string | undefined {
+  const [only, ...others] = typeof value === "object" ? Object.entries(value ?? {}) : [];
+  if (!only || others.length > 0 || typeof only[1] !== "string") return undefined;
+  return /^\$(stored|sealed|stored\+sealed)$/.exec(only[0])?.[1];
+}
+
 /** JSON in which each list or object that fits stays on one line. */
 function formatted(value: unknown, indent = ""): string {
   if (typeof value === "bigint") return String(value);
   if (typeof value !== "object" || value === null) return JSON.stringify(value);
+  if (envelopeOf(value)) return `<${envelopeOf(value)}>`;
   const [open, close] = Array.isArray(value) ? "[]" : "{}";
   const inner = `${indent}  `;
   const items = Object.entries(value).map(
@@ -51,6 +59,7 @@ export function Value({ of, masked }: { of?: VariableValue; masked?: boolean }) 
   if (masked) return <span class="masked">masked</span>;
   const value = plain(of);
   if (value === null) return <span class="faint">none</span>;
+  if (envelopeOf(value)) return <span class="masked">{envelopeOf(value)}</span>;
   const shown = typeof value === "string" ? value : formatted(value);
   const isLong = shown.includes("\n") || shown.length > LINE_LENGTH;
   return isLong ? <pre tabIndex={0}>{shown}</pre> : <code>{shown}</code>;

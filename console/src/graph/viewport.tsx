@@ -6,11 +6,11 @@ import { Icon, type IconName } from "../components/icons";
 import type { Box } from "./routing";
 
 const MARGIN = 28;
-const ZOOM = { least: 0.1, readable: 0.9, most: 2, step: 1.25, perPixel: 0.004 };
+const ZOOM = { least: 0.1, legible: 0.5, most: 2, step: 1.25, perPixel: 0.004 };
 
 /**
- * It opens at full size, or a little smaller if that shows more of a large picture. The view keeps `focus` visible until
- * the user scrolls it out of sight.
+ * It opens with the whole picture, unless that would be illegible: then it fits the width. The view keeps `focus` visible
+ * until the user scrolls it out of sight.
  */
 export function Viewport(props: { width: number; height: number; focus?: Box; children: ComponentChildren }) {
   const { focus } = props;
@@ -44,7 +44,7 @@ export function Viewport(props: { width: number; height: number; focus?: Box; ch
 
   useLayoutEffect(() => {
     const [whole, wide] = [fitting(), Math.min(1, view.current!.clientWidth / width)];
-    setZoom(whole >= ZOOM.readable ? whole : Math.max(ZOOM.readable, wide));
+    setZoom(whole >= ZOOM.legible ? whole : Math.max(ZOOM.legible, wide));
   }, [width, height]);
   useLayoutEffect(() => {
     const kept = anchor.current;

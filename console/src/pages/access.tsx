@@ -13,9 +13,9 @@ const EVERYWHERE = "";
 
 const MAY: Record<string, ACLAction[]> = {
   "see everything": ["READ"],
-  "see everything, run and stop workflows, do tasks": ["READ", "RUN"],
-  "see everything, run, stop and repair workflows, do tasks": ["READ", "RUN", "REPAIR"],
-  "see everything, run, stop and define workflows, do tasks": ["READ", "RUN", "WRITE_METADATA"],
+  "see everything, start and end runs, do tasks": ["READ", "RUN"],
+  "see everything, start, end and repair runs, do tasks": ["READ", "RUN", "REPAIR"],
+  "see everything, start and end runs, deploy, do tasks": ["READ", "RUN", "WRITE_METADATA"],
   "do anything": ["ALL_ACTIONS"],
 };
 

@@ -177,7 +177,7 @@ function Send({ name }: { name: string }) {
     ? "The event goes to each run that waits for this key, or to the next one that does."
     : "The event goes to this run.";
   return (
-    <Action isPrimary name="Send event" question={question} act={send}>
+    <Action isPrimary name="Send" question={question} act={send}>
       <Fields of={asked} texts={texts} changed={change} />
     </Action>
   );

@@ -18,15 +18,15 @@ const ENDED_SHOWN = 5;
 const STOPPED_SHOWN_MS = 24 * 3_600_000;
 const PROGRESS_MS = 400;
 
-/** The name of each action and its past participle. The same action means something else for retrying runs. */
+/** The name of each action and its past participle. The same action means something else for failed runs. */
 const WORDS: Record<NonNullable<Incident["state"]>, Partial<Record<Verb, [string, string]>>> = {
   FAILED: { RESCUE: ["Rescue", "rescued"], SKIP: ["Skip the step", "continued"], ABORT: ["Dismiss", "dismissed"] },
-  RETRYING: { RESCUE: ["Retry now", "retried"], ABORT: ["Abort", "aborted"] },
+  RETRYING: { RESCUE: ["Rescue", "rescued"], ABORT: ["Abort", "aborted"] },
   STUCK: { RESCUE: ["Rescue", "rescued"], ABORT: ["Abort", "aborted"] },
   HELD: {
-    RESCUE: ["Retry", "retried"],
+    RESCUE: ["Rescue", "rescued"],
     SKIP: ["Skip the step", "continued"],
-    FAIL: ["Let them fail", "released"],
+    FAIL: ["Fail", "failed"],
     ABORT: ["Abort", "aborted"],
   },
 };

@@ -1,11 +1,13 @@
-/** The limits with their backlogs, the keys of one limit, and the holders and waiters of one key. */
+/** The limits with their backlogs, the keys of one limit, and the permits and waiters of one key. */
 
 import { useState } from "preact/hooks";
 import { call } from "../api/calls";
-import { useCalled } from "../api/hooks";
+import { useCalled, useCurrent } from "../api/hooks";
+import { idOf, idText } from "../api/ids";
 import { Action, type Asked, Fields } from "../components/dialog";
 import { Empty, Fact, Facts, Header, Panel, Trouble } from "../components/layout";
 import { RunLink } from "../components/run_link";
+import { runStatus, Status } from "../components/status";
 import { Deadline, Elapsed, words } from "../components/time";
 import type { LimitKey, LimitSettings, Permit } from "../contract";
 import { link } from "../routes";
@@ -73,15 +75,23 @@ export function Limit({ name, keyName }: { name: string; keyName?: string }) {
   const { answer, trouble, again } = useCalled("konik.v1.Limits/GetLimitKey", { id: { name, key: keyName } });
   const path = keyName ? <a href={link("limits", name)}>{name}</a> : <a href={link("limits")}>Limits</a>;
   const { holders, waiters, closedUntil } = answer?.key ?? {};
+  const states = useRunStates(answer?.holders ?? []);
+  const held = [...states.values()].filter((state) => state === "HELD").length;
   return (
     <main>
       <Header title={keyName ?? name} path={path} description={answer && settingsText(answer.settings)}>
         {answer && <Override name={name} keyName={keyName} done={again} />}
       </Header>
       <Trouble of={trouble} />
+      {held > 0 && (
+        <p class="notice bad">
+          {held === 1 ? "1 run that uses this limit is" : `${count(held)} runs that use this limit are`} held after a
+          failure. See <a href={link("incidents")}>Incidents</a>.
+        </p>
+      )}
       {(keyName || holders || waiters || closedUntil) && answer && (
         <Facts areTiles>
-          <Fact name="Held">{count(holders)}</Fact>
+          <Fact name="In use">{count(holders)}</Fact>
           <Fact name="Waiting">{count(waiters)}</Fact>
           {closedUntil && (
             <Fact name="Closed by a task until">
@@ -90,20 +100,49 @@ export function Limit({ name, keyName }: { name: string; keyName?: string }) {
           )}
         </Facts>
       )}
-      {answer?.holders && <Permits title="Holders" of={answer.holders} total={Number(holders)} />}
+      {answer?.holders && (
+        <Permits title="Permits in use" of={answer.holders} total={Number(holders)} states={states} />
+      )}
       {answer?.waiters && <Permits title="Waiters" of={answer.waiters} total={Number(waiters)} />}
       {answer && !keyName && <Keys name={name} isIdle={!holders && !waiters} />}
     </main>
   );
 }
 
-function Permits({ title, of, total }: { title: string; of: Permit[]; total: number }) {
+function runOf({ task, thread }: Permit): string {
+  return idText((task ?? thread)?.wfRunId);
+}
+
+/** The state of each permit's run, by its id. A run that is deleted or may not be read has none. */
+function useRunStates(permits: Permit[]): Map<string, string> {
+  const ids = [...new Set(permits.map(runOf))];
+  const { answer } = useCurrent(async () => {
+    const runs = await Promise.allSettled(ids.map((id) => call("littlehorse.LittleHorse/GetWfRun", idOf(id))));
+    return runs.flatMap((run) =>
+      run.status === "fulfilled" ? [[idText(run.value.id), runStatus(run.value)] as const] : [],
+    );
+  }, [ids.join()]);
+  return new Map(answer);
+}
+
+function Permits({
+  title,
+  of,
+  total,
+  states,
+}: {
+  title: string;
+  of: Permit[];
+  total: number;
+  states?: Map<string, string>;
+}) {
   return (
     <Panel title={title} note={total > of.length && `the first ${of.length}`}>
       <table>
         <thead>
           <tr>
             <th>Run</th>
+            {states && <th>State</th>}
             <th>For</th>
             <th>Time</th>
             <th class="number">Priority</th>
@@ -117,6 +156,9 @@ function Permits({ title, of, total }: { title: string; of: Permit[]; total: num
               <td>
                 <RunLink id={(task ?? thread)?.wfRunId} />
               </td>
+              {states && (
+                <td>{states.has(runOf({ task, thread })) && <Status of={states.get(runOf({ task, thread }))} />}</td>
+              )}
               <td>{task ? "a task" : "a block"}</td>
               <td>
                 <Elapsed from={since} />
@@ -137,7 +179,7 @@ function Keys({ name, isIdle }: { name: string; isIdle: boolean }) {
   const load = (of: LimitKey) => Number(of.waiters ?? 0) + (of.holders ?? 0);
   const keys = (answer?.results ?? []).filter((each) => each.id?.key).toSorted((one, two) => load(two) - load(one));
   if (!answer) return <Trouble of={trouble} />;
-  if (!keys.length) return isIdle ? <Empty icon="wait" title="Nothing holds this limit or waits for it." /> : null;
+  if (!keys.length) return isIdle ? <Empty icon="wait" title="Nothing uses this limit or waits for it." /> : null;
   const read = answer.bookmark ? `the first ${count(keys.length)}` : count(keys.length);
   return (
     <Panel title="Keys" note={keys.length > KEYS_SHOWN && `the busiest of ${read}`}>
@@ -145,7 +187,7 @@ function Keys({ name, isIdle }: { name: string; isIdle: boolean }) {
         <thead>
           <tr>
             <th>Key</th>
-            <th class="number">Held</th>
+            <th class="number">In use</th>
             <th class="number">Waiting</th>
             <th>Override</th>
           </tr>
@@ -204,8 +246,8 @@ function Override({ name, keyName: key, done }: { name: string; keyName?: string
         done={done}
       />
       <Action
-        name="Override"
-        question={`Changes ${subject} until you reset it, also across deploys. No permit is revoked.`}
+        name="Set"
+        question={`Overrides the settings of ${subject} until you reset it, also across deploys. No permit is revoked.`}
         isPrimary
         act={async () => call("konik.v1.Limits/OverrideLimit", { name, key, settings: settingsOf(texts) })}
         done={done}

@@ -1,4 +1,4 @@
-/** The pages for user tasks: claim a task, fill in its form, and complete it. */
+/** The pages for forms, which the API calls user tasks: claim one, fill it in, and answer it. */
 
 import { useState } from "preact/hooks";
 import { call } from "../api/calls";
@@ -38,7 +38,7 @@ export function People() {
   const others = tasks.answer?.filter((task) => !mine.includes(task)) ?? [];
   return (
     <main>
-      <Header title="User tasks" description="The forms that runs wait for.">
+      <Header title="Forms" description="The forms that runs wait for.">
         <label>
           I am
           <input
@@ -50,7 +50,7 @@ export function People() {
       </Header>
       <Trouble of={assigned.trouble ?? free.trouble ?? tasks.trouble} />
       {tasks.answer && ids.length === 0 && (
-        <Empty icon="person" title="There are no open user tasks.">
+        <Empty icon="person" title="There are no open forms.">
           A workflow opens one with <code>ask()</code>.
         </Empty>
       )}
@@ -70,7 +70,7 @@ function List({ title, tasks }: { title: string; tasks: UserTaskRun[] }) {
       <table>
         <thead>
           <tr>
-            <th>Task</th>
+            <th>Form</th>
             <th>Assignee</th>
             <th>State</th>
             <th>Created</th>
@@ -117,7 +117,7 @@ export function Task({ run, guid }: { run: string; guid: string }) {
         badge={<Status of={task.status ?? "UNASSIGNED"} />}
         path={
           <>
-            <a href={link("people")}>User tasks</a> / <a href={link("runs", run)}>{run}</a>
+            <a href={link("people")}>Forms</a> / <a href={link("runs", run)}>{run}</a>
           </>
         }
       >
@@ -152,7 +152,7 @@ function Give({ task }: { task: UserTaskRun }) {
       overrideClaim: true,
     });
   return (
-    <Action name="Assign" question="Assign the task to a person, to a group, or to a person in a group." act={give}>
+    <Action name="Assign" question="Assign the form to a person, to a group, or to a person in a group." act={give}>
       <Fields
         of={[
           { name: "user", label: "Person", type: "STR" },
@@ -215,7 +215,7 @@ function Form({ task, tell }: { task: UserTaskRun; tell: (refusal?: Error) => vo
       <Trouble of={form.trouble} />
       <Fields of={asked} texts={texts} changed={change} />
       <label>
-        <span>Completed by</span>
+        <span>Answered by</span>
         <input value={me} required onInput={(event) => become((user.id = event.currentTarget.value.trim()))} />
       </label>
       <footer>
@@ -238,9 +238,9 @@ function Form({ task, tell }: { task: UserTaskRun; tell: (refusal?: Error) => vo
         >
           Save
         </button>
-        <button class="primary">Complete</button>
+        <button class="primary">Answer</button>
         <Action
-          name="Cancel the task"
+          name="Cancel the form"
           question="The form is closed, and its step fails in the run."
           isDangerous
           act={() => call("littlehorse.LittleHorse/CancelUserTaskRun", { userTaskRunId })}
@@ -268,7 +268,7 @@ function told(event: UserTaskEvent): string {
   if (event.commentAdded) return `${event.commentAdded.userId}: ${event.commentAdded.comment}`;
   if (event.taskExecuted) return "a reminder was sent";
   if (event.cancelled) return event.cancelled.message || "cancelled";
-  if (event.completed) return "completed";
+  if (event.completed) return "answered";
   return "changed";
 }
 

@@ -3,6 +3,7 @@
 import { caller } from "../api/calls";
 import { useCalled } from "../api/hooks";
 import { Icon, type IconName } from "../components/icons";
+import { runsIn, useIncidents } from "../pages/incidents/counts";
 import { link } from "../routes";
 
 export interface Entry {
@@ -26,6 +27,7 @@ export function Sidebar(props: { groups: Entry[][]; current: string; user?: stri
               {entries.map(({ path, title, icon }) => (
                 <a href={link(path)} aria-current={path === props.current ? "page" : undefined}>
                   <Icon name={icon} /> {title}
+                  {path === "incidents" && <Attention />}
                 </a>
               ))}
             </>
@@ -37,6 +39,17 @@ export function Sidebar(props: { groups: Entry[][]; current: string; user?: stri
         </div>
       </div>
     </header>
+  );
+}
+
+/** The number of runs that wait for an operator. Retrying runs may still succeed by themselves. */
+function Attention() {
+  const count = runsIn(useIncidents("").answer, "FAILED", "HELD", "STUCK");
+  if (count === 0) return null;
+  return (
+    <span class="count" title="Failed, held and stuck runs">
+      {count.toLocaleString("en", { notation: "compact" })}
+    </span>
   );
 }
 

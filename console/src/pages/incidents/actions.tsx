@@ -46,7 +46,7 @@ export function Actions({ of: incident, started, isComplete }: Props & { isCompl
     return (
       <>
         <Action
-          name="Retry now"
+          name="Rescue"
           question={`${runs} will make the next attempt at ${step?.label} without waiting for the backoff.`}
           act={resolve("RESCUE")}
           isPrimary={isComplete}
@@ -55,12 +55,12 @@ export function Actions({ of: incident, started, isComplete }: Props & { isCompl
       </>
     );
   const isUndo = step?.isFailedCompensation;
-  const obstacle = (isUndo && denial) || obstacleToRetry(incident);
+  const obstacle = (isUndo && denial) || obstacleToRescue(incident);
   return (
     <>
       <Action
-        name={state === "HELD" || isUndo ? "Retry" : "Rescue"}
-        question={`${runs} will retry ${step?.label}${isUndo ? ", and keep their status" : " and continue"}.`}
+        name="Rescue"
+        question={`${runs} will repeat ${step?.label}${isUndo ? ", and keep their status" : " and continue"}.`}
         obstacle={obstacle}
         act={resolve("RESCUE")}
         isPrimary={isComplete}
@@ -76,7 +76,7 @@ export function Actions({ of: incident, started, isComplete }: Props & { isCompl
       {state === "HELD" ? (
         <>
           <Action
-            name="Let them fail"
+            name="Fail"
             question={`${runs} will run their finally blocks and compensations, and end with the error.`}
             obstacle={denial}
             act={resolve("FAIL")}
@@ -97,10 +97,10 @@ export function Actions({ of: incident, started, isComplete }: Props & { isCompl
   );
 }
 
-function obstacleToRetry({ rescuable, isBusinessError, step }: Incident): string | undefined {
+function obstacleToRescue({ rescuable, isBusinessError, step }: Incident): string | undefined {
   if (Number(rescuable ?? 0) > 0) return undefined;
-  if (isBusinessError) return "A business error is an outcome of the workflow, and is not retried.";
+  if (isBusinessError) return "A business error is an outcome of the workflow, and cannot be rescued.";
   if (step?.isFailedCompensation)
     return "The compensation could not start. Undo its step by hand, and dismiss the runs.";
-  return "The workflow's own code has raised the error or has reacted to it, so there is no step to retry. Deploy a fix and migrate the runs, or rewind them.";
+  return "The workflow's own code has raised the error or has reacted to it, so there is no step to repeat. Deploy a fix and migrate the runs, or rewind them.";
 }

@@ -2,49 +2,34 @@
 
 import { useState } from "preact/hooks";
 import { call } from "../../api/calls";
-import { useCalled, useCurrent } from "../../api/hooks";
+import { useCurrent } from "../../api/hooks";
 import { idText } from "../../api/ids";
+import { useStartable } from "../../api/specs";
 import { Empty, Fact, Facts, Header, Panel, Trouble } from "../../components/layout";
 import { RunLink, runsText } from "../../components/run_link";
 import { mood, Status } from "../../components/status";
 import { StepName } from "../../components/step";
 import { Deadline, Relative, Time } from "../../components/time";
-import type { BulkJob, Incident, IncidentList } from "../../contract";
+import type { BulkJob, Incident } from "../../contract";
 import { link } from "../../routes";
 import { Jobs, useJobs } from "../jobs";
 import { Choice } from "../runs/filters";
 import { Actions } from "./actions";
+import { runsIn, useIncidents } from "./counts";
 import { KeptPermits } from "./permits";
 import { Repairs } from "./repairs";
 
-const INCIDENTS_MAX = 1000;
 const PAGE_RUNS = 25;
-
-/** The incidents, those with the most runs first. They are loaded again as the jobs make progress. */
-function useIncidents(wfSpecName: string, jobs?: BulkJob[]) {
-  return useCurrent(async (): Promise<IncidentList & { wfSpecName: string }> => {
-    const results: Incident[] = [];
-    let page: IncidentList = {};
-    do {
-      page = await call("konik.v1.Overview/ListIncidents", { wfSpecName, bookmark: page.bookmark });
-      results.push(...(page.results ?? []));
-    } while (page.bookmark && results.length < INCIDENTS_MAX);
-    return { ...page, wfSpecName, results: results.toSorted((one, two) => Number(two.wfRuns) - Number(one.wfRuns)) };
-  }, [wfSpecName, jobs]);
-}
 
 export function Incidents({ workflow = "" }: { workflow?: string }) {
   const jobs = useJobs();
   const found = useIncidents(workflow, jobs.answer);
-  const specs = useCalled("littlehorse.LittleHorse/SearchWfSpec", { limit: 1000 }).answer?.results ?? [];
+  const specs = useStartable().answer?.results ?? [];
   const answer = found.answer?.wfSpecName === workflow ? found.answer : undefined;
   const incidents = answer?.results?.filter((each) => !each.isBusinessError) ?? [];
   const expected = answer?.results?.filter((each) => each.isBusinessError) ?? [];
-  const sum = (count: (incident: Incident) => string | undefined | false) =>
-    incidents.reduce((total, each) => total + Number(count(each) ?? 0), 0);
-  const retrying = sum((each) => each.state === "RETRYING" && each.wfRuns);
-  const held = sum((each) => each.state === "HELD" && each.wfRuns);
-  const failed = sum((each) => (each.state ?? "FAILED") === "FAILED" && each.wfRuns);
+  const [failed, held, retrying] = [runsIn(answer, "FAILED"), runsIn(answer, "HELD"), runsIn(answer, "RETRYING")];
+  const rescuable = incidents.reduce((total, each) => total + Number(each.rescuable ?? 0), 0);
   return (
     <main>
       <Header
@@ -72,7 +57,7 @@ export function Incidents({ workflow = "" }: { workflow?: string }) {
               {held.toLocaleString()}
             </Fact>
           )}
-          <Fact name="Can be rescued">{sum((each) => each.rescuable).toLocaleString()}</Fact>
+          <Fact name="Can be rescued">{rescuable.toLocaleString()}</Fact>
           <Fact name="Retrying runs" mood={retrying ? "still" : undefined}>
             {retrying.toLocaleString()}
           </Fact>

@@ -23,7 +23,7 @@ export function KeptPermits({ by }: { by: WfRunId }) {
     <>
       {[...names].map(([address, name]) => (
         <span key={address} class="detail">
-          Holds {name}: <a href={address}>see who waits</a>
+          Has taken {name}: <a href={address}>see who waits</a>
         </span>
       ))}
     </>

@@ -3,6 +3,7 @@
 import { call } from "../../api/calls";
 import { useCalled, useLoaded } from "../../api/hooks";
 import { useRepairDenial } from "../../api/permissions";
+import { isTask } from "../../api/specs";
 import { Panel } from "../../components/layout";
 import { runsText } from "../../components/run_link";
 import type { BulkJob, Incident, RepairAction } from "../../contract";
@@ -23,7 +24,7 @@ interface Props {
 
 /** Variables and steps are those of the current version. */
 export function Repairs({ workflow, of: incident, started }: Props) {
-  if (incident.step?.isFailedCompensation) return null;
+  if (incident.step?.isFailedCompensation || isTask(workflow)) return null;
   const request = { wfSpecName: workflow, id: incident.id, action: "REPAIR" } as const;
   const apply = async (repair: RepairAction) =>
     started(await call("konik.v1.Runs/ResolveIncident", { ...request, repair }));

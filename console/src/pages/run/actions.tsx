@@ -5,6 +5,7 @@ import { call } from "../../api/calls";
 import { abort, obstacleToRescue, pause, remove, rescue, resume, terminate } from "../../api/control";
 import { useCalled, useLoaded } from "../../api/hooks";
 import { idText } from "../../api/ids";
+import { hasCode } from "../../api/specs";
 import { Action, type Asked, Fields, valuesOf } from "../../components/dialog";
 import { hasFailed, mood } from "../../components/status";
 import type { WfRun, WfSpec } from "../../contract";
@@ -12,10 +13,10 @@ import { link } from "../../routes";
 import { Migrate } from "../repairs/migration";
 import { Retracing, useRunTarget } from "../repairs/target";
 import { newestFirst, versionOf, VERSIONS_MAX } from "../workflows/versions";
-import { RunAgain } from "./again";
+import { Rerun } from "./rerun";
 
 /** Lets an operator send the event that the run waits for. */
-function SendEvent({ run, spec }: { run: WfRun; spec: WfSpec }) {
+function Interrupt({ run, spec }: { run: WfRun; spec: WfSpec }) {
   const threads = Object.values(spec.threadSpecs ?? {});
   const awaited = threads.flatMap((thread) => [
     ...Object.values(thread.nodes ?? {}).map((node) => node.externalEvent?.externalEventDefId?.name),
@@ -38,7 +39,7 @@ function SendEvent({ run, spec }: { run: WfRun; spec: WfSpec }) {
       content: valuesOf(asked, texts).content,
     });
   return (
-    <Action name="Send event" question="The event goes to this run only." act={send}>
+    <Action name="Interrupt" question="Sends an event to this run only." act={send}>
       <label>
         Event
         <select value={name} onChange={(event) => choose(event.currentTarget.value)}>
@@ -56,10 +57,11 @@ export function Actions({ run, spec }: { run: WfRun; spec?: WfSpec }) {
   const id = run.id!;
   const state = mood(run.status ?? "STARTING");
   const isOpen = state === "busy" || state === "still";
-  const mayHaveCleanedUp = !!spec?.module && run.status === "ERROR" && !run.rescuable && !run.compensations?.length;
+  const mayHaveCleanedUp =
+    !!spec && hasCode(spec) && run.status === "ERROR" && !run.rescuable && !run.compensations?.length;
   return (
     <>
-      {state === "busy" && spec && <SendEvent run={run} spec={spec} />}
+      {state === "busy" && spec && <Interrupt run={run} spec={spec} />}
       {state === "busy" && (
         <Action
           name="Pause"
@@ -74,14 +76,14 @@ export function Actions({ run, spec }: { run: WfRun; spec?: WfSpec }) {
         <Action
           name="Rescue"
           isPrimary
-          question="The failed step is retried, and the run continues. Fix the cause first."
+          question="The failed step is repeated, and the run continues. Fix the cause first."
           obstacle={obstacleToRescue(run)}
           act={() => rescue(id)}
         />
       )}
       {mayHaveCleanedUp && <RescueAfterCleanup run={run} spec={spec} />}
-      {(isOpen || run.status === "ERROR") && spec?.module && <MigrateRun run={run} spec={spec} />}
-      {!isOpen && spec && <RunAgain run={run} spec={spec} />}
+      {(isOpen || run.status === "ERROR") && spec && hasCode(spec) && <MigrateRun run={run} spec={spec} />}
+      {!isOpen && spec && <Rerun run={run} spec={spec} />}
       {isOpen && spec && (
         <End
           name="Abort"
@@ -119,7 +121,7 @@ function RescueAfterCleanup({ run, spec }: { run: WfRun; spec: WfSpec }) {
     <Action
       name="Rescue"
       isPrimary
-      question="If only finally blocks have run since a step failed, that step is retried, and they run again later. Otherwise deploy a fix and migrate the run, or rewind it."
+      question="If only finally blocks have run since a step failed, that step is repeated, and they run again later. Otherwise deploy a fix and migrate the run, or rewind it."
       opened={() => consent("")}
       act={() =>
         accept.length

@@ -139,7 +139,7 @@ export function Compensations({ run }: { run: WfRun }) {
         {compensationsFailed > 0 && (
           <div class="actions">
             <Action
-              name="Retry compensations"
+              name="Rescue compensations"
               question="Each failed compensation is repeated as the same call. The run keeps its status."
               obstacle={run.compensationsUnresolved ? denial : settled}
               act={() => call("konik.v1.Runs/RetryCompensations", { wfRunId: run.id })}

@@ -36,7 +36,7 @@ export function Held({ run, spec, history }: { run: WfRun; spec: WfSpec; history
         {count > 1 && <p>{count.toLocaleString()} branches are held.</p>}
         <div class="actions">
           <Action
-            name="Retry"
+            name="Rescue"
             question={
               isCode
                 ? "The code since the last step runs again. That helps only after you have set a variable."
@@ -52,7 +52,7 @@ export function Held({ run, spec, history }: { run: WfRun; spec: WfSpec; history
             act={rescue(step ? threadNumberOf(step) : 0, true)}
           />
           <Action
-            name="Let it fail"
+            name="Fail"
             question="The error takes its course now: finally blocks and compensations run, and the run ends."
             obstacle={denial}
             act={() => call("konik.v1.Runs/FailWfRun", { wfRunId })}

@@ -17,6 +17,8 @@ const PAGE = 1000;
 /** Up to this number of threads, one call reads the variables of all. */
 const FEW_THREADS = 20;
 
+const UNSEEN_THREADS_MAX = 100;
+
 export interface History {
   /** By number, ascending. */
   threads: Map<number, ThreadRun>;
@@ -31,6 +33,8 @@ export interface History {
   variables: Variable[];
   /** The steps and the threads that have failed, and whose failure the workflow has dealt with. */
   caught: Set<NodeRun | ThreadRun>;
+  /** The numbers of the threads that hold a failure. */
+  held: Set<number>;
   /** The steps that a repair has given up. */
   abandoned: Set<NodeRun>;
 }
@@ -50,7 +54,7 @@ export async function historyOf(run: WfRun, spec: WfSpec, flow: Flow, wanted: Wa
     call("littlehorse.LittleHorse/ListNodeRuns", { wfRunId, limit: STEPS_MAX }, NEWEST),
     call("littlehorse.LittleHorse/ListTaskRuns", { wfRunId, limit: STEPS_MAX }, NEWEST),
   ]);
-  const held = (latest.results ?? []).filter(isHeld).map(threadNumberOf);
+  const held = (await heldThreads(run, threads, latest.results ?? [])).sort((one, other) => one - other);
   const shown = shownThreads(flow, threads, [...wanted.threads, ...held, failedThread(run) ?? 0]);
   const numbers = [...shown.values()].map(numberOf).sort((one, other) => one - other);
   const [stored, variables] = await Promise.all([
@@ -75,8 +79,23 @@ export async function historyOf(run: WfRun, spec: WfSpec, flow: Flow, wanted: Wa
     tasks,
     variables,
     caught,
+    held: new Set(held),
     abandoned: abandonedIn(threads, steps),
   };
+}
+
+/** Only a thread's current step tells of a hold, and other branches may have taken many steps since. */
+async function heldThreads(run: WfRun, threads: History["threads"], latest: NodeRun[]): Promise<number[]> {
+  const held = latest.filter(isHeld).map(threadNumberOf);
+  if (held.length >= (run.threadsHeld ?? 0)) return held;
+  const seen = new Set(latest.map(threadNumberOf));
+  const unseen = [...threads.values()].filter((each) => !each.endTime && !seen.has(numberOf(each)));
+  const current = unseen
+    .slice(0, UNSEEN_THREADS_MAX)
+    .map(({ number, currentNodePosition: position }) =>
+      call("littlehorse.LittleHorse/GetNodeRun", { wfRunId: run.id, threadRunNumber: number, position }),
+    );
+  return [...held, ...(await found(current)).filter(isHeld).map(threadNumberOf)];
 }
 
 /** Only the first of consecutive abandoned steps is marked. The branches of an abandoned step are abandoned with it. */
@@ -239,6 +258,7 @@ export function hasFailedItself(thread: ThreadRun): boolean {
 }
 
 export function threadStatus(thread: ThreadRun, history: History): string {
+  if (history.held.has(numberOf(thread))) return "HELD";
   if (hasFailed(thread.status) && !hasFailedItself(thread)) return "CANCELLED";
   return history.caught.has(thread) ? "CAUGHT" : outcome(thread.status, thread.failure?.failureName);
 }

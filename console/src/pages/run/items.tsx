@@ -33,6 +33,7 @@ export function Items(props: {
   const cells = items.map((thread, index) => ({ thread, place: (group ? (thread.groupIndex ?? 0) : index) + 1 }));
   const states = [...Map.groupBy(items, (each) => threadStatus(each, history))];
   const queued = count - (group ? (group.started ?? 0) : count);
+  const isFailed = (thread: ThreadRun) => hasFailedItself(thread) || history.held.has(numberOf(thread));
   // The squares are one stop of the tab key, and the arrow keys move between them.
   const onKeyDown = (event: KeyboardEvent) => {
     const cell = event.target as HTMLElement;
@@ -53,14 +54,14 @@ export function Items(props: {
         ))}
         {queued > 0 && <span>{queued.toLocaleString()} not started</span>}
       </p>
-      {states.length > 1 && items.some(hasFailedItself) && (
+      {states.length > 1 && items.some(isFailed) && (
         <label class="check">
           <input type="checkbox" checked={onlyFailed} onChange={() => filter(!onlyFailed)} /> Only failed items
         </label>
       )}
       <div class="items" onKeyDown={onKeyDown}>
         {cells
-          .filter(({ thread }) => !onlyFailed || hasFailedItself(thread))
+          .filter(({ thread }) => !onlyFailed || isFailed(thread))
           .map(({ thread, place }, index) => (
             <button
               key={thread.number}

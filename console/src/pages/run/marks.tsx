@@ -6,7 +6,17 @@ import type { NodeRun, WfSpec } from "../../contract";
 import { className } from "../../graph/labels";
 import { type Flow, flowsIn, type Vertex } from "../../graph/model";
 import type { Mark } from "../../graph/picture";
-import { type History, isOpen, itemOf, nodeOf, stepStatus, taskOf, threadMood, threadStatus } from "./history";
+import {
+  type History,
+  isOpen,
+  itemOf,
+  nodeOf,
+  numberOf,
+  stepStatus,
+  taskOf,
+  threadMood,
+  threadStatus,
+} from "./history";
 import { itemsOf } from "./items";
 import type { Progress } from "./progress";
 import { currentAttempt, isRetrying } from "./retries";
@@ -32,7 +42,8 @@ export function marksOf(root: Flow, spec: WfSpec, history: History, progress: Pr
     const item =
       inner && itemOf(history.steps.find((each) => each.id?.threadRunNumber === inner.number) ?? {}, spec, history);
     const badge = times > 1 ? `${times.toLocaleString()}×` : undefined;
-    const status = isRetried ? "RETRYING" : stepStatus(last, spec, history);
+    const isHeldInside = isOpen(last) && !!inner && history.held.has(numberOf(inner));
+    const status = isRetried ? "RETRYING" : isHeldInside ? "HELD" : stepStatus(last, spec, history);
     return {
       mood: mood(status),
       status: [badge, statusText(status)].filter(Boolean).join(", "),

@@ -5,6 +5,7 @@ import { call, Refusal } from "../../api/calls";
 import { failedThread } from "../../api/control";
 import { useFollowed, useLoaded } from "../../api/hooks";
 import { idOf, idText } from "../../api/ids";
+import { isTask } from "../../api/specs";
 import { Empty, Fact, Facts, Header, Trouble } from "../../components/layout";
 import { hasFailed, runStatus, Status } from "../../components/status";
 import { Elapsed, Time } from "../../components/time";
@@ -57,7 +58,7 @@ export function Run({ id }: { id: string }) {
     </>
   );
   return (
-    <main class="run">
+    <main class={isTask(name) ? "run of-task" : "run"}>
       <Header title={id} badge={<Status of={runStatus(run)} />} path={path}>
         <Actions run={run} spec={spec.answer} />
       </Header>
@@ -74,12 +75,17 @@ function Summary({ run }: { run: WfRun }) {
   const [parent, root] = [run.id?.parentWfRunId, run.threadRuns?.[0]];
   return (
     <Facts>
-      <Fact name="Workflow">
+      <Fact name={isTask(name) ? "Task" : "Workflow"}>
         {name} <span class="tag">{`${majorVersion}.${revision}`}</span>
       </Fact>
       <Fact name="Started">
         <Time of={run.startTime} />
       </Fact>
+      {run.delayedUntil && (
+        <Fact name="Delayed until">
+          <Time of={run.delayedUntil} />
+        </Fact>
+      )}
       <Fact name="Duration">
         <Elapsed from={run.startTime} to={run.endTime} />
       </Fact>

@@ -1,5 +1,6 @@
 /** Maps a run's steps onto the vertices and edges of its flow. */
 
+import { isTask } from "../../api/specs";
 import type { NodeRun, WfSpec } from "../../contract";
 import { type Edge, edgeId, type Flow, flowsIn, isPassive, isUndoOf, type Vertex } from "../../graph/model";
 import { failureEdgeOf, type History, nodeOf, numberOf, positionOf, threadNumberOf } from "./history";
@@ -21,11 +22,21 @@ export function progressOf(root: Flow, spec: WfSpec, history: History): Progress
     if (thread) trace(flow, spec, byThread.get(numberOf(thread)) ?? [], history, progress);
     undoVertices.push(...flow.vertices.filter(({ id, kind }) => kind === "undo" && progress.passed.has(id)));
   }
+  if (isTask(spec.id?.name) && progress.steps.size > 0) passEnds(root, history, progress);
   for (const vertex of undoVertices) {
     const steps = history.steps.filter((step) => isUndoOf(vertex, nodeOf(spec, step)));
     if (steps.length > 0) progress.steps.set(vertex.id, steps);
   }
   return progress;
+}
+
+/** A task that starts by itself usually has no NodeRun for its start, and none for its end. */
+function passEnds({ edges }: Flow, history: History, progress: Progress): void {
+  const isCompleted = history.threads.get(0)?.status === "COMPLETED";
+  for (const edge of edges.filter(({ to }) => isCompleted || progress.steps.has(to))) {
+    progress.taken.add(edgeId(edge));
+    progress.passed.add(edge.from).add(edge.to);
+  }
 }
 
 /** The vertex of a flow that stands for the step. A program has several, and its failure names the line. */

@@ -5,6 +5,7 @@ import { call } from "../../api/calls";
 import { useLoaded, useTask } from "../../api/hooks";
 import { idText } from "../../api/ids";
 import { isPublishedMasked, isReceivedMasked } from "../../api/masking";
+import { hasCode } from "../../api/specs";
 import { Fact, Facts } from "../../components/layout";
 import { mood, Status } from "../../components/status";
 import { Deadline, Elapsed, Time } from "../../components/time";
@@ -112,8 +113,8 @@ function Execution({ run, spec, history, step, isChosen }: Shown & { step: NodeR
           </Fact>
         ))}
       </Facts>
-      {spec.module && <VariablesAtStep step={step} spec={spec} isWanted={isChosen} />}
-      {spec.module && !step.entrypoint && !step.exit && status !== "ABANDONED" && (
+      {hasCode(spec) && <VariablesAtStep step={step} spec={spec} isWanted={isChosen} />}
+      {hasCode(spec) && !step.entrypoint && !step.exit && status !== "ABANDONED" && (
         <RewindToStep run={run} spec={spec} step={step} />
       )}
       {task && <Checkpoints task={task} />}

@@ -156,9 +156,9 @@ function eventsAt(step: NodeRun, spec: WfSpec, history: History): Row[] {
   const textOf = ({ kind = "RESCUE", wfSpecId, variables = [], position = 0 }: Repair): string => {
     const earlier = history.steps.find((each) => threadNumberOf(each) === 0 && positionOf(each) === position);
     return {
-      RESCUE: "Retried",
+      RESCUE: "Rescued",
       SKIP: "Skipped",
-      RELEASE: "Let fail",
+      RELEASE: "Failed by an operator",
       MIGRATION: `Migrated to version ${versionOf(wfSpecId)}`,
       ASSIGNMENT: `Set ${variables.map((name) => variableName(name, spec)).join(", ")}`,
       REWIND: `Rewound to ${earlier ? nameOf(earlier, spec) : "an earlier step"}`,

@@ -3,6 +3,7 @@
 import { useEffect, useState } from "preact/hooks";
 import type { Known } from "../../api/hooks";
 import { variablesAt } from "../../api/repairs";
+import { isTask } from "../../api/specs";
 import { Panel } from "../../components/layout";
 import { hasFailed } from "../../components/status";
 import { Value } from "../../components/values";
@@ -18,7 +19,10 @@ export function Variables({ run, spec, history }: { run: WfRun; spec: WfSpec; hi
   if (variables.length === 0) return null;
   const isOver = !!run.endTime && !hasFailed(run.status);
   return (
-    <Panel title="Variables" actions={!isOver && <SetVariable target={target} spec={spec} current={variables} />}>
+    <Panel
+      title="Variables"
+      actions={!isOver && !isTask(spec.id?.name) && <SetVariable target={target} spec={spec} current={variables} />}
+    >
       <table class="variables">
         <tbody>
           {variables.map(({ id, value, masked }) => (

@@ -20,14 +20,16 @@ import { attemptsOf, currentAttempt, errorOf, isRetrying } from "./retries";
 export function openSteps(history: History): NodeRun[] {
   const shown = new Set([...history.shown.values()].map(numberOf));
   const open = history.steps.filter((step) => isOpen(step) && shown.has(threadNumberOf(step)));
-  const parents = new Set(open.map((step) => history.threads.get(threadNumberOf(step))?.parentThreadId));
+  const parents = new Set(
+    [...open.map(threadNumberOf), ...history.held].map((each) => history.threads.get(each)?.parentThreadId),
+  );
   return open.filter((step) => !(step.startMultipleThreads?.group && parents.has(threadNumberOf(step))));
 }
 
 export function Waits({ run, spec, history }: { run: WfRun; spec: WfSpec; history: History }) {
-  const steps = openSteps(history);
+  const steps = run.isDelayed ? [] : openSteps(history);
   const isPaused = run.status === "HALTED" || run.status === "HALTING";
-  if (run.endTime || (steps.length === 0 && !isPaused)) return null;
+  if (run.endTime || (steps.length === 0 && !isPaused && !run.isDelayed)) return null;
   return (
     <section aria-label="Waiting for">
       {isPaused && (
@@ -35,6 +37,14 @@ export function Waits({ run, spec, history }: { run: WfRun; spec: WfSpec; histor
           <Icon name="pause" />
           <p>
             <b>The run is paused.</b> No further step starts until it is resumed.
+          </p>
+        </div>
+      )}
+      {run.isDelayed && (
+        <div class="callout neutral">
+          <Icon name="clock" />
+          <p>
+            <b>The run is delayed</b> until <Deadline of={run.delayedUntil} />. Abort it to cancel it.
           </p>
         </div>
       )}

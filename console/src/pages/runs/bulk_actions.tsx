@@ -22,7 +22,7 @@ export function ForMany(props: Many) {
     <>
       <Each {...props} name="Pause" act={pause} question={`${named} start no further step until they are resumed.`} />
       <Each {...props} name="Resume" act={resume} question={`${named} continue where they were paused.`} />
-      <Each {...props} name="Rescue" act={rescue} question={`${named} retry their failed step.`} />
+      <Each {...props} name="Rescue" act={rescue} question={`${named} repeat their failed step.`} />
       <Each {...props} name="Abort" act={abort} question={`${named} run their compensations and end.`} isDangerous />
       <Each
         {...props}

@@ -2,6 +2,8 @@
 
 import { useCalled } from "../../api/hooks";
 import { timeText } from "../../components/time";
+import { link } from "../../routes";
+import { runsIn, useIncidents } from "../incidents/counts";
 
 const MINUTES = 60;
 const MINUTE_MS = 60_000;
@@ -11,6 +13,7 @@ const EXPECTED = "with a business error or an abort";
 /** Without `workflow`, it counts the runs of all workflows, child runs included. */
 export function LastHour({ workflow }: { workflow: string }) {
   const { answer } = useCalled("konik.v1.Overview/CountRecentRuns", { wfSpecName: workflow });
+  const held = runsIn(useIncidents(workflow).answer, "HELD");
   const now = Math.floor(Date.now() / MINUTE_MS);
   // An idle cluster's clock stands still, so its last hour can be longer ago.
   const minutes = (answer?.minutes ?? [])
@@ -26,11 +29,16 @@ export function LastHour({ workflow }: { workflow: string }) {
   const said = `In the last hour ${started} started, ${completed} completed, ${failed} failed, ${exceptions} ${EXPECTED}`;
   return (
     <figure class="hour">
-      <figcaption aria-hidden="true">
+      <figcaption>
         <Total name="Started in the last hour" count={started!} />
         <Total name="Completed" count={completed!} mood="good" />
         <Total name="Business errors, aborts" count={exceptions!} mood="expected" />
         <Total name="Failed" count={failed!} mood="bad" />
+        {held > 0 && (
+          <a href={workflow ? link("incidents", workflow) : link("incidents")}>
+            <Total name="Held now" count={held.toLocaleString()} mood="bad" />
+          </a>
+        )}
       </figcaption>
       <svg viewBox={`0 0 ${MINUTES} ${HEIGHT}`} preserveAspectRatio="none" role="img" aria-label={said}>
         {Array.from({ length: MINUTES }, (_, x) => (

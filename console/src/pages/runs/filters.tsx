@@ -1,11 +1,9 @@
 /** The fields that filter the list of runs. */
 
 import { useId } from "preact/hooks";
-import { useCalled } from "../../api/hooks";
+import { isTask, useStartable } from "../../api/specs";
 import type { WfSpec } from "../../contract";
 import { type Filters, searchableNames, STATES } from "./search";
-
-const VERSIONS_MAX = 1000;
 
 const ZONE = new Intl.DateTimeFormat([], { timeZoneName: "short" })
   .formatToParts()
@@ -21,8 +19,7 @@ export function FilterFields(props: {
   open: () => void;
 }) {
   const { filters, change, isWorkflowFixed } = props;
-  const search = isWorkflowFixed ? { name: filters.workflow } : {};
-  const ids = useCalled("littlehorse.LittleHorse/SearchWfSpec", { ...search, limit: VERSIONS_MAX }).answer?.results;
+  const ids = useStartable(isWorkflowFixed ? filters.workflow : undefined).answer?.results;
   const versions = (ids ?? [])
     .filter((id) => id.name === filters.workflow)
     .map((id) => `${id.majorVersion ?? 0}.${id.revision ?? 0}`);
@@ -51,7 +48,7 @@ export function FilterFields(props: {
         <Choice name="Version" of={versions} value={filters.version} changed={(version) => change({ version })} />
       )}
       <Choice name="State" of={Object.keys(STATES)} value={filters.state} changed={(state) => change({ state })} />
-      {filters.workflow && (
+      {filters.workflow && !isTask(filters.workflow) && (
         <Where
           key={filters.workflow}
           names={searchableNames(props.spec)}

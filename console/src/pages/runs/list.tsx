@@ -8,7 +8,7 @@ import { Empty, Header, Panel, Trouble } from "../../components/layout";
 import { RunLink } from "../../components/run_link";
 import { Status, summaryStatus } from "../../components/status";
 import { StepName } from "../../components/step";
-import { Elapsed, Time } from "../../components/time";
+import { Deadline, Elapsed, Time } from "../../components/time";
 import type { CurrentStep, RunSummary } from "../../contract";
 import { link } from "../../routes";
 import { ForMany } from "./bulk_actions";
@@ -84,7 +84,7 @@ function NoRuns({ isFiltered, isPartial }: { isFiltered: boolean; isPartial: boo
   if (isFiltered) return <Empty icon="search" title="No run matches." />;
   return (
     <Empty icon="runs" title="No runs here yet.">
-      Start one with <code>konik run</code>, or from <a href={link("workflows")}>a workflow</a>.
+      Start one with <code>konik start</code>, or from <a href={link("workflows")}>a workflow</a>.
     </Empty>
   );
 }
@@ -160,7 +160,13 @@ function Table({ runs, chosen, choose }: Choice & { runs: RunSummary[] }) {
                 <Status of={summaryStatus(run)} />
               </td>
               <td>
-                <Steps of={run.steps ?? []} />
+                {run.delayedUntil ? (
+                  <>
+                    Begins at <Deadline of={run.delayedUntil} />
+                  </>
+                ) : (
+                  <Steps of={run.steps ?? []} />
+                )}
               </td>
               <td>
                 <Time of={run.startTime} />

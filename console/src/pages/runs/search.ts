@@ -36,7 +36,7 @@ export const STATES: Record<string, LHStatus> = {
   completed: "COMPLETED",
   failed: "ERROR",
   "business error or aborted": "EXCEPTION",
-  halted: "HALTED",
+  paused: "HALTED",
 };
 
 const PAGE_RUNS = 25;

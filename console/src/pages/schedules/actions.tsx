@@ -27,7 +27,7 @@ export function PauseOrResume({ of }: { of: ScheduledWfRun }) {
 export function Trigger({ of }: { of: ScheduledWfRun }) {
   return (
     <Action
-      name="Run now"
+      name="Trigger"
       question={`Starts a run of ${of.wfSpecId?.name} with this schedule's inputs.`}
       isPrimary
       act={() => call("konik.v1.Schedules/TriggerSchedule", of.id ?? {})}
@@ -85,7 +85,7 @@ export function Delete({ of, done }: { of: ScheduledWfRun; done?: () => void }) 
   return (
     <Action
       name="Delete"
-      question={`${of.wfSpecId?.name} will no longer start at ${of.cronExpression}. Started runs continue.`}
+      question={`${of.wfSpecId?.name} will no longer start by this schedule. Started runs continue.`}
       isDangerous
       act={() => call("littlehorse.LittleHorse/DeleteScheduledWfRun", { id: of.id })}
       done={done}

@@ -2,7 +2,9 @@
 
 import { useState } from "preact/hooks";
 import { call } from "../../api/calls";
-import { useCalled, useLoaded } from "../../api/hooks";
+import { useLoaded } from "../../api/hooks";
+import { requirePlainInputs, useStartable } from "../../api/specs";
+import { secondsOf } from "../../components/time";
 import { Action, valuesOf } from "../../components/dialog";
 import { askedFor, Inputs } from "../../components/inputs";
 import type { Overlap } from "../../contract";
@@ -20,7 +22,7 @@ const CATCH_UPS = [
 ];
 
 export function NewSchedule() {
-  const specs = useCalled("littlehorse.LittleHorse/SearchWfSpec", { limit: 500 });
+  const specs = useStartable();
   const names = [...new Set((specs.answer?.results ?? []).map((id) => id.name!))];
   const [form, fill] = useState({ workflow: "", cron: "0 8 * * *", zone: "UTC", overlap: "", catchUp: "", id: "" });
   const [texts, change] = useState<Record<string, string>>({});
@@ -36,13 +38,16 @@ export function NewSchedule() {
     onInput: (event: { currentTarget: { value: string } }) => fill({ ...form, [key]: event.currentTarget.value }),
   });
   const create = async () => {
-    // An older state machine would drop the options.
-    if (((await call("konik.v1.Overview/GetMachineVersion", {})).active ?? 0) < 2)
+    await requirePlainInputs(name);
+    const seconds = secondsOf(form.cron);
+    if (seconds !== undefined && form.zone !== "UTC") throw new Error("An interval has no time zone. Choose UTC.");
+    // An older state machine would drop the options, or the interval.
+    if (((await call("konik.v1.Overview/GetMachineVersion", {})).active ?? 0) < (seconds === undefined ? 2 : 4))
       throw new Error("Finish the upgrade of the cluster before you create a schedule here.");
     await call("littlehorse.LittleHorse/ScheduleWf", {
       id: form.id.trim() || undefined,
       wfSpecName: name,
-      cronExpression: form.cron,
+      ...(seconds === undefined ? { cronExpression: form.cron } : { intervalSeconds: String(seconds) }),
       variables: valuesOf(askedFor(spec.answer), texts),
       options: {
         timeZone: form.zone === "UTC" ? undefined : rulesOf(form.zone),
@@ -52,7 +57,7 @@ export function NewSchedule() {
     });
   };
   return (
-    <Action name="New schedule" question="A run starts at each time that the expression names." isPrimary act={create}>
+    <Action name="Start a schedule" question="A run starts at each of these times." isPrimary act={create}>
       <div class="fields">
         <label>
           <span>Workflow</span>
@@ -65,6 +70,7 @@ export function NewSchedule() {
         <label>
           <span>Minute, hour, day, month, weekday</span>
           <input required {...field("cron")} />
+          <small>Or an interval, such as 30s or 1h30m.</small>
         </label>
         <label>
           <span>Time zone</span>

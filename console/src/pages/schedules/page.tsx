@@ -2,6 +2,7 @@
 
 import { useFollowed } from "../../api/hooks";
 import { idText } from "../../api/ids";
+import { TASK_OPTIONS } from "../../api/specs";
 import { Empty, Fact, Facts, Header, Panel, Trouble } from "../../components/layout";
 import { Deadline, Time, words } from "../../components/time";
 import { Value } from "../../components/values";
@@ -9,7 +10,7 @@ import type { Firing, Firing_Cause, Firing_Outcome, ScheduledWfRun } from "../..
 import { link } from "../../routes";
 import { Backfill, CancelBackfill, Delete, PauseOrResume, Trigger } from "./actions";
 import { FailedRuns } from "./failed_runs";
-import { latestRun, Outcome, OVERLAPS, zoneOf } from "./parts";
+import { intervalOf, latestRun, Outcome, OVERLAPS, zoneOf } from "./parts";
 
 const CAUSES: Record<Firing_Cause, string> = { CRON: "Schedule", TRIGGER: "Manual", BACKFILL: "Backfill" };
 
@@ -60,7 +61,11 @@ function Details({ of: schedule }: { of: ScheduledWfRun }) {
           <a href={link("workflows", wfSpecId?.name ?? "")}>{wfSpecId?.name}</a>
         </Fact>
         <Fact name="When">
-          <code>{schedule.cronExpression}</code> in {zoneOf(schedule)}{" "}
+          {intervalOf(schedule) ?? (
+            <>
+              <code>{schedule.cronExpression}</code> in {zoneOf(schedule)}
+            </>
+          )}{" "}
           {options?.timeZone?.version && <span class="faint">(rules {options.timeZone.version})</span>}
         </Fact>
         <Fact name="Next">
@@ -72,7 +77,7 @@ function Details({ of: schedule }: { of: ScheduledWfRun }) {
       <Facts areTiles>
         {tile("Started", state.started)}
         {tile("Running", state.running?.length, "busy")}
-        {options?.overlap === "OVERLAP_QUEUE" && tile("Queued", state.queued?.length)}
+        {options?.overlap === "OVERLAP_QUEUE" && tile("Waiting to start", state.queued?.length)}
         {tile("Skipped for overlap", state.skippedOverlap, "still")}
         {tile("Missed", state.skippedMissed, "still")}
         {tile("Skipped in a pause", state.skippedPaused, "still")}
@@ -145,7 +150,9 @@ function Firings({ of }: { of: Firing[] }) {
 }
 
 function InputValues({ of }: { of: ScheduledWfRun }) {
-  const inputs = Object.entries(of.variables ?? {}).sort(([one], [other]) => one.localeCompare(other));
+  const inputs = Object.entries(of.variables ?? {})
+    .filter(([name]) => name !== TASK_OPTIONS)
+    .sort(([one], [other]) => one.localeCompare(other));
   const timed = of.options?.timeVariable;
   if (inputs.length === 0 && !timed) return null;
   return (

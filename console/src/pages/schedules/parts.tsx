@@ -1,18 +1,22 @@
 /** What the list and the page of a schedule both show. */
 
 import { Status } from "../../components/status";
-import { Relative, Time } from "../../components/time";
+import { Relative, Time, words } from "../../components/time";
 import type { Firing, Overlap, ScheduledWfRun, ScheduleState } from "../../contract";
 
 export const OVERLAPS: Record<Overlap, string> = {
   OVERLAP_ALLOW: "Start another run",
   OVERLAP_SKIP: "Skip the time",
-  OVERLAP_QUEUE: "Queue the run",
+  OVERLAP_QUEUE: "Start the run afterwards",
   OVERLAP_REPLACE: "Abort the earlier run",
 };
 
 export function zoneOf(schedule: ScheduledWfRun): string {
   return schedule.options?.timeZone?.name ?? "UTC";
+}
+
+export function intervalOf({ intervalSeconds }: ScheduledWfRun): string | undefined {
+  return intervalSeconds && `every ${words(Number(intervalSeconds) * 1000, 4)}`;
 }
 
 export function skipped(state: ScheduleState): number {
@@ -29,6 +33,7 @@ export function latestRun(state: ScheduleState): Firing | undefined {
 }
 
 export function Cron({ of }: { of: ScheduledWfRun }) {
+  if (of.intervalSeconds) return <>{intervalOf(of)}</>;
   return (
     <>
       <code>{of.cronExpression}</code>

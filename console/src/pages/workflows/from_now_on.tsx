@@ -62,7 +62,7 @@ export function FromNowOn(props: {
   const accepted = rule && versionOf(rule.wfSpecId) === versionOf(wfSpecId) ? (rule.accept ?? []) : [];
   return (
     <Action
-      name="Switch from now on"
+      name="Migrate from now on"
       question={`Each live run will take version ${versionOf(wfSpecId)} at the next round of its loop, and its past stays as it is. Below is the dry run, which has changed nothing.`}
       obstacle={obstacle}
       opened={() => (consent(accepted), open(true))}

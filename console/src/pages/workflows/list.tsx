@@ -2,7 +2,8 @@
 
 import { useState } from "preact/hooks";
 import { call } from "../../api/calls";
-import { useCalled, useLoaded } from "../../api/hooks";
+import { useLoaded } from "../../api/hooks";
+import { useStartable } from "../../api/specs";
 import { Empty, Header, Trouble } from "../../components/layout";
 import { Time } from "../../components/time";
 import type { WfSpecId } from "../../contract";
@@ -13,13 +14,13 @@ import { newestFirst, versionOf, VERSIONS_MAX } from "./versions";
 const DETAILED_MAX = 50;
 
 export function Workflows() {
-  const found = useCalled("littlehorse.LittleHorse/SearchWfSpec", { limit: VERSIONS_MAX });
+  const found = useStartable();
   const [part, narrow] = useState("");
   const all = [...Map.groupBy(found.answer?.results ?? [], (id) => id.name!)];
   const shown = all.filter(([name]) => name.includes(part.trim().toLowerCase()));
   return (
     <main>
-      <Header title="Workflows">
+      <Header title="Workflows" description="A name with the prefix task: is a task, which can also start by itself.">
         <input
           type="search"
           aria-label="Filter by name"
@@ -33,7 +34,8 @@ export function Workflows() {
       )}
       {found.answer && all.length === 0 && (
         <Empty icon="workflows" title="No workflow is registered yet.">
-          <code>konik deploy app.py</code> registers the workflows of a program.
+          <code>konik deploy app.py</code> registers the workflows of a program, and <code>konik worker app.py</code>{" "}
+          its tasks.
         </Empty>
       )}
       {all.length > 0 && shown.length === 0 && <Empty icon="search" title="No workflow matches." />}

@@ -4,10 +4,11 @@ import { useState } from "preact/hooks";
 import { call } from "../../api/calls";
 import { useCalled, useLoaded } from "../../api/hooks";
 import { idText } from "../../api/ids";
+import { isTask, requirePlainInputs } from "../../api/specs";
 import { Action, valuesOf } from "../../components/dialog";
 import { askedFor, Inputs } from "../../components/inputs";
 import { Empty, Header, Trouble } from "../../components/layout";
-import { Time } from "../../components/time";
+import { secondsOf, Time } from "../../components/time";
 import type { WfSpec, WfSpecId } from "../../contract";
 import { link } from "../../routes";
 import { Runs } from "../runs/list";
@@ -36,11 +37,11 @@ export function Workflow({ name }: { name: string }) {
   if (versions.answer && ids.length === 0)
     return (
       <main>
-        <Empty icon="search" title={`There is no workflow ${name}.`} />
+        <Empty icon="search" title={`There is no workflow or task ${name}.`} />
       </main>
     );
   return (
-    <main>
+    <main class={isTask(name) ? "of-task" : undefined}>
       <Header
         title={name}
         path={<a href={link("workflows")}>Workflows</a>}
@@ -73,7 +74,7 @@ export function Workflow({ name }: { name: string }) {
         {spec.answer && <Start spec={spec.answer} />}
       </Header>
       <Trouble of={versions.trouble ?? spec.trouble} />
-      {ids.length > 1 && spec.answer && (
+      {ids.length > 1 && spec.answer && !isTask(name) && (
         <LiveVersions
           ids={ids}
           hasModule={!!spec.answer.module}
@@ -89,17 +90,38 @@ export function Workflow({ name }: { name: string }) {
   );
 }
 
+async function delayMsOf(text: string): Promise<string | undefined> {
+  if (!text.trim()) return undefined;
+  const seconds = secondsOf(text);
+  if (seconds === undefined) throw Error(`The delay ${text} is not a duration. Write 30s, 10m, 1h30m or 2d.`);
+  // An older state machine would drop the delay, and begin at once.
+  if (((await call("konik.v1.Overview/GetMachineVersion", {})).active ?? 0) < 4)
+    throw Error("Finish the upgrade of the cluster before you delay a start.");
+  return String(seconds * 1000);
+}
+
 function Start({ spec }: { spec: WfSpec }) {
   const [texts, change] = useState<Record<string, string>>({});
+  const [delay, postpone] = useState("");
   const start = async () => {
     const { name, majorVersion, revision } = spec.id!;
+    await requirePlainInputs(name);
     const variables = valuesOf(askedFor(spec), texts);
-    const run = await call("littlehorse.LittleHorse/RunWf", { wfSpecName: name, majorVersion, revision, variables });
+    const request = { wfSpecName: name, majorVersion, revision, variables, delayMs: await delayMsOf(delay) };
+    const run = await call("littlehorse.LittleHorse/RunWf", request);
     location.hash = link("runs", idText(run.id));
   };
   return (
-    <Action isPrimary name="Run" question={`A run of ${spec.id?.name} starts with these values.`} act={start}>
+    <Action isPrimary name="Start" question={`A run of ${spec.id?.name} starts with these values.`} act={start}>
       <Inputs of={spec} texts={texts} changed={change} />
+      <label>
+        Delay
+        <input
+          value={delay}
+          placeholder="none, or such as 1h30m"
+          onInput={(event) => postpone(event.currentTarget.value)}
+        />
+      </label>
     </Action>
   );
 }

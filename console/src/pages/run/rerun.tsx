@@ -5,6 +5,7 @@ import { call } from "../../api/calls";
 import { useLoaded } from "../../api/hooks";
 import { idText } from "../../api/ids";
 import { variablesAt } from "../../api/repairs";
+import { hasCode, isTask, requirePlainInputs, TASK_OPTIONS } from "../../api/specs";
 import { Action, type Asked, Fields, valuesOf } from "../../components/dialog";
 import { askedFor, isInput } from "../../components/inputs";
 import { Trouble } from "../../components/layout";
@@ -24,7 +25,7 @@ async function inputsOf(run: WfRun, spec: WfSpec): Promise<Earlier> {
   const names = askedFor(spec)
     .filter(isInput)
     .map(({ name }) => name);
-  const first = spec.module
+  const first = hasCode(spec)
     ? await variablesAt({ wfRunId: run.id, position: run.firstPosition }).catch(() => undefined)
     : undefined;
   if (first) {
@@ -36,8 +37,16 @@ async function inputsOf(run: WfRun, spec: WfSpec): Promise<Earlier> {
   );
   return {
     values: new Map(variables.map((each) => [each.id!.name!, readable(each.value, each.masked)])),
-    areFinal: true,
+    areFinal: !isTask(spec.id?.name),
   };
+}
+
+/** The variable with the options of a task's start, if it was given any. */
+async function optionsOf({ id: wfRunId, wfSpecId }: WfRun): Promise<Record<string, VariableValue>> {
+  if (!isTask(wfSpecId?.name)) return {};
+  const { results = [] } = await call("littlehorse.LittleHorse/ListVariables", { wfRunId });
+  const value = results.find(({ id }) => id?.name === TASK_OPTIONS)?.value;
+  return value?.bytes ? { [TASK_OPTIONS]: value } : {};
 }
 
 /** A struct can have masked fields at any depth. */
@@ -60,7 +69,7 @@ function hasObject(spec: WfSpec, name: string, value: VariableValue): boolean {
   );
 }
 
-export function RunAgain({ run, spec }: { run: WfRun; spec: WfSpec }) {
+export function Rerun({ run, spec }: { run: WfRun; spec: WfSpec }) {
   const [isOpen, open] = useState(false);
   const [edits, edit] = useState<Record<string, string>>({});
   const wfSpecName = run.wfSpecId?.name;
@@ -88,22 +97,23 @@ export function RunAgain({ run, spec }: { run: WfRun; spec: WfSpec }) {
   const shared = [...kept].find(([name, value]) => hasObject(spec, name, value))?.[0];
   const start = async () => {
     const unchanged = [...kept].filter(([name, value]) => texts[name] === editable(value));
+    if (Object.keys(edits).length > 0) await requirePlainInputs(wfSpecName);
     const { majorVersion = 0, revision = 0 } = latest!.id!;
-    const variables = { ...valuesOf(asked, texts), ...Object.fromEntries(unchanged) };
+    const variables = { ...valuesOf(asked, texts), ...Object.fromEntries(unchanged), ...(await optionsOf(run)) };
     const parentWfRunId = latest!.parentWfSpec && run.id?.parentWfRunId;
     const request = { wfSpecName, majorVersion, revision, variables, parentWfRunId, headers: run.headers };
     location.hash = link("runs", idText((await call("littlehorse.LittleHorse/RunWf", request)).id));
   };
   return (
     <Action
-      name="Run again"
+      name="Rerun"
       question={`A new run of ${wfSpecName} starts${latest ? ` in version ${versionOf(latest.id)}` : ""}, and repeats every step. This run stays as it is.`}
       act={start}
       opened={() => (open(true), edit({}))}
       closed={() => open(false)}
       obstacle={
         shared &&
-        `The input ${shared} can have a Stored value, which is removed with this run, and the console cannot copy it. Run this instead: konik retry ${idText(run.id)}`
+        `The input ${shared} can have a Stored value, which is removed with this run, and the console cannot copy it. Run this instead: konik rerun ${idText(run.id)}`
       }
       isIncomplete={!answer}
     >

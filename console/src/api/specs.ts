@@ -1,0 +1,42 @@
+/** Workflows, and the tasks that can start by themselves. Such a task has the WfSpec `task:NAME`. */
+
+import type { WfSpec, WfSpecIdList } from "../contract";
+import { call } from "./calls";
+import { type Known, useCurrent } from "./hooks";
+
+const TASK_PREFIX = "task:";
+const VERSIONS_MAX = 1000;
+
+/** The variable with the options of one start of a task. */
+export const TASK_OPTIONS = "%options";
+
+export function isTask(name = ""): boolean {
+  return name.startsWith(TASK_PREFIX);
+}
+
+/** Whether it is a `@workflow` function. Only the runs of those can be retraced, and so be repaired. */
+export function hasCode(spec: WfSpec): boolean {
+  return !!spec.module && !isTask(spec.id?.name);
+}
+
+/** The versions with this name, or else all. Those of tasks come last, and only a search for their prefix finds them. */
+export function useStartable(name?: string): Known<WfSpecIdList> {
+  return useCurrent(async () => {
+    if (name) return call("littlehorse.LittleHorse/SearchWfSpec", { name, limit: VERSIONS_MAX });
+    const search = (prefix?: string) => call("littlehorse.LittleHorse/SearchWfSpec", { prefix, limit: VERSIONS_MAX });
+    const [workflows, tasks] = await Promise.all([search(), search(TASK_PREFIX).catch((): WfSpecIdList => ({}))]);
+    return {
+      results: [...(workflows.results ?? []), ...(tasks.results ?? [])],
+      bookmark: workflows.bookmark ?? tasks.bookmark,
+    };
+  }, [name]);
+}
+
+/** Throws for a task that takes a `Stored` or `Sealed` value. The cluster would keep what was typed as plain text. */
+export async function requirePlainInputs(name = ""): Promise<void> {
+  if (!isTask(name)) return;
+  const { revisions } = await call("littlehorse.LittleHorse/GetTaskDef", { name: name.slice(TASK_PREFIX.length) });
+  const { parameters, classes } = JSON.parse(revisions?.at(-1)?.signature ?? "{}");
+  if (/\["opaque","(Stored|Sealed)/.test(JSON.stringify([parameters, classes])))
+    throw Error(`The console cannot make the Stored or Sealed values of ${name}. Use the command line or the SDK.`);
+}

@@ -1,0 +1,112 @@
+"""Tasks that start by themselves, delayed starts, and schedules with an interval."""
+
+import re
+from typing import Annotated
+
+import pytest
+from playwright.sync_api import expect
+
+from konik.sdk import Sealed, SyncClient, task
+from tests.console.browsing import answer, look, step
+from tests.console.clusters import working
+
+pytestmark = pytest.mark.thorough
+
+outages: list[str] = []
+
+
+@task(retries=0)
+def send_mail(to: str, copies: int = 1) -> str:
+    if outages:
+        raise ConnectionError(outages.pop())
+    return f"{copies} to {to}"
+
+
+@task
+def check_pin(pin: Annotated[str, Sealed()]) -> bool:
+    return pin.isdigit()
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    with working(tmp_path_factory.mktemp("cluster"), 1, [], [send_mail, check_pin]) as cluster:
+        yield cluster
+
+
+def start(page, **texts):
+    page.goto("/#/workflows")
+    page.get_by_role("link", name="task:send-mail").click()
+    answer(page, "Start", texts)
+    return page.get_by_role("heading", level=1)
+
+
+def test_a_task_is_started_and_rerun(page):
+    expect(start(page, to="ada")).to_contain_text("completed")
+    expect(page.get_by_role("main")).to_contain_text("1 to ada")
+    expect(step(page, "task send-mail, completed")).to_be_visible()
+    for name in ("start", "end"):
+        expect(step(page, name).locator("..")).to_have_class(re.compile("good"))
+    look(page, "task")
+    answer(page, "Rerun", {"copies": "2"})
+    expect(page.get_by_role("main")).to_contain_text("2 to ada")
+    page.get_by_role("link", name="task:send-mail").click()
+    expect(page.get_by_role("region", name="Runs").locator(".runs .status")).to_have_text(["completed"] * 2)
+    look(page, "task-page")
+
+
+def test_a_failed_task_is_rescued_and_offers_no_repair_of_code(page):
+    outages.append("the mail server is down")
+    expect(start(page, to="grace")).to_contain_text("error")
+    expect(page.get_by_role("region", name="Why it failed")).to_contain_text("the mail server is down")
+    repairs = page.get_by_role("button", name=re.compile("Migrate|Rewind|Set a variable"))
+    expect(repairs).to_have_count(0)
+    look(page, "task-failed")
+    page.get_by_role("link", name="Incidents").click()
+    page.get_by_role("link", name="the mail server is down").click()
+    answer(page, "Rescue", {})
+    expect(page.get_by_role("region", name="Bulk jobs")).to_contain_text("1 of 1")
+    expect(repairs).to_have_count(0)
+
+
+def test_a_rerun_keeps_the_options_of_the_start(page, cluster):
+    with SyncClient(cluster.addresses) as client:
+        client.start(send_mail.options(id="patient", retries=1), "alan").result(30)
+    page.goto("/#/runs/patient")
+    outages.append("the mail server is down")
+    answer(page, "Rerun", {"to": "ken"})
+    expect(page.get_by_role("main")).to_contain_text("1 to ken")
+    expect(page.get_by_role("main")).not_to_contain_text("%options")
+
+
+def test_a_task_with_a_sealed_input_is_not_started_with_plain_text(page):
+    page.goto("/#/workflows/task%3Acheck-pin")
+    page.get_by_role("button", name="Start", exact=True).click()
+    dialog = page.get_by_role("dialog")
+    dialog.get_by_label(re.compile("^pin")).fill('{"value": "1234"}')
+    dialog.get_by_role("button", name="Start", exact=True).click()
+    expect(dialog.get_by_role("alert")).to_contain_text("cannot make the Stored or Sealed values")
+
+
+def test_a_delayed_start_says_until_when_and_is_aborted(page):
+    heading = start(page, to="barbara", Delay="1h30m")
+    expect(heading).to_contain_text("delayed")
+    expect(page.get_by_role("region", name="Waiting for")).to_contain_text(re.compile(r"delayed until .+\(in \d"))
+    look(page, "delayed")
+    page.get_by_role("navigation", name="Console").get_by_role("link", name="Runs").click()
+    row = page.get_by_role("row").filter(has_text="delayed")
+    expect(row).to_contain_text("Begins at")
+    look(page, "delayed-list")
+    row.get_by_role("link").click()
+    answer(page, "Abort", {})
+    expect(heading).to_contain_text("aborted")
+    look(page, "delayed-aborted")
+
+
+def test_a_schedule_starts_a_task_at_an_interval(page):
+    page.goto("/#/schedules")
+    answer(page, "Start a schedule", {"Minute": "2s", "Id": "often", "to": "dennis"})
+    expect(page.get_by_role("row").filter(has_text="often")).to_contain_text(re.compile("every 2 seconds.*completed"))
+    page.get_by_role("link", name="often").click()
+    expect(page.get_by_role("main")).to_contain_text("every 2 seconds")
+    look(page, "interval")
+    answer(page, "Delete", {})
