@@ -47,6 +47,9 @@ STARTS_MAX: Final = 500
 BYTES_MAX: Final = 1 << 20
 """The limits of one batch. A larger start is sent alone."""
 
+FIRST_STARTS_MAX: Final = 64
+"""Batches double from this size. Each start that a quota refuses lengthens the retry delays of the tenant's callers."""
+
 THROTTLED_PAUSE_S: Final = 0.5
 """A quota's window. The cluster's retry delay is no use, because it assumes that every refused start returns alone."""
 
@@ -174,7 +177,7 @@ class _Sender:
         self._bound = deque[int]()
         """The starts to send that must keep `_request_id`."""
         self._request_id = ""
-        self._count_max = STARTS_MAX
+        self._count_max = min(FIRST_STARTS_MAX, STARTS_MAX)
 
     async def send(self) -> None:
         """Gives up once no start has had an outcome for the client's timeout."""

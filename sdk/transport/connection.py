@@ -76,7 +76,8 @@ STATUS_DETAILS = "grpc-status-details-bin"
 
 # The cluster remembers a request id for ten minutes of cluster time, and refuses an id from the future. The client
 # therefore never extrapolates the cluster time. It asks again when its last value is older than this.
-CLUSTER_TIME_MAX_AGE_S = 60.0
+# It also keeps only a tenant's latest 100,000 ids, and `start_many` can make that many within a minute.
+CLUSTER_TIME_MAX_AGE_S = 10.0
 
 # After this long without a response, a client no longer assumes that all partitions serve.
 PARTITIONS_MAX_AGE_S = 1.0

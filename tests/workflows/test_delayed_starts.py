@@ -23,6 +23,7 @@ from konik.sdk import (
     restart,
     sleep,
     task,
+    wait_until,
     workflow,
 )
 from konik.testing import Cluster
@@ -333,3 +334,34 @@ def test_a_standalone_task_waits_and_can_be_cancelled():
     assert (cluster.calls, kept.result, kept.read().is_delayed) == ([("record", "kept")], "kept", False)
     cluster.resume(paused)
     assert paused.result == "paused"
+
+
+@workflow
+def patient() -> None:
+    is_ready = False
+
+    @interrupt(noted)
+    def on_noted(text: str) -> None:
+        nonlocal is_ready
+        is_ready = True
+
+    wait_until(lambda: is_ready)
+
+
+def test_a_long_delay_is_no_incident_and_a_second_abort_changes_nothing():
+    cluster, run = begin(patient, delay=timedelta(days=30))
+    cluster.interrupt(run, noted, "")
+    cluster.skip(timedelta(days=29))
+    assert cluster.incidents() == []
+    cluster.terminate(run)
+    before = run.read()
+    cluster.abort(run)
+    assert run.read() == before
+
+
+def test_version_3_of_the_state_machine_drops_the_new_fields():
+    engine = Engine(active_version=3)
+    finish(twice.register(EngineClient(engine)))
+    request = twice.options(delay=HOUR).request(False)
+    request.answer_with_id = True
+    assert engine.call("RunWf", request, WfRun).HasField("end_time")

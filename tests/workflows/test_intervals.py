@@ -58,10 +58,10 @@ def test_overlap_pause_and_backfill_apply():
     assert results(schedule) == [10, 30, 50, 60]
 
 
-@pytest.mark.parametrize(("catch_up", "started"), [(None, [3600]), (timedelta(minutes=11), [3000, 3300, 3600])])
+@pytest.mark.parametrize(("catch_up", "started"), [(None, [120]), (30 * SECOND, [100, 110, 120])])
 def test_catch_up_decides_what_starts_after_an_outage(catch_up, started):
-    cluster, schedule = begin(300, catch_up=catch_up)
-    cluster.outage(timedelta(hours=1))
+    cluster, schedule = begin(10, catch_up=catch_up)
+    cluster.outage(timedelta(minutes=2))
     cluster.skip(SECOND)
     assert results(schedule) == started
     assert schedule.status.skipped_missed == 12 - len(started)

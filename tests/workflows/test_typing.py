@@ -14,9 +14,11 @@ ROOT = Path(__file__).parents[2]
 ORDERS = ROOT / "examples" / "orders"
 
 MISTAKES = """
+from datetime import timedelta
+
 from orders import Order, Receipt, buy, charge, payment_given, release, ship
 
-from konik.sdk import Client, Request, first, interrupt, task, undo, workflow
+from konik.sdk import Client, Request, SyncClient, first, interrupt, task, undo, workflow
 from konik.testing import Cluster
 
 move = Request("move", str, reply=int)
@@ -65,6 +67,24 @@ async def total(client: Client) -> int:
 @task
 async def think(question: str) -> float:
     return 1.0
+
+
+async def start_tasks(client: Client, blocking: SyncClient, order: Order) -> float:
+    hour = timedelta(hours=1)
+    await client.start(think, 5)  # a question is a text
+    await client.start(think.options(delay=hour), 5)  # also with a delay
+    blocking.start(think.every(hour), 5)  # and in a schedule
+    await client.start(buy.options(delay=hour), "an order")  # and for a workflow
+    buy.options(delay=60)  # sixty what?
+    buy.options(delay=hour)(order)  # a child workflow has no delay
+    print(blocking.start(ship, order, "card").result().hex())  # the result is a text
+    print(blocking.start_many(think, [("a",)])[0].result().upper())  # the result is a number
+    print(blocking.run(think, "a").result().upper())  # also by its id
+    print(blocking.start_many(buy, [(order,)])[0].result().parcl)  # a receipt has no such field
+    many = await client.start_many(think.options(delay=hour), [("a",)])
+    counted = await client.start_many(count.options(delay=hour), [()])
+    one = await client.start(think.options(id="one"), "a")
+    return await many[0].result() + await counted[0].result() + await one.result()
 
 
 @workflow

@@ -34,11 +34,16 @@ def client(request):
     return request.param(Cluster(buy))
 
 
-@pytest.mark.parametrize("wrong", ["buy", undecorated, charge])
-def test_only_a_workflow_function_is_started_read_or_deployed(client, wrong):
+@pytest.mark.parametrize("wrong", ["buy", undecorated])
+def test_only_a_decorated_function_is_started_read_or_deployed(client, wrong):
     for method, *rest in ((client.start,), (client.runs,), (client.run, "id"), (client.deploy,)):
         with pytest.raises(WorkflowError, match="is not a @workflow function"):
             call(method, wrong, *rest)
+
+
+def test_a_task_is_not_deployed(client):
+    with pytest.raises(WorkflowError, match="is not a @workflow function"):
+        call(client.deploy, charge)
 
 
 def test_only_an_event_is_sent(client):

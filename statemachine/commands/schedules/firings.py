@@ -71,8 +71,12 @@ def _catch_up(schedule: Schedule, time_ms: int, now_ms: int) -> int | None:
 
 
 def _is_missed(schedule: Schedule, late_ms: int, is_latest: bool) -> bool:
-    """A schedule without options misses nothing, as in LittleHorse."""
-    if not schedule.definition.HasField("options") or late_ms < limits.SCHEDULE_ON_TIME_MS:
+    """A schedule without options misses nothing, as in LittleHorse.
+
+    With a short interval, a time is late as soon as the next one is due. Otherwise every outage would end in a burst.
+    """
+    on_time_ms = min(schedule.definition.interval_seconds * 1000 or limits.TIME_MS_MAX, limits.SCHEDULE_ON_TIME_MS)
+    if not schedule.definition.HasField("options") or late_ms < on_time_ms:
         return False
     options = schedule.definition.options
     return late_ms > options.catch_up_seconds * 1000 if options.HasField("catch_up_seconds") else not is_latest

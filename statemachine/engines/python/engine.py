@@ -74,7 +74,11 @@ class PythonEngine(Engine):
         return pause.catch_up(run, thread)
 
     def abort(self, run: Run, reason: str, *, by_parent: bool = False) -> None:
-        abort.abort_run(run, reason, by_parent=by_parent)
+        if not run.wf_run.is_delayed:
+            abort.abort_run(run, reason, by_parent=by_parent)
+        elif run.wf_run.status not in wf_runs.TERMINAL:  # No code has run, so there is nothing to clean up.
+            run.threads[0].aborted = True
+            termination.terminate(run, failures.aborted(reason))
 
     def terminate(self, run: Run, failure: Failure, *, is_deleted_next: bool = False) -> None:
         termination.terminate(run, failure)

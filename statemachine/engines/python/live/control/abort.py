@@ -9,7 +9,7 @@ from konik.api.pb.node_run_pb2 import Failure, NodeRun
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live import threads, wakeups
-from konik.statemachine.engines.python.live.control import interrupts, pause, termination
+from konik.statemachine.engines.python.live.control import interrupts, pause
 from konik.statemachine.runs import failures, node_type
 from konik.statemachine.runs.incidents import holds
 from konik.statemachine.runs.node_type import At
@@ -22,10 +22,6 @@ def abort_run(run: Run, reason: str, *, by_parent: bool = False) -> None:
     """Aborts the interrupt handlers, and then thread 0."""
     main = run.threads[0]
     if main.status in TERMINAL or _ignores_abort(run, main):
-        return
-    if run.wf_run.is_delayed:  # No code has run, so there is nothing to clean up.
-        main.aborted = True
-        termination.terminate(run, failures.aborted(reason))
         return
     if run.wf_run.HasField("rewind"):
         _abort_after_rewind(run, reason, by_parent=by_parent)
