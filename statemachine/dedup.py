@@ -169,9 +169,8 @@ def _client_floor(view: View, tenant: str, now_ms: int) -> int:
 
 def _remember_client(view: View, command: Command, id: ClientId, packed: bytes, now_ms: int) -> None:
     key, count = _client_key(command, id), _number(view, _count_key(command.tenant))
-    view.put(key, packed)
-    view.put(_age_key(command.tenant, id.created_ms, key), b"")
-    view.put(_count_key(command.tenant), keys.long(count + 1))
+    age_key = _age_key(command.tenant, id.created_ms, key)
+    view.write({key: packed, age_key: b"", _count_key(command.tenant): keys.long(count + 1)})
     if count == 0:
         _start_expiry_timer(view, command.tenant, now_ms)
 

@@ -14,7 +14,7 @@ from konik.statemachine import version
 from konik.statemachine.programs.codec import Codec, WireType
 from konik.statemachine.programs.errors import Error, type_error
 from konik.statemachine.programs.host import Host
-from konik.statemachine.programs.meter import OBJECT_COST, Meter
+from konik.statemachine.programs.meter import FUEL_MAX, OBJECT_COST, Meter
 from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD, Heap
 from konik.statemachine.programs.values.classes import Classes, ExceptionClass
@@ -109,7 +109,7 @@ class Runtime(Meter):
     """The frame of the running program. Functions take their thread from it."""
 
     def __init__(self, definitions: Definitions, host: Host) -> None:
-        super().__init__(language=definitions.language)
+        super().__init__(FUEL_MAX, definitions.language)
         self.decimal_context = definitions.decimal_context
         self.definitions = definitions
         self.drawn: list[tuple[int, str]] = []

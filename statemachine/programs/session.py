@@ -7,7 +7,6 @@ from konik.api.pb.node_run_pb2 import Failure, LogLine
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
 from konik.statemachine.programs import failures, variable_types
-from konik.statemachine.programs.codec.scalars import ScalarType
 from konik.statemachine.programs.errors import BUILT_IN_ERRORS, Error, Raised
 from konik.statemachine.programs.host import Host
 from konik.statemachine.programs.meter import FUEL_MAX, HEAP_BYTES_MAX, LimitExceeded, Meter
@@ -244,17 +243,22 @@ class Session:
 
         `known` is a `Rebinding.value`, which saves opening the heap.
         """
-        return default_decimals().run(self._render, name, thread, known)
+        definitions = self._runtime.definitions
+        declared = definitions.variables.get(name, definitions.any_type)
+        # Only the value's own scalar type is sure to need no runtime, and hardly any fuel.
+        if getattr(declared, "kind", None) is type(known):
+            try:
+                return declared.encode(known, Meter(FUEL_MAX, definitions.language))
+            except Raised:
+                pass
+        return default_decimals().run(self._render, name, thread)
 
-    def _render(self, name: str, thread: int, known: Value) -> VariableValue | None:
+    def _render(self, name: str, thread: int) -> VariableValue | None:
         definitions, host = self._runtime.definitions, self._runtime.host
         for declared in (definitions.variables.get(name, definitions.any_type), definitions.any_type):
             runtime = Runtime(definitions, host)
             runtime.frame = Frame(runtime, thread, ())
             try:
-                # Other types can run validators, whose fuel depends on what the read has cost.
-                if known is not UNREAD and isinstance(declared, ScalarType) and declared.owns(known):
-                    return declared.encode(known, runtime)
                 value: Value = runtime.heap.read_name(host.owner(thread, name), name)
                 if value is UNREAD or value is UNBOUND:
                     return None

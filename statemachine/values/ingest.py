@@ -57,9 +57,10 @@ def ingest(value: VariableValue, declared: TypeDefinition | None, what: str, str
 def ingest_output(output: VariableValue, declared: TypeDefinition | None, struct_defs: StructDefs) -> VariableValue:
     """Like `ingest`, for a task's output. Here a JSON_OBJ must hold an object, and a JSON_ARR an array."""
     normal = ingest(output, declared, "output", struct_defs)
-    if normal.HasField("json_obj") and not normal.json_obj.startswith("{"):
+    case = normal.WhichOneof("value")
+    if case == "json_obj" and not normal.json_obj.startswith("{"):
         raise MalformedJson(f"output: {_NO_OBJECT}: it holds something else")
-    if normal.HasField("json_arr") and not normal.json_arr.startswith("["):
+    if case == "json_arr" and not normal.json_arr.startswith("["):
         raise MalformedJson(f"output: {_NO_LIST}: it holds something else")
     return normal
 

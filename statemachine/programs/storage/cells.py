@@ -8,6 +8,7 @@ incremental: a commit deletes about as much as it writes. Cycles are only delete
 import json
 import math
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import Any, Final, TypeAlias
 
 import msgspec
@@ -68,11 +69,13 @@ class Header:
         )
 
 
+@lru_cache(maxsize=1024)
 def object_key(address: int, part: str = HEAD, number: int = 0) -> bytes:
     key = b"o" + address.to_bytes(6)
     return key + part.encode() + number.to_bytes(6) if part else key
 
 
+@lru_cache(maxsize=1024)
 def name_key(thread: int, name: str) -> bytes:
     return NAMES + thread.to_bytes(4) + name.encode()
 
@@ -231,8 +234,9 @@ class Cells:
             self._count(_references(old), -1)
 
     def _count(self, addresses: list[int], change: int) -> None:
+        changes = self._count_changes
         for address in addresses:
-            self._count_changes[address] = self._count_changes.get(address, 0) + change
+            changes[address] = changes.get(address, 0) + change
 
     def finish(self) -> None:
         """Stores the reference counts, deletes some garbage, and stores the header."""

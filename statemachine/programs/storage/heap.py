@@ -167,8 +167,8 @@ class Heap:
         return value
 
     def _restore(self, address: int, head: list[Any]) -> Value:
-        name, layout, state, *content = head
-        kind, attributes = _STORED[name]
+        kind, attributes = _STORED[head[0]]
+        layout, state, content = head[1], head[2], head[3:]
         value: Value = object.__new__(kind)
         value.address = address
         if isinstance(value, Packable):

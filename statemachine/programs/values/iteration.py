@@ -183,7 +183,7 @@ class Lazy(Iterator):
 
 def range_length(numbers: range) -> int:
     """Returns `len(numbers)`, also beyond the host's word size."""
-    return max(0, -((numbers.start - numbers.stop) // numbers.step))
+    return -((numbers.start - numbers.stop) // numbers.step) if numbers else 0
 
 
 def _container(meter: Meter, value: Value) -> Value:

@@ -6,7 +6,7 @@ record's field has to say that the text is outdated: a `PagedList` records its o
 """
 
 from abc import abstractmethod
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from konik.statemachine.programs.meter import Meter
@@ -101,12 +101,15 @@ class Packable(HeapObject):
 
 def objects_in(content: PagedList | list[Value] | dict[str, Value]) -> list[Value]:
     """Returns the parts that are objects, and loads nothing."""
-    pages: Iterable[Iterable[Value]]
-    if type(content) is PagedList:
-        pages = content.pages.values()
+    objects: list[Value] = []
+    if isinstance(content, PagedList):
+        for page in content.pages.values():
+            objects += objects_in(page)
     else:
-        pages = (content.values() if type(content) is dict else content,)
-    return [part for page in pages for part in page if isinstance(part, HeapObject)]
+        for part in content.values() if type(content) is dict else content:
+            if isinstance(part, HeapObject):
+                objects.append(part)
+    return objects
 
 
 def is_unchanged(value: HeapObject, allows: Callable[[HeapObject], bool] | None = None) -> bool:

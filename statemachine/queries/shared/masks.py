@@ -193,5 +193,6 @@ def _holds_values(of: Descriptor) -> bool:
     return False
 
 
+@cache
 def _is_map(field: FieldDescriptor) -> bool:
     return field.message_type is not None and field.message_type.GetOptions().map_entry

@@ -150,6 +150,9 @@ def claim(run: Run, node_run: NodeRun, found: Unclaimed) -> ExternalEvent:
 def claimable(context: Context, run: bytes, node_run: NodeRun) -> list[tuple[bytes, bytes]]:
     """Returns the first entry of each list of events that the NodeRun may claim. `run` is its WfRun's prefix."""
     id, name = node_run.id, node_run.external_event.external_event_def_id.name
+    all_lists = _lists_prefix(run, name)
+    if context.txn.first(all_lists, keys.after(all_lists)) is None:
+        return []
     lists = [_list_prefix(run, name, *to) for to in product((None, id.thread_run_number), (None, id.position))]
     return [found for unclaimed in lists if (found := context.txn.first(unclaimed, keys.after(unclaimed))) is not None]
 
@@ -232,7 +235,11 @@ def _list_prefix(run: bytes, event_def: str, thread: int | None, position: int |
 
     With one list for each address, a claim reads four keys and never scans events that are for other NodeRuns.
     """
-    return run + keys.PART_UNCLAIMED_EVENT + keys.text(event_def) + _address(thread) + _address(position)
+    return _lists_prefix(run, event_def) + _address(thread) + _address(position)
+
+
+def _lists_prefix(run: bytes, event_def: str) -> bytes:
+    return run + keys.PART_UNCLAIMED_EVENT + keys.text(event_def)
 
 
 def _address(number: int | None) -> bytes:

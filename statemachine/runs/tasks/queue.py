@@ -46,6 +46,8 @@ from konik.statemachine.topology import routing, slots
 _WANTED = attrgetter("tenant", "task_def", "queue", "task_def_revision")
 _TICKET_ID = Struct(">QQ")
 """Encodes a ticket's stream and request number in a key."""
+_POSITION = Struct(">QI")
+"""Encodes the index of an entry, and a number within it."""
 
 
 def queue_name(task_def: str, queue: str) -> str:
@@ -77,10 +79,11 @@ def poll(context: Context, process: Process, tickets: Iterable[Ticket]) -> None:
         context.enter(tenant)
         task_def, alike = queue_name(name, queue), list(group)
         attempts = revisions.oldest_attempts(txn, _queue(keys.TASK_QUEUE, tenant, task_def), revision, len(alike))
+        line = _queue(keys.TICKET, tenant, task_def) + revisions.key_part(revision)
         for ticket, found in zip_longest(alike, attempts):
             if found is None:
                 waiting.ticket.CopyFrom(ticket)
-                key = _queue(keys.TICKET, tenant, task_def) + revisions.key_part(revision) + _next_position(context)
+                key = line + _next_position(context)
                 txn.put(key, waiting.SerializeToString(deterministic=True))
                 txn.put(places + _TICKET_ID.pack(ticket.stream, ticket.number), key)
                 continue
@@ -310,7 +313,7 @@ def _pointer_key(task: Task) -> bytes:
 
 def _next_position(context: Context) -> bytes:
     """Returns a position that sorts after every existing one, in any queue."""
-    return keys.long(context.index) + keys.number(context.next_number())
+    return _POSITION.pack(context.index, context.next_number())
 
 
 @keys.cached(1024)

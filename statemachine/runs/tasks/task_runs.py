@@ -221,7 +221,7 @@ class Task:
     def stop_timeout(self) -> None:
         """Removes the timeout timer and the heartbeat of the latest attempt, which is no longer running."""
         key = heartbeat_key(self.key)
-        heartbeat = self.context.load(HEARTBEATS, key)
+        heartbeat = self.context.load(HEARTBEATS, key) if self.context.has(key) else None
         started_ms = milliseconds(self.attempt.start_time)
         due_ms = self._due_ms(started_ms, heartbeat)
         timers.stop(self.context, due_ms, self.attempt_key, may_be_far=due_ms - started_ms >= limits.TIMER_FAR_MS)

@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from functools import cache
 from typing import Final
 
 from konik.api.pb.values_pb2 import VariableValue
@@ -24,10 +23,12 @@ def variable_of(path: str) -> str:
 
 def texts(fields: Iterable[IndexedInput], inputs: Mapping[str, VariableValue]) -> Iterator[tuple[str, str]]:
     """Yields the path and the text of each field that has a value. None and masked fields of structs have no text."""
-    document = cache(lambda name: _readable(inputs[name]))
+    documents: dict[str, Json] = {}
     for field in fields:
         name, *names = field.path.split(".")
-        found = document(name) if name in inputs else None
+        if name in inputs and name not in documents:
+            documents[name] = _readable(inputs[name])
+        found = documents.get(name)
         for depth, spellings in enumerate(zip(field.keys, names, strict=True), 1):
             key = next((each for each in spellings if each in found), None) if isinstance(found, dict) else None
             if isinstance(found, dict) and key is not None:

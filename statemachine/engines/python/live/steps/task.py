@@ -19,9 +19,10 @@ from konik.statemachine.engines.python.live.steps.step import StepType, optional
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import At
-from konik.statemachine.runs.tasks import attempts, changes, creation, task_runs
+from konik.statemachine.runs.tasks import attempts, changes, creation
 from konik.statemachine.runs.tasks.task_runs import OPEN, Task
 from konik.statemachine.runs.variables import Scope
+from konik.statemachine.storage.tables import TASK_RUNS, task_run_part
 
 _INT32_MAX: Final = 2**31 - 1
 
@@ -123,16 +124,17 @@ def _new_task_run(at: At) -> TaskRun:
     assert at.plan.fresh_task is not None
     task_run = TaskRun()
     task_run.CopyFrom(at.plan.fresh_task)
-    task_run.id.task_guid = at.run.guid(at.node_run.id)
-    task_run.source.task_node.node_run_id.CopyFrom(at.node_run.id)
+    step = at.node_run.id
+    task_run.id.task_guid = at.run.guid(step)
+    task_run.source.task_node.node_run_id.CopyFrom(step)
     return task_run
 
 
 def task_of(at: At) -> Task:
-    task = task_runs.find(at.run.context, at.node_run.task.task_run_id)
-    if task is None:
+    context, key = at.run.context, at.run.prefix + task_run_part(at.node_run.task.task_run_id.task_guid)
+    if (task_run := context.load(TASK_RUNS, key)) is None:
         raise AssertionError(f"the TASK NodeRun {at.node_run.id.position} has no TaskRun")
-    return task
+    return Task(context, key, task_run)
 
 
 def _proceed(at: At) -> bool:
