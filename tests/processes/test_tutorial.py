@@ -1,4 +1,4 @@
-"""docs/tutorial.md, typed as it stands there: what is to go on is started beside, and the leader is really killed."""
+"""Follows docs/tutorial.md line by line, with real nodes and a real worker."""
 
 import json
 import os
@@ -17,8 +17,11 @@ from tests.processes.test_readme import PORT_OFFSETS
 
 PAGE = Path(__file__).parents[2] / "docs" / "tutorial.md"
 PROGRAMS = Path(sys.executable).parent
-GO_ON = ("konik dev", "python work.py")
-"""What has a terminal of its own."""
+READY = {"konik dev": "ready", "konik worker": "working on"}
+"""The commands that get a terminal of their own, each with what it prints when it serves."""
+INSTALLATION = ("python3 -m venv", "pip install")
+ONCE_RESERVED = "konik abort order-3"
+"""A reader types this command after the worker has run the first task, and the test must wait for that."""
 
 
 class Reader:
@@ -32,16 +35,24 @@ class Reader:
             "KONIK_SERVERS": self.servers,
             "PATH": f"{PROGRAMS}:{os.environ['PATH']}",
             "PYTEST_ADDOPTS": "-c /dev/null",
+            "PYTHONUNBUFFERED": "1",
         }
         self.said = ""
+        self.logs: dict[str, Path] = {}
 
     def write(self, name: str, program: str) -> None:
-        (self.folder / name).write_text(program.replace("localhost:2023,localhost:2024,localhost:2025", self.servers))
+        (self.folder / name).write_text(program)
+
+    def edit(self, name: str, diff: str) -> None:
+        old, new = ("".join(line[1:] for line in diff.splitlines(True) if line[0] != sign) for sign in "+-")
+        program = (self.folder / name).read_text()
+        assert program.count(old) == 1
+        self.write(name, program.replace(old, new))
 
     def type(self, line: str) -> None:
-        if line.endswith("/activate"):
-            return  # it is already
-        if line.startswith(GO_ON):
+        if line.startswith(INSTALLATION):
+            return
+        if line.startswith(tuple(READY)):
             self._begin(line)
             return
         done = subprocess.run(
@@ -58,13 +69,15 @@ class Reader:
     def _begin(self, line: str) -> None:
         if line.startswith("konik dev"):
             line += f" --port {self.port}"
-        process = self._stack.enter_context(
-            subprocess.Popen(line.split(), cwd=self.folder, env=self.environment, stdout=subprocess.PIPE, text=True)
-        )
+        command = " ".join(line.split()[:2])
+        log = self.logs[command] = self.folder / f"{command}.log"
+        with log.open("w") as output:
+            process = subprocess.Popen(
+                line.split(), cwd=self.folder, env=self.environment, stdout=output, stderr=output
+            )
+        self._stack.enter_context(process)
         self._stack.callback(process.send_signal, signal.SIGINT)
-        if line.startswith("konik dev"):
-            assert process.stdout is not None
-            assert any(said.startswith("ready") for said in process.stdout), "`konik dev` has ended"
+        eventually(lambda: READY[command] in log.read_text(), f"`{command}` serves", 60, log.read_text)
 
     def _leader(self) -> int:
         said = subprocess.run(["konik", "status", "-o", "json"], env=self.environment, capture_output=True, text=True)
@@ -79,29 +92,39 @@ def reader(tmp_path: Path) -> Iterator[Reader]:
 
 
 @pytest.mark.thorough
-def test_an_order_survives_a_dead_server(reader: Reader) -> None:
-    blocks = re.findall(r"(?:^`(\S+)`\n\n)?^```(python|sh)\n(.*?)^```$", PAGE.read_text(), re.MULTILINE | re.DOTALL)
-    for name, language, text in blocks:
+def test_the_shop_of_the_tutorial_does_what_the_page_says(reader: Reader) -> None:
+    pattern = r"(?:^`(\S+)`\n\n)?^```(python|diff|sh)\n(.*?)^```$"
+    said = {}
+    for name, language, text in re.findall(pattern, PAGE.read_text(), re.MULTILINE | re.DOTALL):
         if language == "python":
             reader.write(name, text)
-            continue
-        for line in text.splitlines():
-            reader.type(line)
-            if line.startswith("pytest"):
-                assert "2 passed" in reader.said
-            if line == "konik show first" and "RUNNING" not in reader.said:
-                break
-    eventually(lambda: _is_shipped(reader), "the order is shipped")
-    eventually(lambda: _failed_runs(reader) == ["second"], "the aborted order is found by its customer")
-    reader.type("konik show second")
-    assert "the pen is sold out" in reader.said and "release" in reader.said
+        elif language == "diff":
+            reader.edit("orders.py", text)
+        else:
+            for line in text.splitlines():
+                if line.startswith(ONCE_RESERVED):
+                    eventually(lambda: "card-given" in _output(reader, "konik show order-3"), "the parcel is reserved")
+                said[line] = _output(reader, line)
+
+    assert "3 passed" in said["pytest -q test_orders.py"]
+    assert said["konik start send-mail to=Ada text=Welcome --wait"].strip() == "told Ada"
+    assert "finance" in said["konik show order-1"]
+    assert said["python app.py"] == "a parcel for Grace is on its way\n"
+    assert said["konik result order-1"].strip() == "a parcel for Ada is on its way"
+    printed = reader.logs["konik worker"].read_text()
+    assert "to Ada: You have paid 250 EUR." in printed
+    assert "to Grace: Welcome" in printed and "How do you like" not in printed
+
+    eventually(lambda: _failed_runs(reader) == ["order-3"], "the aborted order is found by its customer")
+    shown = _output(reader, "konik show order-3")
+    assert "sold out" in shown and "release" in shown
+
+
+def _output(reader: Reader, line: str) -> str:
+    reader.type(line)
+    return reader.said
 
 
 def _failed_runs(reader: Reader) -> list[str]:
-    reader.type("konik list buy --status failed --where order.customer=Ada -o json")
-    return [json.loads(line)["id"]["id"] for line in reader.said.splitlines()]
-
-
-def _is_shipped(reader: Reader) -> bool:
-    reader.type("konik show first")
-    return "It has returned a pen for Ada is on its way, 40.5 paid" in reader.said
+    listed = _output(reader, "konik list buy --status failed --where order.customer=Ada -o json")
+    return [json.loads(line)["id"]["id"] for line in listed.splitlines()]

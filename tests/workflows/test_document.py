@@ -13,7 +13,7 @@ ROOT = Path(__file__).parents[2]
 PROJECTS = {"django.md"}
 """Guides whose blocks are the files of a project. A test in tests/integrations/ builds and runs each."""
 GUIDES = sorted(page for page in (ROOT / "docs" / "guides").glob("*.md") if page.name not in PROJECTS)
-PAGES = [ROOT / "docs" / "workflows.md", *GUIDES]
+PAGES = [ROOT / "docs" / "choosing.md", ROOT / "docs" / "workflows.md", *GUIDES]
 SLOW = {"agent.md", "changing-code.md", "outbox.md"}
 
 
