@@ -9,6 +9,7 @@ import os
 import re
 import textwrap
 import typing
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from importlib import import_module
 from pathlib import Path
@@ -55,7 +56,7 @@ GROUPS = {
     "Talk to a running workflow": "interrupt Request WorkflowEvent",
     "Inside a task": "task_context TaskContext RetryAfter CompleteLater Stream",
     "Limit concurrency and rates": "Limit Rate",
-    "Start and control runs": "Client SyncClient from_environment Run SyncRun WithOptions RunFailed",
+    "Start and control runs": "Client SyncClient from_environment Run SyncRun WithOptions RunFailed StartsFailed",
     "Start runs on a schedule": "Schedule SyncSchedule SCHEDULED_TIME",
     "Run tasks": "Worker Interceptor",
     "Hide, store and convert values": "Var Sealed Stored configure_values collect_objects convert",
@@ -96,7 +97,7 @@ def sdk() -> str:
 def errors() -> str:
     """The SDK's exceptions."""
     text = f"{HEAD}# Errors\n\nImport these classes from `konik.sdk`. [The SDK](sdk.md) has the exceptions that"
-    text += " workflows and tasks raise and catch, and `RunFailed`.\n"
+    text += " workflows and tasks raise and catch, `RunFailed` and `StartsFailed`.\n"
     found = [name for name in _other_names() if _is_error(getattr(konik.sdk, name))]
     of_requests = [name for name in found if issubclass(getattr(konik.sdk, name), konik.sdk.RequestError)]
     others = [name for name in found if name not in of_requests]
@@ -237,18 +238,30 @@ def command_line() -> str:
     text += "\nEvery command that calls a cluster takes these options:\n\n"
     status = dict(_commands(get_command(app), ()))["status",]
     text += "".join(f"* `--{each.name}` {each.help}\n" for each in status.params if each.name in COMMON)
-    for path, command in _commands(get_command(app), ("konik",)):
-        usage = " ".join(_usage(each) for each in command.params if each.param_type_name == "argument")
-        text += f"\n## {' '.join(path)}\n\n```text\n{' '.join(path)} {usage}".rstrip() + "\n```\n"
+    commands = dict(_commands(get_command(app), ("konik",)))
+    uses = Counter(option for command in commands.values() for option in _options(command))
+    shared = [option for option in uses if uses[option] >= SHARED_BY]
+    text += "\nThese options mean the same wherever a command lists them without a description:\n\n"
+    text += "".join(f"* `{flags}` {about}\n" for flags, about in sorted(shared))
+    for path, command in commands.items():
+        arguments = [each for each in command.params if each.param_type_name == "argument"]
+        text += f"\n## {' '.join(path)}\n\n```text\n{' '.join([*path, *map(_usage, arguments)])}\n```\n"
         text += f"\n{inspect.cleandoc(command.help or '')}\n\n"
-        for each in command.params:
-            if each.param_type_name == "option" and each.name not in ("help", *COMMON) and not each.hidden:
-                text += f"* `{', '.join(each.opts)}` {each.help or ''}\n"
-            elif each.param_type_name == "argument" and each.help:
-                text += f"* {_usage(each)}: {each.help}\n"
+        text += "".join(f"* {_usage(each)}: {each.help}\n" for each in arguments if each.help)
+        text += "".join(f"* `{flags}` {about}\n" for flags, about in _options(command) if (flags, about) not in shared)
+        if named := [f"`{flags.partition(',')[0]}`" for flags, about in _options(command) if (flags, about) in shared]:
+            text += f"* {', '.join(named)}\n"
     return text
 
 
+def _options(command: Any) -> list[tuple[str, str]]:
+    """The flags and the help of each option that is not common to all commands."""
+    options = [each for each in command.params if each.param_type_name == "option" and not each.hidden]
+    return [(", ".join(each.opts), each.help or "") for each in options if each.name not in ("help", *COMMON)]
+
+
+SHARED_BY = 5
+"""An option that this many commands have is described once."""
 COMMON = ("server", "certificates")
 
 

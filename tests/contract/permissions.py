@@ -1,5 +1,6 @@
 """Writes which permission each call needs into docs/reference/permissions.md. `make permissions` runs it."""
 
+from collections import defaultdict
 from pathlib import Path
 
 import konik.statemachine.machine  # noqa: F401  registers the methods
@@ -17,13 +18,14 @@ def written() -> str:
 
 
 def _table() -> list[str]:
-    rows = ["| call | resource | action |", "|---|---|---|"]
+    calls = defaultdict(list)
     for name, method in sorted(METHODS.items()):
         if method.kind is not Kind.INTERNAL:
             needed = method.permission
             pair = ("none", "") if needed is None else (ACLResource.Name(needed[0]), ACLAction.Name(needed[1]))
-            rows.append(f"| {name} | {' | '.join(pair)} |")
-    return rows
+            calls[pair].append(name)
+    rows = [f"| {resource} | {action} | {', '.join(names)} |" for (resource, action), names in sorted(calls.items())]
+    return ["| resource | action | calls |", "|---|---|---|", *rows]
 
 
 if __name__ == "__main__":
