@@ -95,5 +95,5 @@ def _class_entry(id: str, record: Record) -> dict[str, Any]:
         | ({"default": None} if each["has_default"] else {})
         for each in record["fields"]
     ]
-    form = {"object": {}, "root": {"root": True}, "array": {"library": "namedtuple"}}
+    form: dict[str, dict[str, Any]] = {"object": {}, "root": {"root": True}, "array": {"library": "namedtuple"}}
     return {"name": id, "fields": fields, "tag": record["tag"], **form.get(record["form"], {"struct": True})}
