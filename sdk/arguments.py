@@ -11,6 +11,8 @@ def require_workflow(given: object) -> None:
 
     `client/standalone.py` turns a task into one of these, or into a workflow's types, which have `variable_types`.
     """
+    if hasattr(given, "retry_policy"):
+        raise WorkflowError(f"the task {getattr(given, 'name', '')} is not a @workflow function, and needs no deploy")
     if not hasattr(given, "start") and not hasattr(given, "variable_types"):
         raise WorkflowError(
             f"{abridged(repr(given))} is not a @workflow function. Pass the decorated function, without calling it"

@@ -29,7 +29,7 @@ from konik.sdk import (
 )
 from konik.sdk.arguments import require_event, require_workflow
 from konik.sdk.client import async_client, jobs, migrations, open_forms, owners, repetitions, standalone
-from konik.sdk.client.deployment import rollouts
+from konik.sdk.client.deployment import families, rollouts
 from konik.sdk.client.deployment.registration import register_served, register_workflows
 from konik.sdk.client.deployment.tasks import is_stub
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
@@ -45,7 +45,6 @@ from konik.sdk.ids import wf_run_id
 from konik.sdk.language.forms import form_name
 from konik.sdk.language.interceptors import Interceptor, checked_interceptors
 from konik.sdk.language.tasks import RepeatedTask, TaskStart
-from konik.sdk.language.workflows import with_children
 from konik.sdk.options import takes_options
 from konik.sdk.values.codec.times import require_aware
 from konik.sdk.worker.executors import run_blocking
@@ -67,17 +66,17 @@ AnyRun = Run[Any] | sdk.Run[Any] | SyncRun[Any] | str
 
 
 class Cluster:
-    """Runs these workflows, with their tasks and child workflows, in the test's process.
+    """Runs these workflows and tasks, and those that they call, in the test's process.
 
     A task runs as soon as it is scheduled, with its own function or the one that `replace` has set. A failed task is
-    not retried unless `retries` is true.
+    not retried unless `retries` is true. A workflow with a body stands in for a declared one of the same name.
 
     Its methods call the SDK's client, and raise the client's errors, such as NotFound.
     """
 
     def __init__(
         self,
-        *workflows: WorkflowFunction[..., Any] | Workflow,
+        *workflows: WorkflowFunction[..., Any] | Workflow | Task[Any],
         tasks: Iterable[Task[Any]] = (),
         retries: bool = False,
         now: datetime | None = None,
@@ -102,14 +101,15 @@ class Cluster:
         self._work = self._worker.work
         self._clock = EngineClock(self.engine, self._worker)
         self._client = EngineClient(self.engine, clock=self._clock, adapt=self._adapt, interceptors=interceptors)
-        finish(self._register(workflows, tasks))
+        flows = [each for each in workflows if not isinstance(each, Task)]
+        finish(self._register(flows, [*(each for each in workflows if isinstance(each, Task)), *tasks]))
 
     async def _register(
         self, workflows: Sequence[WorkflowFunction[..., Any] | Workflow], tasks: Iterable[Task[Any]]
     ) -> None:
         """Of two workflow functions or tasks with one name, the first is used. Their compatibility is not checked."""
         given = [each for each in workflows if not isinstance(each, Workflow)]
-        functions = _by_name(needed for each in given for needed in with_children(each))
+        functions = _by_name(families.in_order(given))
         own = _by_name(tasks)
         await register_served(self._client, own)
         await register_workflows(self._client, [each.compiled for each in functions], force=True)

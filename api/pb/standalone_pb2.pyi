@@ -20,9 +20,11 @@ class PutStandaloneTaskRequest(_message.Message):
     def __init__(self, task: _Optional[_Union[_expressions_pb2.TaskNode, _Mapping]] = ..., inputs: _Optional[_Iterable[_Union[_expressions_pb2.VariableDef, _Mapping]]] = ..., fingerprint: _Optional[str] = ..., is_of_caller: bool = ...) -> None: ...
 
 class TaskOptions(_message.Message):
-    __slots__ = ("task", "fields")
+    __slots__ = ("task", "fields", "masked")
     TASK_FIELD_NUMBER: _ClassVar[int]
     FIELDS_FIELD_NUMBER: _ClassVar[int]
+    MASKED_FIELD_NUMBER: _ClassVar[int]
     task: _expressions_pb2.TaskNode
     fields: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, task: _Optional[_Union[_expressions_pb2.TaskNode, _Mapping]] = ..., fields: _Optional[_Iterable[str]] = ...) -> None: ...
+    masked: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, task: _Optional[_Union[_expressions_pb2.TaskNode, _Mapping]] = ..., fields: _Optional[_Iterable[str]] = ..., masked: _Optional[_Iterable[str]] = ...) -> None: ...

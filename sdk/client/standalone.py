@@ -25,7 +25,7 @@ from konik.sdk.language.tasks import RepeatedTask, Task, TaskStart
 from konik.sdk.logs import logger
 from konik.sdk.names import TASK_OPTIONS, TASK_PREFIX
 from konik.sdk.values import losses
-from konik.sdk.values.typedefs import structs_in
+from konik.sdk.values.typedefs import masks_whole_value, structs_in
 
 if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import MetadataClient
@@ -58,9 +58,12 @@ class TaskWorkflow:
         self.variable_types: Mapping[str, Any] = {each.name: each.annotation for each in inputs}
         declared = inspect.signature(task.function)
         self._signature = declared.replace(parameters=[declared.parameters[name] for name in self.variable_types])
-        self.function = _declaration(task, self._signature, {**self.variable_types, "return": task.returns})
+        hints = {**self.variable_types, "return": task.returns}
+        self.function = _declaration(task, self._signature, hints)
         self.fingerprint = "" if is_stub(task) else standalone.fingerprint(task)
         """Empty for a declaration, whose classes need not be the worker's."""
+        self.masked = [each.name for each in inputs if masks_whole_value(each.annotation)]
+        self.masked += ["return"] * task.definition().return_type.return_type.masked
         own = (each for each in inputs if each.has_default and standalone.public_default(each) is None)
         self._sent_defaults = {each.name: each.default for each in own if each.default is not ...}
 
@@ -88,8 +91,9 @@ _workflow_of = lru_cache(maxsize=1_024)(TaskWorkflow)
 
 
 def task_in(given: object) -> Task[Any] | None:
-    found = cast(Any, given).task if isinstance(given, TaskStart | RepeatedTask) else given
-    return cast("Task[Any]", found) if isinstance(found, Task) else None
+    if isinstance(given, TaskStart | RepeatedTask):
+        return cast("TaskStart[Any]", given).task
+    return cast("Task[Any] | None", given if isinstance(given, Task) else None)
 
 
 def typed(given: Any) -> Any:
@@ -103,7 +107,7 @@ def startable(given: Any) -> Any:
     if (task := task_in(given)) is None:
         return given
     workflow = _workflow_of(task.plain)
-    request = partial(workflow.request, _options_of(task))
+    request = partial(workflow.request, _options_of(task, workflow.masked))
     if isinstance(given, RepeatedTask):
         timing = Timing(given.when, str(given.timezone), given.overlap, given.catch_up)
         return Repeated[..., Any](request, timing, given.id, workflow)
@@ -118,13 +122,13 @@ def _only_given(task: Task[Any]) -> Task[Any]:
     return found
 
 
-def _options_of(task: Task[Any]) -> bytes:
+def _options_of(task: Task[Any], masked: list[str]) -> bytes:
     if not task.given_options:
-        return b""
+        return TaskOptions(masked=masked).SerializeToString()
     node = _only_given(task).node()
     fields = {path for options in task.given_options for name in options for path in _FIELDS.get(name, ())}
     fields.update(field.name for field, _ in node.ListFields() if field.name not in _LISTED)
-    return TaskOptions(task=node, fields=sorted(fields)).SerializeToString(deterministic=True)
+    return TaskOptions(task=node, fields=sorted(fields), masked=masked).SerializeToString(deterministic=True)
 
 
 async def prepare(client: "MetadataClient", given: object) -> None:

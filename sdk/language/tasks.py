@@ -167,7 +167,7 @@ class Task(Generic[Function]):
         self.retry_policy = replace(self.retry_policy, retries=retries)
 
     @overload
-    def options(self, **options: Unpack[StepOptions]) -> Self: ...  # type: ignore[overload-overlap]  # pyright: ignore[reportOverlappingOverload]
+    def options(self, **options: Unpack[StepOptions]) -> Self: ...  # pyright: ignore[reportOverlappingOverload]
     @overload
     def options(self, **options: Unpack[StartOptions]) -> "TaskStart[Function]": ...
     @takes_options
@@ -420,7 +420,7 @@ def task(
         return Task(function)
 
     def decorate(decorated: Callable[..., Any]) -> Task[Callable[..., Any]]:
-        made = Task(decorated, name, description, concurrency=concurrency).options(**options)
+        made: Task[Callable[..., Any]] = Task(decorated, name, description, concurrency=concurrency).options(**options)
         made.declared, made.given_options = made, ()
         return made
 

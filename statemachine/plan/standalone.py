@@ -10,8 +10,9 @@ therefore survives a delay and a schedule like the others.
 """
 
 import json
+from contextlib import suppress
 from copy import deepcopy
-from typing import Final
+from typing import Any, Final, cast
 
 from google.protobuf.field_mask_pb2 import FieldMask
 from google.protobuf.message import DecodeError
@@ -23,8 +24,12 @@ from konik.api.pb.task_def_pb2 import TaskDef, TaskDefRevision
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, WfSpec
 from konik.statemachine import limits, version
 from konik.statemachine.names import TASK_OPTIONS, TASK_PREFIX
+from konik.statemachine.plan.intake import admitted
 from konik.statemachine.plan.nodes.task import apply_default_timeout, check_limits
 from konik.statemachine.rejection import invalid
+from konik.statemachine.values.errors import InvalidValue
+from konik.statemachine.values.ingest import ingest
+from konik.statemachine.values.struct_defs import StructDefs
 from konik.statemachine.values.walk import walk
 
 _THREAD: Final = "entrypoint"
@@ -35,7 +40,7 @@ _LANGUAGE: Final = [["language version (needs Konik 0.3.0)", version.STANDALONE_
 _MODULE: Final = json.dumps({"functions": {"%language": {"parameters": [], "body": _LANGUAGE}}, "exceptions": {}})
 
 
-def spec_of(request: PutStandaloneTaskRequest, task_def: TaskDef) -> WfSpec:
+def spec_of(request: PutStandaloneTaskRequest, task_def: TaskDef, struct_defs: StructDefs) -> WfSpec:
     """Returns the WfSpec, without its version and time. Raises INVALID_ARGUMENT."""
     name, signature = task_def.id.name, _signature(request, task_def)
     if len(request.fingerprint.encode()) > limits.FINGERPRINT_BYTES_MAX:
@@ -47,15 +52,20 @@ def spec_of(request: PutStandaloneTaskRequest, task_def: TaskDef) -> WfSpec:
     entry, step, exit = (thread.nodes[each] for each in ("0-entrypoint-ENTRYPOINT", f"1-{name}-TASK", "2-exit-EXIT"))
     entry.entrypoint.SetInParent()
     entry.outgoing_edges.add(sink_node_name=f"1-{name}-TASK")
-    step.task.CopyFrom(request.task)
+    step.task.CopyFrom(admitted(request.task, f"The standalone task {name}", struct_defs))
     step.outgoing_edges.add(sink_node_name="2-exit-EXIT")
     exit.exit.SetInParent()
     _settle(step.task)
     for given, declared in zip(request.inputs, signature.input_vars, strict=True):
-        variable = thread.variable_defs.add(var_def=given, access_level=PRIVATE_VAR)
-        variable.required = not given.HasField("default_value")
-        variable.var_def.type_def.masked |= declared.type_def.masked
-        step.task.variables.add(variable_name=given.name, masked=variable.var_def.type_def.masked)
+        variable = thread.variable_defs.add(required=True, access_level=PRIVATE_VAR)
+        variable.var_def.name = given.name
+        variable.var_def.type_def.CopyFrom(declared.type_def)
+        with suppress(InvalidValue):  # Python does not check a default, and a start that passes a value needs none.
+            if given.HasField("default_value"):
+                default = ingest(given.default_value, declared.type_def, given.name, struct_defs)
+                variable.var_def.default_value.CopyFrom(default)
+                variable.required = False
+        step.task.variables.add(variable_name=given.name, masked=declared.type_def.masked)
     options = thread.variable_defs.add(access_level=PRIVATE_VAR).var_def
     options.name, options.type_def.primitive_type = TASK_OPTIONS, BYTES
     return spec
@@ -84,29 +94,34 @@ def has_same_options(one: TaskNode, other: TaskNode) -> bool:
     return all(getattr(one, name) == getattr(other, name) for name in options)
 
 
-def with_options(registered: TaskNode, raw: bytes) -> TaskNode:
-    """Returns the call that a start with these TaskOptions makes. Raises INVALID_ARGUMENT."""
+def options_in(raw: bytes) -> TaskOptions:
+    """Raises INVALID_ARGUMENT."""
     if len(raw) > limits.TASK_OPTIONS_BYTES_MAX:
         raise invalid(f"the options of a start have {limits.TASK_OPTIONS_BYTES_MAX:,} bytes at most")
     try:
-        options = TaskOptions.FromString(raw)
+        return TaskOptions.FromString(raw)
     except DecodeError:
         raise invalid(f"the variable {TASK_OPTIONS} does not hold TaskOptions") from None
+
+
+def with_options(registered: TaskNode, options: TaskOptions) -> TaskNode:
+    """Returns the call that a start with these options makes. Raises INVALID_ARGUMENT."""
     given, call = options.task, deepcopy(registered)
-    for field in options.fields:
+    fields, known = sorted(set(options.fields)), cast(Any, TaskNode.DESCRIPTOR)
+    for field in fields:
         # An option of a later release is refused, because ignoring it would change what the caller has asked for.
-        if field.partition(".")[0] in _CALL or not FieldMask(paths=[field]).IsValidForDescriptor(TaskNode.DESCRIPTOR):
+        if field.partition(".")[0] in _CALL or not FieldMask(paths=[field]).IsValidForDescriptor(known):
             raise invalid(f"a start of a task has no option {field[:100]}")
-    if not call.HasField("exponential_backoff") and "exponential_backoff.base_interval_ms" in options.fields:
+    if not call.HasField("exponential_backoff") and "exponential_backoff.base_interval_ms" in fields:
         call.exponential_backoff.CopyFrom(given.exponential_backoff)
     given.exponential_backoff.SetInParent()  # The merge would skip the fields of an absent message.
-    FieldMask(paths=options.fields).MergeMessage(given, call, replace_message_field=True, replace_repeated_field=True)
-    if "permits" in options.fields:
+    FieldMask(paths=fields).MergeMessage(given, call, replace_message_field=True, replace_repeated_field=True)
+    if "permits" in fields:
         replaced = {each.limit for each in given.permits}
         call.permits.extend(each for each in registered.permits if each.limit not in replaced)
     backoff = call.exponential_backoff
     if backoff.max_delay_ms < backoff.base_interval_ms:  # The start has given only one of them, and that one holds.
-        if "exponential_backoff.max_delay_ms" in options.fields:
+        if "exponential_backoff.max_delay_ms" in fields:
             backoff.base_interval_ms = backoff.max_delay_ms
         else:
             backoff.max_delay_ms = backoff.base_interval_ms

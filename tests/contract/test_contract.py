@@ -49,6 +49,7 @@ ADDITIONS = {
     "schedules_pb2",
     "shares_pb2",
     "splits_pb2",
+    "standalone_pb2",
     "starts_pb2",
     "streams_pb2",
     "worker_pb2",

@@ -122,7 +122,6 @@ def _python_spec():
 def _definitions():
     yield "PutStructDef", {"name": "point", "struct_def": SCHEMA}
     yield "PutTaskDef", {"name": "work", "input_vars": [{"name": "n", "type_def": INT}]}
-    yield "PutStandaloneTask", {"task": {"task_def_id": {"name": "work"}}, "inputs": [{"name": "n", "type_def": INT}]}
     yield "PutUserTaskDef", {"name": "form", "fields": [{"name": "answer", "type": "STR"}]}
     yield "PutExternalEventDef", {"name": "paid", "correlated_event_config": {}}
     yield "PutWorkflowEventDef", {"name": "told"}
@@ -253,6 +252,7 @@ def world():
         ),
         ("CreateBulkJob", {"bulk_delete_wf_run": {"wf_spec_name": "wf", **period}}),
         ("MigrateWfRuns", {"migrate": {"wf_spec_id": {"name": "python"}}}),
+        ("PutStandaloneTask", {"task": {"task_def_id": {"name": "work"}}, "inputs": [{"name": "n", "type_def": INT}]}),
         ("PutSwitchRule", {"wf_spec_id": {"name": "python"}}),
         ("CancelBulkJob", {"id": "job"}),
         ("DeleteBulkJob", {"id": {"id": "job"}}),

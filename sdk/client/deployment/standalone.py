@@ -54,8 +54,8 @@ async def _is_used_by_workflow(client: ApiClient, limit: str) -> bool:
     """Only a deploy changes such a limit. Raises PermissionDenied, where `in_use` would find no workflow."""
     await client.call("SearchWfSpec", SearchWfSpecRequest(limit=0), WfSpecIdList)
     nodes = [node for each in await in_use(client, (), f"users of the limit {limit}") for node in nodes_of(each.spec)]
-    steps = [*(node.acquire for node in nodes), *(call for node in nodes for call in task_calls(node))]
-    return any(permit.limit == limit for step in steps for permit in step.permits)
+    asked = [node.acquire.permits for node in nodes] + [call.permits for node in nodes for call in task_calls(node)]
+    return any(permit.limit == limit for permits in asked for permit in permits)
 
 
 async def put(client: ApiClient, task: Task[Any], revision: int, *, is_of_caller: bool) -> WfSpec:
@@ -63,11 +63,8 @@ async def put(client: ApiClient, task: Task[Any], revision: int, *, is_of_caller
     request = PutStandaloneTaskRequest(task=task.node(), fingerprint=fingerprint(task), is_of_caller=is_of_caller)
     request.task.task_def_id.name, request.task.task_def_revision = task.name, revision
     for parameter in task.parameters:
-        if (variable := parameter.variable) is not None:
-            variable.name = parameter.name
-            if (default := public_default(parameter)) is not None:
-                variable.default_value.CopyFrom(default)
-            request.inputs.append(variable)
+        if not parameter.is_context:
+            request.inputs.add(name=parameter.name, default_value=public_default(parameter))
     return await client.call("PutStandaloneTask", request, WfSpec)
 
 

@@ -1,6 +1,5 @@
 """Registers a task, and adds a revision to its TaskDef if its signature has changed compatibly."""
 
-import ast
 import copy
 import inspect
 from collections.abc import Collection, Iterable
@@ -23,10 +22,10 @@ from konik.sdk.client.deployment.compatibility import Problem
 from konik.sdk.client.deployment.contracts import called_signatures
 from konik.sdk.client.deployment.descriptions import DetailedDescriber
 from konik.sdk.client.deployment.signatures import Signature, comparable
-from konik.sdk.client.deployment.specs import in_use, live_runs, nodes_of, task_calls
+from konik.sdk.client.deployment.specs import in_use, latest_version, live_runs, nodes_of, task_calls
 from konik.sdk.client.schedules import list_schedules
 from konik.sdk.errors import AlreadyExists, NotFound, PermissionDenied
-from konik.sdk.language.source_files import SourceLost, definitions_of
+from konik.sdk.language import source_files
 from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
 from konik.sdk.names import TASK_PREFIX
@@ -107,8 +106,9 @@ async def register_task(
 
 async def _has_callers(client: ApiClient, name: str, replaced: Collection[str]) -> bool:
     with suppress(PermissionDenied):
-        if await live_runs(client, TASK_PREFIX + name) or await list_schedules(client, TASK_PREFIX + name):
-            return True
+        if await latest_version(client, own := TASK_PREFIX + name) is not None:
+            if await live_runs(client, own) or await list_schedules(client, own):
+                return True
     specs = (each.spec for each in await in_use(client, replaced, f"callers of {name}") if not each.is_idle)
     return any(call.task_def_id.name == name for spec in specs for node in nodes_of(spec) for call in task_calls(node))
 
@@ -280,13 +280,4 @@ def _unserved(task: Task[Any], stored: TaskDef) -> TaskChange:
 
 def is_stub(task: Task[Any]) -> bool:
     """Whether the function's body is only a docstring, `...` or `raise NotImplementedError`."""
-    function, tree = inspect.unwrap(getattr(task.function, "__func__", task.function)), None
-    with suppress(SourceLost):
-        tree = next(iter(definitions_of(function)[1]), None) if inspect.isfunction(function) else None
-    if not isinstance(tree, ast.FunctionDef | ast.AsyncFunctionDef):
-        return False
-    return all(
-        (isinstance(each, ast.Expr) and isinstance(each.value, ast.Constant))
-        or ast.unparse(each).startswith("raise NotImplementedError")
-        for each in tree.body
-    )
+    return source_files.is_stub(inspect.unwrap(getattr(task.function, "__func__", task.function)))

@@ -10,7 +10,6 @@ from konik.statemachine.commands.definitions import wf_specs
 from konik.statemachine.context import Context
 from konik.statemachine.definitions import StoredDefinitions, fingerprint_key, latest_key, version_ids
 from konik.statemachine.names import TASK_PREFIX
-from konik.statemachine.plan.intake import admitted
 from konik.statemachine.plan.standalone import spec_of
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import not_found
@@ -35,7 +34,7 @@ def put_standalone_task(context: Context, request: PutStandaloneTaskRequest) -> 
     task = request.task.task_def_id.name
     if (task_def := StoredDefinitions(context).task_def(task)) is None:
         raise not_found(f"Couldn't find TaskDef {task}")
-    spec = spec_of(admitted(request, f"The standalone task {task}", context), task_def)
+    spec = spec_of(request, task_def, context)
     name, major = spec.id.name, _OF_CALLERS if request.is_of_caller else _OF_WORKERS
     known = _load(context, fingerprint_key(context, name, spec.fingerprint))
     if known is not None and known.id.major_version > major:

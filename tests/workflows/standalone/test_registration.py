@@ -1,8 +1,10 @@
 """Who registers a standalone task, which version a start gets, and what an older cluster does."""
 
 import asyncio
+from dataclasses import make_dataclass
 from datetime import timedelta
 from enum import IntEnum
+from typing import Annotated
 
 import pytest
 
@@ -22,8 +24,10 @@ from konik.sdk import (
     Limit,
     NotFound,
     PermissionDenied,
+    Var,
     WorkflowError,
     from_value,
+    struct,
     task,
     workflow,
 )
@@ -154,6 +158,42 @@ def test_a_declaration_gets_the_latest_version_that_takes_its_arguments():
         site.start(misspelt, "ada")
     schedule = asyncio.run(EngineClient(site.engine).start(with_copies.every("0 * * * *"), "ada", 4))
     assert site.call_of(finish(schedule.trigger()).id) == (2, 10, ["ada", 4])
+
+
+def test_an_old_worker_gets_a_struct_without_its_new_field():
+    def served(*fields):
+        kind = struct(name="mail")(make_dataclass("Mail", [("to", str), *fields], frozen=True))
+        default = kind("ada")
+
+        @task
+        def send(mail: kind = default) -> None:
+            print(mail)
+
+        return send
+
+    site, before, after = Site(), served(), served(("copies", int, 1))
+    for each in (before, after, before):
+        site.serve(each, by="anonymous")
+    assert site.start(before) == (1, 60, [{"to": "ada"}])
+    assert site.start(after) == (2, 60, [{"to": "ada", "copies": 1}])
+
+
+def test_a_start_is_refused_if_the_worker_lacks_a_mask_of_the_caller():
+    secret = Annotated[str, Var(masked=True)]
+
+    @task(name="send")
+    def of_input(to: secret) -> None: ...
+
+    @task(name="send")
+    def of_result(to: str) -> secret: ...
+
+    site = Site()
+    site.serve(old())
+    for declared, what in ((of_input, "input to"), (of_result, "result")):
+        with pytest.raises(InvalidArgument, match=f"the caller masks the {what} of send"):
+            site.start(declared, "ada")
+    site.serve(of_input)
+    assert site.start(of_input, "ada")[2] == site.start(send, "ada")[2] == ["*****"]
 
 
 def test_a_worker_that_would_misread_queued_starts_is_refused():

@@ -223,7 +223,7 @@ def test_streams_interceptors_and_the_feed_see_the_run():
     def speak() -> None:
         words.write(task_context().headers["user"])
 
-    cluster = Cluster(tasks=[speak], interceptors=[Named()])
+    cluster = Cluster(speak, interceptors=[Named()])
     client = cluster.sync_client()
     client.subscribe("feed", workflows=[speak], statuses=["COMPLETED"])
     cluster.start(charge, "other")

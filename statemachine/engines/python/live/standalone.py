@@ -3,35 +3,56 @@
 It has no code around its step, and therefore no heap. `plan/standalone.py` describes its WfSpec.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from copy import deepcopy
 from dataclasses import replace
 
+from konik.api.pb.expressions_pb2 import TaskNode
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.names import TASK_OPTIONS
 from konik.statemachine.plan.compiled import Plan, fresh_task_run
-from konik.statemachine.plan.standalone import call_of, with_options
-from konik.statemachine.rejection import failed_precondition, not_found
+from konik.statemachine.plan.standalone import call_of, options_in, with_options
+from konik.statemachine.rejection import failed_precondition, invalid, not_found
 from konik.statemachine.runs.node_type import At
-from konik.statemachine.storage.tables import LIMIT_DEFS, VARIABLES, limit_def_key, variable_part
+from konik.statemachine.storage.tables import (
+    LIMIT_DEFS,
+    TASK_DEFS,
+    VARIABLES,
+    limit_def_key,
+    task_def_key,
+    variable_part,
+)
 from konik.statemachine.values.value import is_null
 
 
 def check_start(context: Context, plan: Plan, given: Mapping[str, VariableValue]) -> None:
-    """Raises INVALID_ARGUMENT for invalid options, and NOT_FOUND for a limit under which the task could not run."""
+    """Raises INVALID_ARGUMENT for invalid options or a missing mask, and NOT_FOUND for a missing limit."""
     if not plan.has_limits and TASK_OPTIONS not in given:
         return
     call = call_of(plan.spec)
     if TASK_OPTIONS in given:
-        call = with_options(call, given[TASK_OPTIONS].bytes)
+        options = options_in(given[TASK_OPTIONS].bytes)
+        call = with_options(call, options)
+        _require_masks(context, call, options.masked)
     for permit in call.permits:
         if context.definition(LIMIT_DEFS, limit_def_key(context.tenant, permit.limit)) is None:
             raise not_found(
                 f"the task {call.task_def_id.name} needs the limit {permit.limit}, which is not declared. Start its "
                 "worker or this caller with the permission to declare limits, which is that to register workflows"
             )
+
+
+def _require_masks(context: Context, call: TaskNode, wanted: Iterable[str]) -> None:
+    masked, name = {each.variable_name for each in call.variables if each.masked}, call.task_def_id.name
+    task_def = context.definition(TASK_DEFS, task_def_key(context.tenant, name))
+    if masked or (task_def is not None and task_def.return_type.return_type.masked):
+        masked.add("return")
+    for each in wanted:
+        if each not in masked:
+            what = "result" if each == "return" else f"input {each[:100]}"
+            raise invalid(f"the caller masks the {what} of {name}, and its worker does not. Mask it there first")
 
 
 def with_request(at: At) -> At:
@@ -41,7 +62,7 @@ def with_request(at: At) -> At:
     if options is None:
         return at
     request = deepcopy(at.plan.node)
-    request.task.CopyFrom(with_options(request.task, options.value.bytes))
+    request.task.CopyFrom(with_options(request.task, options_in(options.value.bytes)))
     step = requests.as_step(at.plan, request)
     step.fresh_task = fresh_task_run(request.task, run.wf_run.wf_spec_id)
     return replace(at, plan=step)
