@@ -5,10 +5,13 @@ import importlib.util
 import os
 import sys
 from pathlib import Path
+from typing import Any
 
 from konik.sdk.cli.errors import UsageError
+from konik.sdk.language.tasks import Task
 
 SETTINGS = "DJANGO_SETTINGS_MODULE"
+_BACKEND = "konik.sdk.django"
 
 
 def root_above(folder: Path) -> Path | None:
@@ -48,6 +51,25 @@ def set_up(folder: Path) -> None:
 
 def is_set_up() -> bool:
     return "django.apps" in sys.modules and bool(sys.modules["django.apps"].apps.ready)
+
+
+def framework_tasks(queues: list[str] | None) -> list[Task[Any]]:
+    """Returns the tasks that serve Django's tasks framework, if Konik is one of its backends. Raises UsageError."""
+    if not is_set_up():
+        return []
+    from django.conf import settings
+    from django.utils.module_loading import autodiscover_modules
+
+    # The settings do not name the module if they have a subclass of the backend, but its tasks have imported it.
+    if _BACKEND not in sys.modules and _BACKEND not in repr(getattr(settings, "TASKS", None)):
+        return []
+    try:
+        from konik.sdk.django import served_tasks
+
+        autodiscover_modules("tasks")
+        return served_tasks(queues)
+    except Exception as error:
+        raise UsageError(f"the Django project's tasks cannot be loaded: {type(error).__name__}: {error}") from error
 
 
 def _default_settings(script: Path) -> str | None:

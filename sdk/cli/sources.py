@@ -5,12 +5,14 @@ It only parses. Importing every file would also run the folder's scripts.
 
 import ast
 import os
+import re
 from collections.abc import Iterator
 from fnmatch import fnmatch
 from pathlib import Path
 
 _SKIPPED_FOLDERS = (".*", "__pycache__", "build", "dist", "node_modules", "site-packages", "test", "tests")
 _SKIPPED_FILES = (".*", "test_*.py", "*_test.py", "tests.py", "conftest.py", "__main__.py")
+_LIBRARIES = re.compile(rb"konik|django(?:[._]| import )tasks")
 _DEFINERS = ("workflow", "task", "Outbox")
 
 
@@ -56,7 +58,7 @@ def _parsed(file: Path) -> ast.Module:
 
 
 def _defines(file: Path) -> bool:
-    if b"konik" not in file.read_bytes():
+    if not _LIBRARIES.search(file.read_bytes()):
         return False
     tree, used = _parsed(file), list[ast.expr]()
     imports = (each for each in ast.walk(tree) if isinstance(each, ast.alias) and each.name in _DEFINERS)

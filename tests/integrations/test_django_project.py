@@ -109,7 +109,7 @@ def test_a_preloaded_web_server_and_a_reloading_worker(project):
     project.environment["XDG_RUNTIME_DIR"] = project.environment["HOME"] = str(project.folder)
     with project.running(gunicorn) as web, project.running(WORKER) as worker:
         web.expect("Booting worker")
-        worker.expect("working on grant-bonus, greeting; relaying the outbox")
+        worker.expect("working on grant-bonus, greeting, django-default, django-mail; relaying the outbox")
         assert sign_up() == "Welcome, Ada! You have 500 cents."
 
         project.write("shop/workflows.py", source + "def (")
@@ -131,7 +131,7 @@ def test_tasks_get_working_connections_after_the_database_has_restarted(project,
 
     project.write("counting.py", COUNTING)
     with project.running("konik worker counting --no-outbox") as worker, SyncClient(konik_server) as client:
-        worker.expect("working on count, acount; stop")
+        worker.expect("working on count, acount, django-default, django-mail; stop")
         for _ in range(2):
             for _ in range(3):
                 run = client.wait_for(client.client.run_wf("census"))

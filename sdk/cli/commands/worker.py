@@ -1,6 +1,7 @@
 """`konik worker` runs the tasks of the modules that it is given, and relays their outbox."""
 
 import asyncio
+import os
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -16,6 +17,7 @@ from konik.sdk.cli.arguments import duration
 from konik.sdk.cli.connection import Certificates, Server, ask
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import log_to_stderr
+from konik.sdk.client import environment
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.deployment import families
 from konik.sdk.client.deployment.registration import register_workflows
@@ -93,8 +95,8 @@ def worker(
 ) -> None:
     """Run the tasks of modules and their workflows, until Ctrl-C.
 
-    SIGTERM ends it too. In a Django project, it loads the settings that DJANGO_SETTINGS_MODULE or manage.py names, and
-    manages the tasks' database connections.
+    SIGTERM ends it too. In a Django project, it loads the settings that DJANGO_SETTINGS_MODULE or manage.py names,
+    manages the tasks' database connections, and also runs the tasks of Django's tasks framework.
     """
     of_worker = {
         "concurrency": concurrency,
@@ -127,6 +129,7 @@ def _work(options: _Options) -> None:
     workflows = _unique([each for place in found for each in place.served(WorkflowFunction)])
     loader.require_distinct(workflows)
     named = [each for place in found for each in place.served(Task)]
+    named += _django_tasks(options)
     tasks = list({(x.name, x.function): x for x in (*named, *(x for each in workflows for x in each.tasks))}.values())
     declared, tasks = [x.name for x in tasks if is_stub(x)], [x for x in tasks if not is_stub(x)]
     outboxes = _outboxes(found) if options.relays else []
@@ -194,6 +197,14 @@ def _outboxes(found: Sequence[loader.Loaded]) -> list[BaseOutbox]:
 
         return [Outbox()] if apps.is_installed(Outbox.__module__) else []
     return outboxes
+
+
+def _django_tasks(options: _Options) -> list[Task[Any]]:
+    """The backend connects as the environment says, and must reach this worker's cluster."""
+    if tasks := django_project.framework_tasks(options.of_worker["queues"]):
+        given = {environment.SERVERS: options.server, environment.CERTIFICATES: options.certificates}
+        os.environ.update({name: str(value) for name, value in given.items() if value})
+    return tasks
 
 
 def _django_interceptors() -> list[Interceptor]:
