@@ -6,6 +6,13 @@ standard library are listed by name, and a function that is not listed gets a re
 
 from typing import Any
 
+from konik.sdk.language.tasks import RepeatedTask, TaskStart
+
+ONLY_FOR_STARTS = (
+    "id=, if_exists=, delay= and every() are for a task that a client starts. In a workflow, leave them out, and call "
+    "sleep() to wait"
+)
+
 _IO = "does I/O, which a workflow cannot do. Move it into a @task, and call that task here"
 _IO_LIBRARY = "is part of a library that does I/O, which a workflow cannot do. Move it into a @task"
 _NOT_BUILT_IN = "is not supported in a workflow. Move it into a @task, and call that task here"
@@ -84,6 +91,8 @@ _BY_PACKAGE = {
 
 def refusal_of(called: Any, spelled: str) -> str:
     """The message for a call that is not supported. `spelled` is the function as the source names it."""
+    if isinstance(called, TaskStart | RepeatedTask):
+        return ONLY_FOR_STARTS
     if not callable(called):
         return f"{spelled} is not callable"
     receiver = getattr(called, "__self__", None)

@@ -18,6 +18,7 @@ from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import permits
 from konik.sdk.compiler.constructs.arguments import Arguments, arguments_of, bind, for_step
 from konik.sdk.compiler.constructs.names import hints_of
+from konik.sdk.compiler.constructs.refusals import ONLY_FOR_STARTS
 from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, is_none
 from konik.sdk.compiler.source import signature_of
@@ -30,7 +31,7 @@ from konik.sdk.language.primitives import Callee, CurrentVersion
 from konik.sdk.language.rehearsal import problem_of_child_id
 from konik.sdk.language.retries import InvalidOption
 from konik.sdk.language.source_files import is_stub
-from konik.sdk.language.tasks import Task
+from konik.sdk.language.tasks import StartOptions, StepOptions, Task
 from konik.sdk.values import schema
 
 _COMPUTABLE = ("retries", "timeout", "queue")
@@ -66,6 +67,9 @@ def is_task(value: object) -> TypeGuard[Task[Any] | Configured]:
 
 def options(task: Task[Any], node: ast.Call, to: Translator) -> Operand:
     given = bind(inspect.signature(task.options), arguments_of(node, to), node, to)
+    for name in StartOptions.__annotations__.keys() - StepOptions.__annotations__.keys():
+        if not isinstance(value := given.pop(name), Known) or value.value is not None:
+            raise to.refuse(node, ONLY_FOR_STARTS)
     classes = given.get("non_retryable")
     if isinstance(classes, Computed) and classes.code in (["list"], ["tuple"]):  # An empty literal counts as data.
         given = {**given, "non_retryable": Known(())}

@@ -180,3 +180,4 @@ def test_a_step_with_an_option_of_a_start_is_refused_with_its_line(function):
     with pytest.raises(WorkflowSyntaxError) as raised:
         workflow(function).compile()
     assert raised.value.lineno == inspect.getsourcelines(function)[1] + 1
+    assert function in (as_compensation, repeated) or "a task that a client starts" in str(raised.value)
