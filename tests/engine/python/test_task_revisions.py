@@ -80,6 +80,14 @@ def test_each_worker_gets_the_oldest_call_that_it_can_serve(engine, seed):
     assert engine.deliveries
 
 
+def test_a_call_has_a_revision_that_was_registered_after_earlier_calls():
+    engine = Engine()
+    for revision, inputs in ((1, ["a"]), (2, ["a", "b"])):
+        run_blocking(FLOWS[revision].register(EngineClient(engine)))
+        engine.call("RunWf", FLOWS[revision].request(7))
+        assert [each.var_name for each in poll(engine, revision).variables] == inputs
+
+
 def test_a_rescued_call_keeps_its_revision(engine):
     run = engine.call("RunWf", FLOWS[2].request(1), WfRun)
     engine.report(poll(engine, 2), status=TASK_FAILED)

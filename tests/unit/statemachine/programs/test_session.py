@@ -5,6 +5,8 @@ import uuid
 from datetime import UTC, datetime
 
 import pytest
+from hypothesis import example, given
+from hypothesis import strategies as st
 
 from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.values_pb2 import VariableValue
@@ -44,6 +46,22 @@ def test_an_input_is_decoded_once_and_rendered_from_the_heap(run):
 def test_a_variable_that_does_not_fit_its_declared_type_is_still_rendered(run):
     run.step("total = 'many'")
     assert Session(run.module, run.host).render("total", 0) == VariableValue(str="many")
+
+
+@given(
+    st.sampled_from(["int", "str", "bool", "none", "float", "any", ["list", "int"], ["union", "int", "none"]]),
+    st.none() | st.booleans() | st.integers(-(2**63), 2**63 - 1) | st.text(max_size=80),
+    st.sampled_from(["{!r}", "{!r} * 4"]),
+)
+@example("int", 2**62, "{!r} * 4")
+@example("int", True, "{!r}")
+@example("str", "text", "{!r}")
+def test_a_rebound_value_is_rendered_as_if_it_were_read_from_the_heap(declared, value, source):
+    run = PythonRun(link_module(json.dumps({"variables": {"x": declared}})))
+    run.step("x = None", "x = " + source.format(value))
+    (change,) = run.changes
+    reader = Session(run.module, run.host)
+    assert reader.render("x", 0, change.value) == reader.render("x", 0)
 
 
 def test_a_deleted_input_stays_unbound_until_it_is_reset(run):
