@@ -133,7 +133,7 @@ def integrations() -> str:
 
 def testing() -> str:
     """The test kit."""
-    text = f"{HEAD}# The test kit\n\n[The guide](../guides/testing.md) shows how to use it.\n"
+    text = f"{HEAD}# The test kit\n\nThese names run workflows in a test, as [the guide](../guides/testing.md) shows.\n"
     return text + _section("konik.testing", konik.testing, konik.testing.__all__)
 
 

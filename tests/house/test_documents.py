@@ -51,7 +51,7 @@ def test_llms_txt_lists_every_page_of_the_manual_and_begins_with_the_tutorial() 
     assert text.startswith("# Konik\n\n> Konik is ")
     assert pages[:2] == ["docs/tutorial.md", "docs/choosing.md"]
     assert {page.relative_to(ROOT).as_posix() for page in (ROOT / "docs").rglob("*.md")} - {*pages} == {"docs/index.md"}
-    assert "- [Events](docs/guides/events.md): This guide builds a shopping cart.\n" in text
+    assert "- [Events](docs/guides/events.md): Events carry messages to a run and from it.\n" in text
 
 
 def test_each_name_of_the_sdk_is_on_one_page_and_the_main_page_is_short() -> None:
