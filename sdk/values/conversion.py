@@ -72,7 +72,9 @@ def _encode(value: object, declared: Any, dialect: Dialect) -> VariableValue:
         shape, is_in_struct = shape_of(declared, dialect), dialect is Dialect.STRUCT
         if transfers.is_defining():
             message = message_of(shape.write_constant(value), is_in_struct=is_in_struct)
-        elif is_in_struct or (message := rendered(shape, value)) is None:
+        elif not is_in_struct and (whole := rendered(shape, value)) is not None:
+            message = whole
+        else:
             message = message_of(shape.write(value), is_in_struct=is_in_struct)
         return adopted(message, transfers.task_inputs())
     except RecursionError:

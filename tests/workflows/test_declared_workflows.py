@@ -101,6 +101,7 @@ def test_a_parent_starts_the_owners_current_code_with_its_defaults():
     assert finish(buy.register(cluster.client())).id == parent
 
 
+@pytest.mark.thorough
 def test_the_parents_next_deploy_releases_the_owners_old_version():
     cluster = Cluster(owned, buy)
     cluster.deploy(improved)
@@ -110,6 +111,11 @@ def test_the_parents_next_deploy_releases_the_owners_old_version():
     assert cluster.start(buy, "Bonn").result == "drone to Bonn"
 
 
+def test_a_workflow_of_its_name_stands_in_for_it_in_the_test_kit():
+    assert Cluster(buy, improved).start(buy, "Bonn").result == "drone to Bonn"
+
+
+@pytest.mark.thorough
 def test_one_deploy_takes_the_code_and_its_declaration_in_any_order():
     cluster = Cluster()
     cluster.deploy(buy, ship, owned)
@@ -127,6 +133,7 @@ def test_one_with_a_result_must_be_deployed_first(way):
         cluster.start(ship, Address("Bonn"))
 
 
+@pytest.mark.thorough
 def test_one_that_nothing_calls_does_not_hold_up_other_workflows(caplog):
     @workflow
     def other() -> int:
@@ -204,6 +211,7 @@ def test_the_text_of_its_failure_is_masked_in_the_parent():
     assert [each.masked for node in nodes for each in node.task.variables] == [True]
 
 
+@pytest.mark.thorough
 def test_one_for_a_workflow_of_the_builder_is_checked_by_its_variables():
     @workflow(name="count")
     def fitting(number: int) -> None: ...
@@ -276,6 +284,7 @@ def test_an_empty_body_does_nothing_until_its_code_is_deployed(caplog):
     assert cluster.calls == [("record", "b")]
 
 
+@pytest.mark.thorough
 def test_an_empty_body_can_change_its_signature():
     @workflow(name="audit")
     def longer(order: str, reason: str) -> None: ...
@@ -285,6 +294,7 @@ def test_an_empty_body_can_change_its_signature():
     assert cluster.start(longer, "a", "b").result is None
 
 
+@pytest.mark.thorough
 def test_emptying_a_deployed_workflow_causes_a_warning(caplog):
     cluster = Cluster(real_audit)
 

@@ -116,7 +116,7 @@ def test_a_deploy_warns_of_a_shared_block_around_a_keyed_call(caplog):
 
     Desk().deploy(inside, around)
     (warning,) = caplog.messages
-    assert "holds the limit pair while it waits for a key of lock in around" in warning
+    assert "has taken the limit pair and waits for a key of lock in around" in warning
 
 
 # Strict rates

@@ -22,7 +22,7 @@ def schema(
 ) -> None:
     """Print the JSON Schema of a task's parameters and result, for a worker in another language.
 
-    The parameters travel by position, in the order shown. `x-variable-type` gives the type of each in the TaskDef.
+    A worker must keep the order and the names of the parameters. `x-variable-type` is the type in the TaskDef.
     """
     loaded = load(where)
     if len(tasks := loaded.own(Task)) != 1:

@@ -57,7 +57,7 @@ def _shared_blocks(new: Sequence[PutWfSpecRequest], settings: Mapping[str, Limit
                 if not _keyed_names([outer]) or 0 < settings[inner].concurrent < slots:
                     found.setdefault((outer.limit, inner), _place(spec.name, node))
     return [
-        f"a block holds the limit {outer} while it waits for a key of {inner} {place}, so one key's backlog can take "
+        f"a block has taken the limit {outer} and waits for a key of {inner} {place}, so one key's backlog can take "
         f"all permits of {outer} and block the other keys. Put {inner} outside, or take both in one `with` or one call"
         for (outer, inner), place in found.items()
     ]

@@ -141,9 +141,10 @@ def _can_be_written(name: str) -> bool:
 
 def _takes_in_order(kind: Any, keywords: Sequence[str]) -> bool:
     """Whether no code can tell positional arguments, which are quicker, from these keywords."""
-    if type(kind) is not type or kind.__new__ is not object.__new__ or type(kind.__init__) is not FunctionType:
+    new, init = kind.__new__, kind.__init__
+    if new is not object.__new__ or type(init) is not FunctionType or type(kind) is not type:
         return False
-    code = kind.__init__.__code__
+    code = init.__code__
     return code.co_posonlyargcount <= 1 and list(code.co_varnames[1 : code.co_argcount]) == keywords
 
 

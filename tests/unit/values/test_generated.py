@@ -136,9 +136,9 @@ def observations(specimen, seed):
     return found
 
 
-@pytest.mark.parametrize("first", sample(range(0, 4000, 50), every=80))
+@pytest.mark.parametrize("first", sample(range(0, 4000, 20), every=200))
 def test_random_records_are_converted_as_by_their_shapes(first, monkeypatch):
-    for seed in range(first, first + 50):
+    for seed in range(first, first + 20):
         random = Random(seed)
         specimen = random.choice([record, array])(random, 2)
         quick = observations(specimen, seed)
