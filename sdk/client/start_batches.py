@@ -96,12 +96,11 @@ def items_of(
     has_options = bool(shared._options.ByteSize() or (task and task.given_options))  # pyright: ignore[reportPrivateUsage]
     if shared.id is not None:
         raise WorkflowError("the runs of start_many cannot share an id. Begin each item with its own options(id=…)")
-    for index, item in enumerate(items):
-        if not isinstance(item, tuple):
+    for index, args in enumerate(cast("Iterable[tuple[Any, ...]]", items)):
+        if not isinstance(cast(object, args), tuple):
             raise WorkflowError(
-                f"item {index} of start_many is {type(item).__name__}, not a tuple of arguments. Write (value,)"
+                f"item {index} of start_many is {type(args).__name__}, not a tuple of arguments. Write (value,)"
             )
-        args = cast("tuple[Any, ...]", item)
         if not args or not isinstance(args[0], (WithOptions, Task, TaskStart)):
             yield workflow, shared, args
             continue

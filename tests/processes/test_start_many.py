@@ -18,7 +18,7 @@ from konik.sdk import (
     workflow,
 )
 from tests.processes.partitioned import PartitionedCluster
-from tests.processes.server_processes import Cluster
+from tests.processes.server_processes import Cluster, eventually
 
 
 @workflow
@@ -90,3 +90,14 @@ async def test_a_quota_delays_the_starts_and_loses_none(nodes):
             "PutQuota", PutQuotaRequest(tenant=TenantId(id="default"), write_requests_per_second=300), Quota
         )
         await assert_each_runs_once(client, await client.start_many(numbered, [(number,) for number in range(600)]))
+
+
+@pytest.mark.thorough
+def test_a_full_disk_refuses_each_start_and_leaves_none_uncertain(tmp_path):
+    with Cluster(tmp_path, 1, disk_reserve_bytes=1 << 60) as cluster:
+        with SyncClient(cluster.bootstrap().addresses) as client:
+            client.register(numbered)
+            eventually(lambda: cluster.leader().logged("nearly full"), "the node has checked its disk")
+            with pytest.raises(StartsFailed, match="0 of 100 runs.*\n.*nearly full") as raised:
+                client.start_many(numbered, [(number,) for number in range(100)])
+    assert (list(raised.value.not_started), raised.value.uncertain) == ([*range(100)], {})

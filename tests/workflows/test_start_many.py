@@ -138,7 +138,7 @@ REFUSALS = {
 def start_with_trouble(cluster, items, trouble):
     """`trouble(call, index)` names the node's refusal of one start. With LOST, it runs and the call gets no answer."""
     client, batches = cluster.client(), []
-    call_once = client._call_once
+    call_once, client._timeout_s = client._call_once, 3
 
     async def troubled(name, request, answer, request_id):
         found = {each.number: trouble(len(batches), each.number) for each in request.starts}

@@ -15,6 +15,7 @@ from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import task, tracing, workflow
 from konik.sdk.worker import attempts
+from konik.testing import Cluster
 
 EXPORTER = InMemorySpanExporter()
 
@@ -84,6 +85,14 @@ async def test_a_run_with_a_chosen_id_keeps_the_id_and_its_trace(nodes: Any, cli
     await attempt(WfRunId(id=request.id), request.trace_parent)
     assert request.id == "mine"
     assert spans()["greet"].parent.span_id == spans()["start greets"].context.span_id
+
+
+def test_each_start_of_a_batch_has_a_span_of_its_own_in_the_callers_trace():
+    with trace.get_tracer("program").start_as_current_span("a request") as outer:
+        runs = Cluster(greets).start_many(greets, [()] * 3)
+    starts = [span for span in EXPORTER.get_finished_spans() if span.name == "start greets"]
+    assert [span.parent for span in starts] == [outer.get_span_context()] * 3
+    assert [run.id.id.split("-")[1] for run in runs] == [f"{span.context.span_id:016x}" for span in starts]
 
 
 def incoming(flags):
