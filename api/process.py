@@ -87,6 +87,7 @@ async def _answering_probes(config: Config, reason: str) -> AsyncIterator[None]:
 
 
 async def _serve(config: Config, stop: asyncio.Event) -> None:
+    runtime.use_huge_pages()
     hosted = None if needs_gateway(config) else HostedReplica(config, DEFINITIONS)
     partitions = ClusterPartitions(config, None) if hosted is None else hosted.partitions
     supervisor = Supervisor(config, partitions, hosted)

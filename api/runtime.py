@@ -1,12 +1,15 @@
-"""What a server process sets up: signals, descriptors, the garbage collector, and the exit after a fatal error."""
+"""What a server process sets up: signals, descriptors, its memory, and the exit after a fatal error."""
 
 import asyncio
+import ctypes
 import gc
 import os
+import re
 import resource
 import signal
 import sys
-from collections.abc import Coroutine
+from collections.abc import Coroutine, Iterator
+from pathlib import Path
 from typing import Any, Final
 
 import lmdb
@@ -37,6 +40,15 @@ CONNECTIONS_MAX: Final = 100_000
 """The limit for all client connections, even with more descriptors, because each also takes memory."""
 
 MACOS_OPEN_MAX: Final = 10_240
+
+HUGE_PAGE_BYTES: Final = 2 << 20
+USED_SHARE_MIN: Final = 0.9
+"""Huge pages make all of a mapping resident, so only mappings that are nearly full get them."""
+
+_HUGE_PAGE_SETTING: Final = Path("/sys/kernel/mm/transparent_hugepage/enabled")
+_MAPPINGS: Final = Path("/proc/self/smaps")
+_PRIVATE_MAPPING: Final = re.compile(rb"^(\w+)-(\w+) rw-p .*?^Anonymous: +(\d+) kB", re.MULTILINE | re.DOTALL)
+_MADV_COLLAPSE: Final = 25
 
 log = structlog.get_logger()
 
@@ -78,6 +90,31 @@ def tune_garbage_collector() -> None:
     gc.collect()
     gc.freeze()
     gc.set_threshold(*GC_THRESHOLDS)
+
+
+def use_huge_pages() -> None:
+    """Moves the imported code and its objects to huge pages, where Linux 6.1 or later allows it.
+
+    A step touches hundreds of functions once each, so it spends a part of its time on misses of the TLB. Call this
+    before the replica starts, because the kernel copies the memory.
+    """
+    try:
+        if "[never]" in _HUGE_PAGE_SETTING.read_text():
+            return
+        mappings = _MAPPINGS.read_bytes()
+    except OSError:
+        return
+    for start, size in _full_mappings(mappings):
+        # A refusal leaves the small pages in place. Python's own madvise serves only the mappings of `mmap` objects.
+        ctypes.CDLL(None).madvise(ctypes.c_void_p(start), ctypes.c_size_t(size), _MADV_COLLAPSE)
+
+
+def _full_mappings(smaps: bytes) -> Iterator[tuple[int, int]]:
+    """Yields the address and the size of each private mapping that is nearly full, and as large as a huge page."""
+    for start, end, used_kib in _PRIVATE_MAPPING.findall(smaps):
+        size = int(end, 16) - int(start, 16)
+        if size >= HUGE_PAGE_BYTES and int(used_kib) << 10 >= USED_SHARE_MIN * size:
+            yield int(start, 16), size
 
 
 def fatal(error: BaseException) -> None:

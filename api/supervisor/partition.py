@@ -80,6 +80,7 @@ async def _serve_with_heartbeats(config: Config, number: int) -> int:
 async def _serve(config: Config, number: int) -> int:
     stop = runtime.prepare_loop(signal.SIGTERM)
     runtime.tune_garbage_collector()
+    runtime.use_huge_pages()
     with _exiting_on_error("the partition cannot start"):
         if not await standby.wait_for_directory(config, number, stop.is_set):
             return os.EX_OK
