@@ -42,9 +42,9 @@ _REFUSAL: Final = (
 )
 
 
-def may_have_objects(message: bytes) -> bool:
+def may_have_objects(raw: bytes) -> bool:
     """Returns False only if the serialised message has no `Stored` value. For bytes, `find` is faster than `in`."""
-    return message.find(_SIGN) >= 0
+    return raw.find(_SIGN) >= 0
 
 
 def require_own_objects(context: Context, request: Message) -> None:
