@@ -163,7 +163,7 @@ REFUSED = [
     ("paid.send(1, card.upper())", "paid.send(1, card.upper())", "the type of paid is not"),
     ("paid.send(card, '')", "paid.send(card, '')", "searches show the key"),
     ("paid.interrupt(card, '')", "paid.interrupt(card, '')", "computed from masked data"),
-    ("paid.send(1, 2)", "paid.send(1, 2)", "the content of paid is str"),
+    ("paid.send(1, 2)", "paid.send(1, 2)", "the content of paid must have the type str"),
     ("asked.interrupt('run', '')", "asked.interrupt('run', '')", "cannot wait for its reply"),
 ]
 

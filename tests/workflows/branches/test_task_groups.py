@@ -120,7 +120,7 @@ REFUSED = [
         + GROUP
         + "start(group, len(card))",
         "go()",
-        "this task uses 'n', which is gone",
+        "this task uses 'n', which no longer exists",
     ),
 ]
 
