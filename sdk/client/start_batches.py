@@ -101,7 +101,7 @@ def items_of(
             raise WorkflowError(
                 f"item {index} of start_many is {type(args).__name__}, not a tuple of arguments. Write (value,)"
             )
-        if not args or not isinstance(args[0], (WithOptions, Task, TaskStart)):
+        if not args or not _is_options(args[0]):
             yield workflow, shared, args
             continue
         own = _with_options(args[0])
@@ -113,6 +113,10 @@ def items_of(
                 "Pass the function without options, and give each item all of them"
             )
         yield args[0], own, args[1:]
+
+
+def _is_options(first: object) -> bool:
+    return isinstance(first, (WithOptions, Task, TaskStart))
 
 
 def _with_options(given: object) -> WithOptions[..., Any]:

@@ -25,6 +25,7 @@ from konik.sdk.client.repairs import Step
 from konik.sdk.client.runs import INSTEAD_OF_CANCEL, Run
 from konik.sdk.client.schedules import Repeated, Schedule, ScheduleStatus
 from konik.sdk.client.searches import RunFilters, Status
+from konik.sdk.client.start_batches import start_many
 from konik.sdk.client.starts import WithOptions
 from konik.sdk.client.stream_readers import ADDRESS_LIFETIME, OnReset, SyncStreamReader
 from konik.sdk.deprecation import warn_deprecated
@@ -238,7 +239,8 @@ class SyncClient:
 
         With `buy.every("0 8 * * *")`, it creates or updates a schedule instead.
         """
-        started: Run[Any] | Schedule[Any] = self.wait_for(self._client.start(workflow, *args, **kwargs))
+        start: Callable[..., Coroutine[Any, Any, Run[Any] | Schedule[Any]]] = self._client.start
+        started = self.wait_for(start(workflow, *args, **kwargs))
         return SyncSchedule(self, started) if isinstance(started, Schedule) else SyncRun(self, started)
 
     @overload
@@ -253,7 +255,7 @@ class SyncClient:
     def start_many(self, workflow: Any, items: Iterable[tuple[Any, ...]], /) -> "list[SyncRun[Any]]":
         """Starts one run for each tuple of arguments, in few requests, like `Client.start_many`."""
         # The items are read in this thread, because a generator may use its database connection.
-        runs: list[Run[Any]] = self.wait_for(self._client.start_many(workflow, list(items)))
+        runs = self.wait_for(start_many(self._client, workflow, list(items)))
         return [SyncRun(self, run) for run in runs]
 
     @overload
