@@ -27,6 +27,9 @@ from konik.statemachine.machine import Machine
 SLICE_SECONDS = 0.005
 """How long the applier runs before it yields to the event loop."""
 
+SMALL_ENTRY_COMMANDS_MAX = 4
+"""An entry with more commands shows that the replica is under load, where fewer writes matter more than early ones."""
+
 
 @dataclass(slots=True)
 class ApplierStatistics:
@@ -83,6 +86,9 @@ class Applier:
         """How many commands the first entry has."""
         self._spent = 0.0
         """How many seconds the first entry has taken in earlier slices."""
+        self._is_in_slice = False
+        self._yields = False
+        """Whether the slice ends with the current command."""
         self._waiting: list[tuple[int, int, Callable[[], None]]] = []
         """A heap of (awaited index, order of arrival, callback)."""
         self._asked = 0
@@ -110,6 +116,11 @@ class Applier:
         return self._steps is None and not self.halted
 
     @property
+    def is_in_large_entry(self) -> bool:
+        """Whether the caller handles a step of an entry with many commands, so that more outputs will follow."""
+        return self._is_in_slice and self._steps is not None and self._commands > SMALL_ENTRY_COMMANDS_MAX
+
+    @property
     def backlog(self) -> int:
         """How many committed entries are not applied yet."""
         return len(self._queue)
@@ -132,6 +143,10 @@ class Applier:
             return
         self._asked += 1
         heappush(self._waiting, (index, self._asked, then))
+
+    def yield_after_command(self) -> None:
+        """Lets the event loop write the current command's output before the rest of the entry, except under load."""
+        self._yields = self._commands <= SMALL_ENTRY_COMMANDS_MAX and len(self._queue) == 1
 
     def stop(self) -> None:
         """Stops applying permanently."""
@@ -180,6 +195,7 @@ class Applier:
             self._scheduled = True
             self._scheduler.call_at(self._braked_until, self._on_brake_end)
             return
+        self._is_in_slice = True
         try:
             self._slice(started)
             if brake := self.brake():
@@ -188,6 +204,8 @@ class Applier:
         except Exception as error:
             self._stopped = True
             self._on_fatal(error)
+        finally:
+            self._is_in_slice = False
 
     def _on_brake_end(self) -> None:
         self._braked_until = 0.0  # a timer may be early by a fraction of a millisecond
@@ -224,6 +242,9 @@ class Applier:
                 self._withheld.append(step)
             if self._clock.monotonic() >= until:
                 return False
+            if self._yields and step.id is not None:
+                self._yields = False
+                return False
         if self.machine.internal_errors != self._settled_errors:
             self.doubted = entry.index
             self._on_doubt(entry.index)
@@ -235,7 +256,7 @@ class Applier:
         return True
 
     def _begin(self, entry: Entry) -> Iterator[TransactionOutput]:
-        self._commands, self._spent = 0, 0.0
+        self._commands, self._spent, self._yields = 0, 0.0, False
         if not entry.data:
             self.machine.begin_term(entry.index, entry.term)
             return iter(())

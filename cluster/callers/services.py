@@ -58,7 +58,7 @@ class CallerServices:
         fatal: Callable[[BaseException], None],
     ) -> None:
         """`nodes_in_reach` returns the number of connected members, among which a quota is divided."""
-        self._process, self._state = process, state
+        self._process, self._state, self._applier = process, state, applier
         self._machine = machine = applier.machine
         self.barrier = Barrier(state, applier, clock, scheduler)
         self.contention = contention = Contention(clock)
@@ -105,7 +105,7 @@ class CallerServices:
     def effect_handlers(self) -> dict[type[Effect], Callable[[Any], None]]:
         """Returns the handlers of a transaction's effects, by type."""
         return {
-            Delivery: self.polls.on_assignment,
+            Delivery: self._on_delivery,
             Cancellation: self.cancellations.on_cancellation,
             QueueChanged: self.backlogs.on_change,
             KeyChanged: self.key_waiters.on_change,
@@ -127,6 +127,11 @@ class CallerServices:
         """Wakes every query that waits for a change of the state."""
         self.key_waiters.wake_all()
         self.watches.wake_all()
+
+    def _on_delivery(self, delivery: Delivery) -> None:
+        self.polls.on_assignment(delivery)
+        if delivery.node == self._process.node:  # The worker need not wait for the entry's tickets and metrics.
+            self._applier.yield_after_command()
 
     def _on_commands(self, peer: str, floor: tuple[Any, ...], forwarded: Sequence[Any]) -> None:
         self.proposer.on_forwarded(peer, CommandId(*floor), tuple(map(command, forwarded)))

@@ -388,6 +388,13 @@ _APPLYING = (
         APPLIER + "test_a_long_entry_is_applied_in_slices_and_counts_only_when_it_is_done",
     ),
     Mutant(
+        "a task is written before the rest of a small entry is applied",
+        "konik.cluster.applier",
+        "if self._yields and step.id is not None:",
+        "if False:",
+        APPLIER + "test_an_idle_replica_yields_once_after_the_result_of_an_urgent_command",
+    ),
+    Mutant(
         "no entry is left out",
         "konik.cluster.applier",
         "if entry.index != self.applied + 1:",

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from konik.cluster import entries
-from konik.cluster.applier import SLICE_SECONDS, Applier
+from konik.cluster.applier import SLICE_SECONDS, SMALL_ENTRY_COMMANDS_MAX, Applier
 from konik.cluster.raft.messages import Entry
 from konik.statemachine.entry import Batch, Command, CommandId, TransactionOutput, ok
 from tests.unit.cluster.hand_clock import HandClock
@@ -235,3 +235,52 @@ def test_a_applier_that_is_braked_rests_between_entries_but_never_for_long(
     assert world.machine.applied == [1]
     clock.advance(0.2 * min(cost, SLICE_SECONDS))
     assert world.machine.applied == [1, 2]
+
+
+def yield_at_step(world: World, number: int) -> None:
+    """The machine hands a task to this replica in a step of its own, before the result of that command."""
+    apply = world.machine.apply
+
+    def with_delivery(index: int, batch: Batch) -> Iterator[TransactionOutput]:
+        for step in apply(index, batch):
+            if step.id is not None and step.id.number == number:
+                world.applier.yield_after_command()
+                yield TransactionOutput(None, None, ())
+            yield step
+
+    world.machine.apply = with_delivery  # type: ignore[method-assign, assignment]
+
+
+def test_an_idle_replica_yields_once_after_the_result_of_an_urgent_command(world: World, clock: HandClock) -> None:
+    yield_at_step(world, 1)
+    world.applier.feed([entry(1, 1, 2, 3)])
+    assert world.machine.applied == [1] and world.steps[-1].result is not None and world.applier.applied == 0
+    seen: list[int] = []
+    clock.call_soon(lambda: seen.append(world.applier.applied))
+    clock.advance()
+    assert seen == [1]
+
+
+@pytest.mark.parametrize(
+    "committed",
+    [[entry(1, *range(SMALL_ENTRY_COMMANDS_MAX + 1))], [entry(1, 1, 2), entry(2, 3)]],
+    ids=["large entry", "backlog"],
+)
+def test_a_replica_under_load_does_not_yield_for_an_urgent_command(world: World, committed: list[Entry]) -> None:
+    yield_at_step(world, 1)
+    world.applier.feed(committed)
+    assert world.applier.applied == len(committed)
+
+
+@pytest.mark.parametrize("commands", [SMALL_ENTRY_COMMANDS_MAX, SMALL_ENTRY_COMMANDS_MAX + 1])
+def test_only_the_steps_of_a_large_entry_are_in_a_large_entry(world: World, clock: HandClock, commands: int) -> None:
+    in_steps: set[bool] = set()
+    apply, world.machine.cost = world.machine.apply, SLICE_SECONDS
+    world.machine.apply = lambda index, batch: (  # type: ignore[method-assign]
+        in_steps.add(world.applier.is_in_large_entry) or step for step in apply(index, batch)
+    )
+    world.on_entry = lambda index: world.entries.append(world.applier.is_in_large_entry)
+    world.applier.feed([entry(1, *range(commands))])
+    assert not world.applier.is_between_entries and not world.applier.is_in_large_entry
+    clock.advance(1.0)
+    assert in_steps == {commands > SMALL_ENTRY_COMMANDS_MAX} and world.entries == [False]

@@ -13,6 +13,7 @@ from konik.api.pb.internal_pb2 import ForgetNode, LoseNode, OfferTickets
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, ALL_ACTIONS, Principal, Tenant
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
+from konik.api.pb.task_run_pb2 import TaskRun
 from konik.cluster import entries
 from konik.cluster.callers.state_reader import QUERY_SECONDS
 from konik.cluster.clock import MARGIN_MS
@@ -27,7 +28,7 @@ from konik.cluster.raft.ready import Settings
 from konik.cluster.raft.roles import Role
 from konik.cluster.replica.services import Services, SessionEnded
 from konik.cluster.store.errors import CorruptState, StoreError
-from konik.statemachine.entry import Batch, Command, CommandId, Process, Result
+from konik.statemachine.entry import Batch, Command, CommandId, Delivery, Process, Result, TransactionOutput, ok
 from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage.tables import principal_key, tenant_key
@@ -399,3 +400,23 @@ def test_a_query_is_overdue_after_some_milliseconds(world: World, monkeypatch: A
     monkeypatch.setattr(world.services.machine, "query", slow)
     world.services.callers.reader.query("SearchWfRun", "default", "anonymous", b"")
     assert told == [False, True]
+
+
+@pytest.mark.parametrize(("process", "is_first"), [(ME, True), (OTHER, False)])
+def test_a_task_for_this_replica_is_written_before_the_rest_of_its_entry_is_applied(
+    world: World, monkeypatch: pytest.MonkeyPatch, process: Process, is_first: bool
+) -> None:
+    task = Delivery(*process, stream=1, number=1, attempt_number=0, task_run=TaskRun())
+    steps = [TransactionOutput(CommandId(*OTHER, 1), ok(), (task,)), TransactionOutput(None, None, ())]
+    monkeypatch.setattr(world.services.machine, "apply", lambda index, entry: iter(steps))
+    applier, written_at = world.services.applier, []
+
+    def write() -> None:
+        written_at.append(applier.applied)
+
+    stream = world.services.callers.polls.open("default", lambda: world.clock.call_soon(write))
+    stream.ask(PollTaskRequest())
+    applier.feed([Entry(1, TERM, entries.pack(Batch(KNOWN, 1, (), ())))])
+    assert applier.applied == (0 if is_first else 1)
+    world.clock.advance()
+    assert applier.applied == 1 and written_at == ([0] if is_first else [])
