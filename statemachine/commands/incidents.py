@@ -47,9 +47,9 @@ def resolve_incident(context: Context, request: ResolveIncidentRequest) -> BulkJ
     """Starts the job. Raises INVALID_ARGUMENT, NOT_FOUND, or FAILED_PRECONDITION if the action fits no WfRun."""
     routing.require_slot(context.txn, slots.of_bulk_jobs(context.tenant))
     is_release = request.action == ResolveIncidentRequest.FAIL and version.FAILURE_HOLDS.is_active(context.txn)
-    is_repair = request.action == ResolveIncidentRequest.REPAIR and version.INCIDENT_REPAIRS.is_active(context.txn)
+    has_repairs = version.INCIDENT_REPAIRS.is_active(context.txn)
+    is_repair = request.action == ResolveIncidentRequest.REPAIR and has_repairs
     if request.action not in _ACTIONS and not is_release and not is_repair:
-        has_repairs = version.INCIDENT_REPAIRS.is_active(context.txn)
         raise invalid(f"action must be RESCUE, SKIP{', ABORT, FAIL or REPAIR' if has_repairs else ' or ABORT'}")
     if is_repair != bool(request.repair.WhichOneof("action")):
         raise invalid("the action REPAIR, and no other, needs a repair: migrate, assign or rewind")

@@ -160,10 +160,10 @@ def _on_returned(task: Task, number: int) -> None:
     The replacement has a new number, so a repeated report has no effect.
     """
     if task.is_running(number) and not task.awaits_completion:
+        reason = "the worker returned the attempt without starting it"
         if not version.REWORDED_MESSAGES.is_active(task.context.txn):
-            attempts.replace_lost(task, "the worker has not begun it")
-        else:
-            attempts.replace_lost(task, "the worker returned the attempt without starting it")
+            reason = "the worker has not begun it"
+        attempts.replace_lost(task, reason)
         task.save()
 
 

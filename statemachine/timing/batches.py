@@ -101,10 +101,10 @@ def send(
     must_pause: bool = False,
 ) -> None:
     """Schedules a batch that `on` has declared. If the message has a home, this partition must own it."""
-    if version.BATCH_RUNNER.is_active(context.txn):
-        schedule(context, *_timer_of(context, kind.name, cursor), pause_ms, must_pause=must_pause)
-    else:
+    if not version.BATCH_RUNNER.is_active(context.txn):
         context.send(kind, cursor)
+        return
+    schedule(context, *_timer_of(context, kind.name, cursor), pause_ms, must_pause=must_pause)
 
 
 def _timer_of(context: Context, kind: str, cursor: Message) -> tuple[bytes, Timer]:

@@ -220,13 +220,23 @@ def _on_broadcast_failed(context: Context, offer: EventOffer, reason: str) -> No
 
 @broadcasts.OFFER.on_receipt(otherwise=_on_broadcast_failed)
 def _on_broadcast(context: Context, offer: EventOffer) -> None:
-    if version.HELD_EVENTS.is_active(context.txn):
-        offers.receive(context, offer)
-    else:
-        _take_at_once(context, offer)
+    if not version.HELD_EVENTS.is_active(context.txn):
+        _legacy_receive(context, offer)
+        return
+    offers.receive(context, offer)
 
 
-def _take_at_once(context: Context, offer: EventOffer) -> None:
+def _waiting_run(context: Context, offer: EventOffer) -> wf_runs.Run | None:
+    """Returns the WfRun that the event is for, if its NodeRun still waits for it."""
+    event, run = offer.event, wf_runs.find(context, offer.event.id.wf_run_id)
+    node_run = None if run is None else run.find_node_run(event.thread_run_number, event.node_run_position)
+    return run if run is not None and node_run is not None and offers.accepts(run, node_run, offer) else None
+
+
+# Legacy: the behaviour and the data of earlier versions.
+
+
+def _legacy_receive(context: Context, offer: EventOffer) -> None:
     """Answers for the thread, as version 2 does. It moves now, which can end the wait whose offer is next."""
     _catch_up(context, offer.event)
     run = _waiting_run(context, offer)
@@ -250,10 +260,3 @@ def _catch_up(context: Context, event: ExternalEvent) -> None:
         number = thread.parent_thread_id
     for number in reversed(lineage):
         engine_of(run.plan).wake(run, number)
-
-
-def _waiting_run(context: Context, offer: EventOffer) -> wf_runs.Run | None:
-    """Returns the WfRun that the event is for, if its NodeRun still waits for it."""
-    event, run = offer.event, wf_runs.find(context, offer.event.id.wf_run_id)
-    node_run = None if run is None else run.find_node_run(event.thread_run_number, event.node_run_position)
-    return run if run is not None and node_run is not None and offers.accepts(run, node_run, offer) else None

@@ -43,7 +43,8 @@ def on_node_run_dropped(context: Context, run: bytes, node_run: NodeRun) -> None
     """A run that drops its history takes over the references of the latest NodeRuns. `run` is its key prefix."""
     if not version.REMEMBERED_EVENTS.is_active(context.txn):
         on_node_run_deleted(context, node_run)
-    elif node_run.external_event.sent_guid:
+        return
+    if node_run.external_event.sent_guid:
         _remember(context, run, _reference(node_run))
 
 

@@ -2,8 +2,6 @@
 
 Two jobs that retraced the same WfRun would discard each other's progress, and a deletion must not overtake a rescue.
 An urgent job interrupts a long one between two batches, which continues afterwards.
-
-Before `version.JOB_QUEUES`, a tenant's jobs run one at a time, oldest first, and have no rows here.
 """
 
 from collections.abc import Iterator
@@ -28,13 +26,13 @@ _ABORTS, _ACTIONS, _REPAIRS, _OTHERS = b"0", b"1", b"2", b"3"
 
 def add(context: Context, job: BulkJob) -> None:
     """Schedules the first batch of a job. Call it before a new job is stored."""
-    if version.JOB_QUEUES.is_active(context.txn):
-        place = _queue(context, job) + _rank(context, job) + context.next_arrival()
-        first = BulkWork(id=job.id, place=place)
-        context.save(BULK_QUEUE, place, QueuedBulkJob(id=job.id, incident=_incident(job), waiting=first))
-        _wake_first(context, job)
-    elif next(_running(context), None) is None:
-        schedule(context, BulkWork(id=job.id))
+    if not version.JOB_QUEUES.is_active(context.txn):
+        _legacy_add(context, job)
+        return
+    place = _queue(context, job) + _rank(context, job) + context.next_arrival()
+    first = BulkWork(id=job.id, place=place)
+    context.save(BULK_QUEUE, place, QueuedBulkJob(id=job.id, incident=_incident(job), waiting=first))
+    _wake_first(context, job)
 
 
 def _rank(context: Context, job: BulkJob) -> bytes:
@@ -51,12 +49,12 @@ def _rank(context: Context, job: BulkJob) -> bytes:
 
 def remove(context: Context, job: BulkJob) -> None:
     """Lets the next job continue, after this one has ended."""
-    if version.JOB_QUEUES.is_active(context.txn):
-        if place := next((key for key, row in _rows(context, _queue(context, job)) if row.id == job.id), None):
-            context.remove(BULK_QUEUE, place)
-        _wake_first(context, job)
-    elif (following := next(_running(context), None)) is not None:
-        schedule(context, BulkWork(id=following))
+    if not version.JOB_QUEUES.is_active(context.txn):
+        _legacy_remove(context)
+        return
+    if place := next((key for key, row in _rows(context, _queue(context, job)) if row.id == job.id), None):
+        context.remove(BULK_QUEUE, place)
+    _wake_first(context, job)
 
 
 def is_obsolete(context: Context, work: BulkWork) -> bool:
@@ -131,3 +129,17 @@ def _rows(context: Context, prefix: bytes) -> Iterator[tuple[bytes, QueuedBulkJo
 
 def _incident(job: BulkJob) -> str:
     return job.incident_resolution.request.id
+
+
+# Legacy: the behaviour and the data of earlier versions.
+
+
+def _legacy_add(context: Context, job: BulkJob) -> None:
+    """Before version 4, a tenant's jobs run one at a time, oldest first, and have no rows in the queue."""
+    if next(_running(context), None) is None:
+        schedule(context, BulkWork(id=job.id))
+
+
+def _legacy_remove(context: Context) -> None:
+    if (following := next(_running(context), None)) is not None:
+        schedule(context, BulkWork(id=following))
