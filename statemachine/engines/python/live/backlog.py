@@ -30,9 +30,9 @@ def may_catch(context: Context) -> bool:
 
     That is no step, so a handler would see half of the code's writes. The rest after a slice must not stop it there.
     """
-    if version.SLICED_PROGRAMS.is_active(context.txn):
-        return context.budget.allows(context.tenant, context.fuel)
-    return has_fuel(context)
+    if not version.SLICED_PROGRAMS.is_active(context.txn):
+        return has_fuel(context)
+    return context.budget.allows(context.tenant, context.fuel)
 
 
 def defer(run: Run, number: int) -> None:

@@ -44,7 +44,8 @@ def hand_over(run: Run, plan: Plan, *, is_dry: bool) -> None:
     _require_readable_values(run, plan, found)
     if version.VALUE_IDENTITY.is_active(run.context.txn) and run.plan.programs.has_masks:
         _require_masks(at, plan, target.name, found)
-    if target.kind == "task" and version.WHOLE_REQUESTS.is_active(run.context.txn):
+    takes_new_options = target.kind == "task" and version.WHOLE_REQUESTS.is_active(run.context.txn)
+    if takes_new_options:
         found = replace(found, temporaries=_computed_options(at, plan, target) | found.temporaries)
     if is_dry:
         return
@@ -57,7 +58,7 @@ def hand_over(run: Run, plan: Plan, *, is_dry: bool) -> None:
         _move_branch(run, member, old, branches)
     if continues:
         migration.relabel(run, at.node_run, plan.entrypoint.name, target.name)
-        if target.kind == "task" and not at.node_run.failures and version.WHOLE_REQUESTS.is_active(run.context.txn):
+        if takes_new_options and not at.node_run.failures:
             _change_options(current_node(run, at.thread))
     else:
         transitions.arrive(run, at.thread, target, preamble=found.preamble, waited_ms=waited_ms)

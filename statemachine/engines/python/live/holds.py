@@ -21,18 +21,6 @@ def on_held(at: At) -> None:
     external_events.pass_on(at)
 
 
-def precedes_turns(at: At) -> bool:
-    """Returns whether the step has ended or was aborted during a handler under version 2, which records no turns.
-
-    The thread goes first when the handler ends. Waking it earlier would put it at the end of the line, or pass the
-    abort on before that.
-    """
-    if version.ORDERED_TURNS.is_in(at.run.wf_run.machine_version) or at.node_run.turn or at.plan.kind == "nop":
-        return False
-    is_held = wakeups.contains(at.run, wakeups.INTERRUPTED, at.thread.number)
-    return is_held and (abort.is_pending(at.thread) or bool(_turn_if_over(at)))
-
-
 def pass_abort_on(at: At) -> None:
     """Aborts the branches or the child workflow of a step that handlers hold. A handler does not hold a child."""
     if at.plan.kind == "nop":  # The thread stands at a program that has failed.
@@ -96,3 +84,18 @@ def _has_outcome(at: At) -> bool:
         return STEPS[at.plan.kind].proceed(at)
     except failures.NODE_ERRORS:
         return True
+
+
+# Legacy: the behaviour and the data of earlier versions.
+
+
+def precedes_turns(at: At) -> bool:
+    """Returns whether the step has ended or was aborted during a handler under version 2, which records no turns.
+
+    The thread goes first when the handler ends. Waking it earlier would put it at the end of the line, or pass the
+    abort on before that.
+    """
+    if version.ORDERED_TURNS.is_in(at.run.wf_run.machine_version) or at.node_run.turn or at.plan.kind == "nop":
+        return False
+    is_held = wakeups.contains(at.run, wakeups.INTERRUPTED, at.thread.number)
+    return is_held and (abort.is_pending(at.thread) or bool(_turn_if_over(at)))

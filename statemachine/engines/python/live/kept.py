@@ -34,28 +34,6 @@ def keep_first_input(run: Run, variable: Variable) -> None:
         run.context.save(KEPT_VALUES, key, KeptValue(value=variable.value, masked=variable.masked))
 
 
-def _is_first_overwrite(run: Run, variable: Variable) -> bool:
-    if not _changes_only_by_assignment(run, name := variable.id.name):
-        return False
-    is_only = name in run.plan.programs.conditions.assigned_once and name not in assigned_since(run, 0)
-    return is_only or has_first_collection(run, variable)
-
-
-def has_first_collection(run: Run, variable: Variable) -> bool:
-    """An assignment of a collection empties its Variable (see `mirror.py`), so a stored one is still the input."""
-    name, declared = variable.id.name, run.plan.programs.document.get("variables", {}).get(variable.id.name)
-    if type(declared) is not list or declared[0] not in ("list", "dict", "set", "record"):
-        return False
-    return bool(variable.value.json_arr or variable.value.json_obj) and _changes_only_by_assignment(run, name)
-
-
-def _changes_only_by_assignment(run: Run, name: str) -> bool:
-    """Another version may have done anything to the Variable, and an indexed collection follows its mutations."""
-    if run.wf_run.old_wf_spec_versions or name in run.plan.entrypoint.indexed_documents:
-        return False
-    return version.VALUE_IDENTITY.is_active(run.context.txn)
-
-
 def keep_child_result(at: At, main: ThreadRun) -> None:
     """Copies the result of an awaited child workflow from its thread 0, because the child can be deleted earlier."""
     run, id = at.run, at.node_run.id
@@ -125,17 +103,6 @@ def name_in(plan: Plan, run: Run, name: str) -> str:
     return name
 
 
-def preamble(plan: Plan, thread: ThreadRun, step: NodePlan, names: Sequence[str]) -> Preamble | None:
-    """Returns the statements that version 3 runs again after these variables have changed. See `recomputation.py`."""
-    if not names or thread.number:
-        return None
-    try:
-        found = plan.programs.dataflow.preamble(step.name)
-    except Rejection:
-        return None
-    return None if found is None else found.after_change(names)
-
-
 def read_part(run: Run, part: bytes) -> dict[bytes, bytes]:
     prefix = run.prefix + part
     found = {key[len(prefix) :]: value for key, value in run.context.txn.scan(prefix, keys.after(prefix))}
@@ -149,3 +116,39 @@ def write_part(run: Run, part: bytes, content: dict[bytes, bytes]) -> None:
     changed = [key for key in sorted(old.keys() | content.keys()) if old.get(key) != content.get(key)]
     run.context.fuel += limits.FUEL_PER_WRITE * len(changed)
     run.context.txn.write({run.prefix + part + key: content.get(key) for key in changed})
+
+
+# Legacy: the behaviour and the data of earlier versions.
+
+
+def _is_first_overwrite(run: Run, variable: Variable) -> bool:
+    if not _changes_only_by_assignment(run, name := variable.id.name):
+        return False
+    is_only = name in run.plan.programs.conditions.assigned_once and name not in assigned_since(run, 0)
+    return is_only or has_first_collection(run, variable)
+
+
+def has_first_collection(run: Run, variable: Variable) -> bool:
+    """An assignment of a collection empties its Variable (see `mirror.py`), so a stored one is still the input."""
+    name, declared = variable.id.name, run.plan.programs.document.get("variables", {}).get(variable.id.name)
+    if type(declared) is not list or declared[0] not in ("list", "dict", "set", "record"):
+        return False
+    return bool(variable.value.json_arr or variable.value.json_obj) and _changes_only_by_assignment(run, name)
+
+
+def _changes_only_by_assignment(run: Run, name: str) -> bool:
+    """Another version may have done anything to the Variable, and an indexed collection follows its mutations."""
+    if run.wf_run.old_wf_spec_versions or name in run.plan.entrypoint.indexed_documents:
+        return False
+    return version.VALUE_IDENTITY.is_active(run.context.txn)
+
+
+def preamble(plan: Plan, thread: ThreadRun, step: NodePlan, names: Sequence[str]) -> Preamble | None:
+    """Returns the statements that version 3 runs again after these variables have changed. See `recomputation.py`."""
+    if not names or thread.number:
+        return None
+    try:
+        found = plan.programs.dataflow.preamble(step.name)
+    except Rejection:
+        return None
+    return None if found is None else found.after_change(names)

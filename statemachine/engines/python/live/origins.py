@@ -78,6 +78,9 @@ def kept_input(run: Run, name: str) -> KeptValue | None:
     return run.context.load(KEPT_VALUES, run.prefix + first_input_part(name))
 
 
+# Legacy: the behaviour and the data of earlier versions.
+
+
 def _may_have_lost(run: Run, name: str) -> bool:
     if version.RETRACEABLE_HISTORY.is_in(run.wf_run.machine_version):
         return False

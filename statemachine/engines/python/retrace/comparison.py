@@ -122,16 +122,17 @@ class VersionComparison(Pass):
         may_cut = is_retried or (record.thread.number not in self.progress.still_failing and _can_give_up(record))
         had_crashed = new.has_crashed or own.has_crashed
         after = matching.follow(self.new, record, before.request, may_cut=may_cut)
-        if new.has_crashed and not had_crashed and after.request is not None and self.new.plan.hold_ms:
-            if version.WHOLE_REQUESTS.is_active(self.run.context.txn):
-                self.add(held_failures.would_be_held(record))
+        is_whole = version.WHOLE_REQUESTS.is_active(self.run.context.txn)
+        is_new_crash = new.has_crashed and not had_crashed
+        if is_new_crash and after.request is not None and self.new.plan.hold_ms and is_whole:
+            self.add(held_failures.would_be_held(record))
         if is_retried:
             cleanups.repeat(record, self.new, after)
         if after.has_clause != before.has_clause:
             raise Untraceable("the new code would have caught the failure of a handler elsewhere")
         accepted = {each.consent for each in before.findings}
         for finding in after.findings:
-            if finding.consent.startswith("skip:") and version.WHOLE_REQUESTS.is_active(self.run.context.txn):
+            if finding.consent.startswith("skip:") and is_whole:
                 self.progress.has_skipped = True
             if finding.consent not in accepted:
                 self.add(finding)

@@ -126,14 +126,14 @@ def would_fail(failure: Failure) -> Untraceable:
 
 def other_way(asked: NodePlan, taken: PastStep, failure: Failure | None = None) -> Untraceable:
     """`failure` is what the arguments of the step `asked` have raised."""
-    old, new = done(taken.plan), done(asked)
-    if version.WHOLE_REQUESTS.is_active(taken.run.context.txn):
-        if failure is not None:
-            return would_fail(failure)
-        old, new = _done_exactly(taken.plan), _done_exactly(asked)
-        if old == new:
-            text = f"it has {old}, {_BUT.get(asked.kind, 'but at another statement than the new code')}"
-            return Untraceable(f"{text}. Let it finish, or change only the code after that step", place_of(asked))
+    if not version.WHOLE_REQUESTS.is_active(taken.run.context.txn):
+        return Untraceable(f"it has {done(taken.plan)} where the new code would have {done(asked)}", place_of(asked))
+    if failure is not None:
+        return would_fail(failure)
+    old, new = _done_exactly(taken.plan), _done_exactly(asked)
+    if old == new:
+        text = f"it has {old}, {_BUT.get(asked.kind, 'but at another statement than the new code')}"
+        return Untraceable(f"{text}. Let it finish, or change only the code after that step", place_of(asked))
     return Untraceable(f"it has {old} where the new code would have {new}", place_of(asked))
 
 

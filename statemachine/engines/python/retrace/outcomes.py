@@ -99,51 +99,6 @@ def stored_input(run: Run, name: str) -> KeptValue | Variable | None:
     return load(KEPT_VALUES, prefix + first_input_part(name)) or load(VARIABLES, prefix + variable_part(0, name))
 
 
-def require_first_inputs(run: Run) -> None:
-    """Raises Incomplete if a run of an earlier release may have overwritten an input."""
-    if run.wf_run.switch_position:
-        return  # The switch has kept each input, or its heap has the value that has replaced it.
-    if not version.RETRACEABLE_HISTORY.is_in(run.wf_run.machine_version) and (lost := _overwritten(run)):
-        raise _lost(min(lost))
-
-
-def keep_intact_inputs(run: Run) -> None:
-    """Call it before a repair. A run of an earlier release keeps no input by itself when it overwrites one."""
-    is_old = not version.RETRACEABLE_HISTORY.is_in(run.wf_run.machine_version)
-    if is_old and version.VALUE_IDENTITY.is_active(run.context.txn):
-        with suppress(Incomplete):
-            for name in sorted(first_version(run).programs.module.definitions.inputs - _overwritten(run)):
-                _keep(run, name, name)
-
-
-def _overwritten(run: Run) -> set[str]:
-    """Returns the inputs whose first values a run of an earlier release may have lost."""
-    names = set(kept.assigned_since(run, 0))
-    for id in (*run.wf_run.old_wf_spec_versions, run.wf_run.wf_spec_id):
-        plan = history.version_of(run, id)
-        names |= _assigned(run, plan) | set(plan.entrypoint.indexed_documents)
-    return {
-        name
-        for name in sorted(names & first_version(run).programs.module.definitions.inputs)
-        if run.context.txn.get(run.prefix + keys.PART_HEAP + name_key(0, name)) is not None
-        and not (version.VALUE_IDENTITY.is_active(run.context.txn) and _is_first(run, stored_input(run, name)))
-    }
-
-
-def _is_first(run: Run, stored: KeptValue | Variable | None) -> bool:
-    return stored is not None and (isinstance(stored, KeptValue) or kept.has_first_collection(run, stored))
-
-
-def _assigned(run: Run, plan: Plan) -> Set[str]:
-    """A run of one version has run no code that lies after its open step, or a rewind has restored its inputs."""
-    if not run.wf_run.old_wf_spec_versions and version.VALUE_IDENTITY.is_active(run.context.txn):
-        last = history.last_record(run, run.threads[0])
-        is_standing = last.node_run.status not in TERMINAL or last.thread.rescuable
-        if is_standing and last.plan.kind not in ("entrypoint", "nop", "exit"):
-            return plan.programs.conditions.assigned_before(last.plan.name)
-    return plan.programs.conditions.assigned
-
-
 def _lost(name: str) -> Incomplete:
     return Incomplete(f"an earlier release has started it, and has not kept the first value of `{name}`")
 
@@ -257,3 +212,51 @@ def has_started(step: PastStep) -> bool:
         case "wait_for_condition":
             return True
     return bool(work.ByteSize())
+
+
+# Legacy: the behaviour and the data of earlier versions.
+
+
+def require_first_inputs(run: Run) -> None:
+    """Raises Incomplete if a run of an earlier release may have overwritten an input."""
+    if run.wf_run.switch_position:
+        return  # The switch has kept each input, or its heap has the value that has replaced it.
+    if not version.RETRACEABLE_HISTORY.is_in(run.wf_run.machine_version) and (lost := _overwritten(run)):
+        raise _lost(min(lost))
+
+
+def keep_intact_inputs(run: Run) -> None:
+    """Call it before a repair. A run of an earlier release keeps no input by itself when it overwrites one."""
+    is_old = not version.RETRACEABLE_HISTORY.is_in(run.wf_run.machine_version)
+    if is_old and version.VALUE_IDENTITY.is_active(run.context.txn):
+        with suppress(Incomplete):
+            for name in sorted(first_version(run).programs.module.definitions.inputs - _overwritten(run)):
+                _keep(run, name, name)
+
+
+def _overwritten(run: Run) -> set[str]:
+    """Returns the inputs whose first values a run of an earlier release may have lost."""
+    names = set(kept.assigned_since(run, 0))
+    for id in (*run.wf_run.old_wf_spec_versions, run.wf_run.wf_spec_id):
+        plan = history.version_of(run, id)
+        names |= _assigned(run, plan) | set(plan.entrypoint.indexed_documents)
+    return {
+        name
+        for name in sorted(names & first_version(run).programs.module.definitions.inputs)
+        if run.context.txn.get(run.prefix + keys.PART_HEAP + name_key(0, name)) is not None
+        and not (version.VALUE_IDENTITY.is_active(run.context.txn) and _is_first(run, stored_input(run, name)))
+    }
+
+
+def _is_first(run: Run, stored: KeptValue | Variable | None) -> bool:
+    return stored is not None and (isinstance(stored, KeptValue) or kept.has_first_collection(run, stored))
+
+
+def _assigned(run: Run, plan: Plan) -> Set[str]:
+    """A run of one version has run no code that lies after its open step, or a rewind has restored its inputs."""
+    if not run.wf_run.old_wf_spec_versions and version.VALUE_IDENTITY.is_active(run.context.txn):
+        last = history.last_record(run, run.threads[0])
+        is_standing = last.node_run.status not in TERMINAL or last.thread.rescuable
+        if is_standing and last.plan.kind not in ("entrypoint", "nop", "exit"):
+            return plan.programs.conditions.assigned_before(last.plan.name)
+    return plan.programs.conditions.assigned

@@ -41,26 +41,6 @@ def move_unchecked(run: Run, plan: Plan) -> None:
             installation.retime_hold(held, old_hold_ms)
 
 
-def _must_not_wake(last: PastStep, cursor: TraceCursor) -> bool:
-    """A needless wake-up is harmless, except in some states that version 2 has left."""
-    is_kept = not cursor.HasField("cut") and not cursor.replaces
-    if not is_kept or not version.WHOLE_REQUESTS.is_active(last.run.context.txn):
-        return False
-    return _has_put_off_condition(last) or holds.precedes_turns(last) or abort.may_reach_children_twice(last)
-
-
-def _has_put_off_condition(last: PastStep) -> bool:
-    """If a handler has woken a condition under version 2, it watches nothing, and is tested when that handler ends."""
-    run, number = last.run, last.thread.number
-    if last.plan.kind != "wait_for_condition" or version.ORDERED_TURNS.is_in(run.wf_run.machine_version):
-        return False
-    if last.node_run.turn or not wakeups.contains(run, wakeups.INTERRUPTED, number):
-        return False
-    found = run.context.scan(run.prefix + wakeups.WATCHING, keys.after(run.prefix + wakeups.WATCHING_ALL))
-    watchers = [keys.last_number(key) for key, _ in islice(found, limits.THREADS_SHOWN_MAX)]
-    return number not in watchers and len(watchers) < limits.THREADS_SHOWN_MAX
-
-
 def move(compared: VersionComparison) -> None:
     run, new, present = compared.run, compared.new, compared.present()
     cursors: dict[int, TraceCursor] = {each.number: new.cursors[each.number] for each in present}
@@ -79,7 +59,8 @@ def move(compared: VersionComparison) -> None:
         if cursors[last.thread.number].HasField("cut"):
             installation.abandon(last, cursors[last.thread.number].cut)
     continuing = [thread for thread in present if cursors[thread.number].HasField("cut")]
-    if version.WHOLE_REQUESTS.is_active(run.context.txn) and not (continuing and run.wf_run.status == ERROR):
+    is_whole = version.WHOLE_REQUESTS.is_active(run.context.txn)
+    if is_whole and not (continuing and run.wf_run.status == ERROR):
         for thread in (each for each in present[1:] if each.status in TERMINAL):
             new.forget_temporaries(thread)
     new.finish()
@@ -88,7 +69,7 @@ def move(compared: VersionComparison) -> None:
     if isinstance(compared, IdentityComparison):
         compared.keep_seeds()
     # A hold looks at the NodeRuns above it, and the abandoned one of a handler's parent is still of the old version.
-    has_holds = (run.wf_run.threads_held or retimed) and version.WHOLE_REQUESTS.is_active(run.context.txn)
+    has_holds = (run.wf_run.threads_held or retimed) and is_whole
     early = [thread for thread in continuing if thread.number == 0 and has_holds]
     _continue(run, early, cursors)
     installation.carry_over(lasts, compared.own, new)
@@ -115,3 +96,26 @@ def _continue(run: Run, threads: list[ThreadRun], cursors: dict[int, TraceCursor
     for thread in threads:
         installation.continue_thread(run, thread, cursors[thread.number])
         cleanups.mark(history.last_record(run, thread), cursors[thread.number].cut)
+
+
+# Legacy: the behaviour and the data of earlier versions.
+
+
+def _must_not_wake(last: PastStep, cursor: TraceCursor) -> bool:
+    """A needless wake-up is harmless, except in some states that version 2 has left."""
+    is_kept = not cursor.HasField("cut") and not cursor.replaces
+    if not is_kept or not version.WHOLE_REQUESTS.is_active(last.run.context.txn):
+        return False
+    return _has_put_off_condition(last) or holds.precedes_turns(last) or abort.may_reach_children_twice(last)
+
+
+def _has_put_off_condition(last: PastStep) -> bool:
+    """If a handler has woken a condition under version 2, it watches nothing, and is tested when that handler ends."""
+    run, number = last.run, last.thread.number
+    if last.plan.kind != "wait_for_condition" or version.ORDERED_TURNS.is_in(run.wf_run.machine_version):
+        return False
+    if last.node_run.turn or not wakeups.contains(run, wakeups.INTERRUPTED, number):
+        return False
+    found = run.context.scan(run.prefix + wakeups.WATCHING, keys.after(run.prefix + wakeups.WATCHING_ALL))
+    watchers = [keys.last_number(key) for key, _ in islice(found, limits.THREADS_SHOWN_MAX)]
+    return number not in watchers and len(watchers) < limits.THREADS_SHOWN_MAX

@@ -104,10 +104,6 @@ def abort_thread(run: Run, thread: ThreadRun, reason: str, *, by_parent: bool) -
     pause.resume(run, thread)
 
 
-def _ignores_abort(run: Run, thread: ThreadRun) -> bool:
-    return thread.aborted and not version.REPEATED_ABORTS.is_active(run.context.txn)
-
-
 def _make_pending(run: Run, thread: ThreadRun, abort: Failure) -> None:
     """An abort goes before the failure of a handler, also at a step that this failure is already cancelling."""
     failures.shorten(abort)
@@ -175,13 +171,6 @@ def is_new_for_children(at: At) -> bool:
     return True
 
 
-def may_reach_children_twice(at: At) -> bool:
-    """Returns whether a turn could repeat the node's cancellation, because version 2 passes one on without a note."""
-    if version.REPEATED_ABORTS.is_in(at.run.wf_run.machine_version) or at.node_run.children_aborted:
-        return False
-    return at.plan.kind in ("start_multiple_threads", "wait_for_child_wf") and at.node_run.HasField("cancellation")
-
-
 def abort_children_again(at: At) -> None:
     """Passes a further cancellation on at the thread's next turn. Its children may have survived the first one."""
     if at.node_run.children_aborted and not is_cleanup(at):
@@ -200,3 +189,18 @@ def reason_for_children(node_run: NodeRun) -> str:
 
 def _is_abort(failure: Failure) -> bool:
     return failure.failure_name == "aborted"
+
+
+# Legacy: the behaviour and the data of earlier versions.
+
+
+def _ignores_abort(run: Run, thread: ThreadRun) -> bool:
+    """Version 2 aborts a thread only once."""
+    return thread.aborted and not version.REPEATED_ABORTS.is_active(run.context.txn)
+
+
+def may_reach_children_twice(at: At) -> bool:
+    """Returns whether a turn could repeat the node's cancellation, because version 2 passes one on without a note."""
+    if version.REPEATED_ABORTS.is_in(at.run.wf_run.machine_version) or at.node_run.children_aborted:
+        return False
+    return at.plan.kind in ("start_multiple_threads", "wait_for_child_wf") and at.node_run.HasField("cancellation")

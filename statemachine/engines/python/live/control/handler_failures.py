@@ -21,15 +21,13 @@ _KEEPING: Final = frozenset(("task", "user_task", "start_multiple_threads", "wai
 
 def add(run: Run, handler: ThreadRun) -> None:
     """Queues the failure of a handler that has just ended."""
-    main = run.threads[0]
-    if version.HANDLER_FAILURES.is_active(run.context.txn):
-        run.wf_run.handlers_failed += 1
-        wakeups.add(run, wakeups.UNRAISED + keys.number(run.wf_run.handlers_failed), handler.number)
-        handler.is_unraised = True
-        make_next_pending(run)
-    elif not main.HasField("pending_failure"):
-        main.pending_failure.CopyFrom(handler.failure)
-        main.failed_handler = handler.number
+    if not version.HANDLER_FAILURES.is_active(run.context.txn):
+        _legacy_add(run, handler)
+        return
+    run.wf_run.handlers_failed += 1
+    wakeups.add(run, wakeups.UNRAISED + keys.number(run.wf_run.handlers_failed), handler.number)
+    handler.is_unraised = True
+    make_next_pending(run)
     run.save()
 
 
@@ -103,3 +101,15 @@ def warn_if_overtaken(at: At, handler: ThreadRun) -> None:
         )
         node_run.logs.add(level=WARNING, text=text, place=next(iter(at.plan.places), ""))
         run.save_node_run(node_run)
+
+
+# Legacy: the behaviour and the data of earlier versions.
+
+
+def _legacy_add(run: Run, handler: ThreadRun) -> None:
+    """Version 2 has no queue, so thread 0 never raises a failure that occurs while another one is pending."""
+    main = run.threads[0]
+    if not main.HasField("pending_failure"):
+        main.pending_failure.CopyFrom(handler.failure)
+        main.failed_handler = handler.number
+    run.save()

@@ -20,8 +20,7 @@ from konik.statemachine.runs.wf_runs import TERMINAL, Run
 def review(at: At) -> None:
     """Call it when a hold begins or ends, and when a thread that can be idle has looked at its group or its child."""
     if not version.KEPT_LOCKS.is_active(at.run.context.txn):
-        if at.run.may_have_blocks and steps.is_held(at.node_run):
-            claims.release(at.run.context, at.run.id_of(at.thread))
+        _legacy_review(at)
         return
     lineage = [at, *locks.ancestors(at.run, at.thread)]
     for depth, each in enumerate(lineage):
@@ -102,3 +101,12 @@ def _next_steps(at: At) -> list[NodePlan]:
             names += sorted(sinks - seen)
             seen |= sinks
     return [nodes[name] for name in names]
+
+
+# Legacy: the behaviour and the data of earlier versions.
+
+
+def _legacy_review(at: At) -> None:
+    """In version 3, a thread that holds a failure releases all its permits, including its locks."""
+    if at.run.may_have_blocks and steps.is_held(at.node_run):
+        claims.release(at.run.context, at.run.id_of(at.thread))

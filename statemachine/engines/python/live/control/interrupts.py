@@ -25,7 +25,8 @@ def accept(run: Run, event: ExternalEvent) -> bool:
         return False
     if not version.KEPT_INTERRUPTS.is_active(run.context.txn):
         _queue(run, event, b"")
-    elif event.claimed or wf_run.is_delayed:
+        return True
+    if event.claimed or wf_run.is_delayed:
         pass  # The run has found it among its stored events, or will when it begins.
     elif wf_run.has_stored_interrupts or len(wf_run.pending_interrupts) >= limits.REQUESTS_QUEUED_MAX:
         wf_run.has_stored_interrupts = True
@@ -119,6 +120,7 @@ def holding(run: Run) -> list[int]:
 
 def hold_back(run: Run, thread: ThreadRun) -> bool:
     """Returns whether the thread has to wait for handlers. If so, it is woken after the last one has ended."""
+    # Before ORDERED_TURNS, an interrupt that is only queued also holds the threads.
     if not holding(run) and (not run.wf_run.pending_interrupts or version.ORDERED_TURNS.is_active(run.context.txn)):
         return False
     ancestor: ThreadRun | None = thread

@@ -89,7 +89,7 @@ def repeat(at: At, earlier: TaskRun, *, is_recomputed: bool = False) -> None:
     evaluating them again would repeat their side effects.
     """
     if not version.RESCUED_CALLS.is_active(at.run.context.txn):
-        _repeat_as_new_call(at, earlier)
+        _legacy_repeat(at, earlier)
         return
     at.node_run.task.task_run_id.CopyFrom(earlier.id)
     task = task_of(at)
@@ -105,19 +105,6 @@ def repeat(at: At, earlier: TaskRun, *, is_recomputed: bool = False) -> None:
     if task.task_run.status != TASK_SUCCESS:
         attempts.reopen(task)
     task.save()
-
-
-def _repeat_as_new_call(at: At, earlier: TaskRun) -> None:
-    task_run = _new_task_run(at)
-    task_run.id.wf_run_id.CopyFrom(earlier.id.wf_run_id)
-    task_run.task_def_id.CopyFrom(earlier.task_def_id)
-    task_run.task_def_revision = earlier.task_def_revision
-    task_run.input_variables.extend(earlier.input_variables)
-    task_run.total_attempts, task_run.timeout_seconds = earlier.total_attempts, earlier.timeout_seconds
-    task_run.unlimited_retries = earlier.unlimited_retries
-    task_run.masked = earlier.masked
-    creation.schedule(at.run, task_run)
-    at.node_run.task.task_run_id.CopyFrom(task_run.id)
 
 
 def _new_task_run(at: At) -> TaskRun:
@@ -186,3 +173,20 @@ def _cancel(at: At) -> bool:
 
 
 TASK = StepType(_arrive, _proceed, _output, _cancel, change=_change)
+
+
+# Legacy: the behaviour and the data of earlier versions.
+
+
+def _legacy_repeat(at: At, earlier: TaskRun) -> None:
+    """Version 2 makes a new call with the same inputs, which has another idempotency key and no checkpoints."""
+    task_run = _new_task_run(at)
+    task_run.id.wf_run_id.CopyFrom(earlier.id.wf_run_id)
+    task_run.task_def_id.CopyFrom(earlier.task_def_id)
+    task_run.task_def_revision = earlier.task_def_revision
+    task_run.input_variables.extend(earlier.input_variables)
+    task_run.total_attempts, task_run.timeout_seconds = earlier.total_attempts, earlier.timeout_seconds
+    task_run.unlimited_retries = earlier.unlimited_retries
+    task_run.masked = earlier.masked
+    creation.schedule(at.run, task_run)
+    at.node_run.task.task_run_id.CopyFrom(task_run.id)
