@@ -239,8 +239,8 @@ class SyncClient:
 
         With `buy.every("0 8 * * *")`, it creates or updates a schedule instead.
         """
-        start: Callable[..., Coroutine[Any, Any, Run[Any] | Schedule[Any]]] = self._client.start
-        started = self.wait_for(start(workflow, *args, **kwargs))
+        client: Any = self._client  # No overload of `start` can be chosen for these arguments.
+        started: Run[Any] | Schedule[Any] = self.wait_for(client.start(workflow, *args, **kwargs))
         return SyncSchedule(self, started) if isinstance(started, Schedule) else SyncRun(self, started)
 
     @overload

@@ -26,7 +26,8 @@ from konik.sdk import (
     wait_until,
     workflow,
 )
-from konik.testing import Cluster
+from konik.sdk.client import recordings
+from konik.testing import Cluster, replay
 from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Engine
 from konik.testing.handles import Run
@@ -262,6 +263,12 @@ def test_retracing_gives_the_code_the_time_at_which_it_began():
     cluster.deploy(dated_again, migrate=True)
     cluster.send(go, "key", "")
     assert run.result == f"{(NOON + HOUR).isoformat()}!"
+
+
+def test_a_replay_has_the_delay():
+    cluster, run = begin(stamp, "a")
+    cluster.skip(HOUR + timedelta(minutes=2))
+    assert replay(stamp, finish(recordings.record(EngineClient(cluster.engine), run.id))) == []
 
 
 @workflow
