@@ -40,8 +40,7 @@ def _on_timer(context: Context, timer: ScheduledStart, created_ms: int) -> None:
     if schedule.next_ms != time_ms:
         return
     if not version.SCHEDULE_STATE.is_active(context.txn):
-        schedule.start_timer(schedule.time_after(time_ms))
-        context.send(runs.START_UNTRACKED, schedule.request(time_ms))
+        _legacy_fire(schedule, time_ms)
         return
     now_ms = meta.now_ms(context.txn)
     if definition.HasField("options") and context.now_ms == time_ms < now_ms - limits.SCHEDULE_LAG_MS_MAX:
@@ -215,3 +214,12 @@ def _update(firing: Firing, report: ScheduledRunReport) -> None:
     else:
         firing.status = ERROR
         firing.ClearField("wf_run_id")
+
+
+# Legacy: the behaviour and the data of earlier versions.
+
+
+def _legacy_fire(schedule: Schedule, time_ms: int) -> None:
+    """Version 1 starts a run for every due time, and does not track it."""
+    schedule.start_timer(schedule.time_after(time_ms))
+    schedule.context.send(runs.START_UNTRACKED, schedule.request(time_ms))
