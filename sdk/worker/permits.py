@@ -93,7 +93,7 @@ class Permits(Blocks):
         try:
             await self._call("ReleaseTaskPermit", request, Empty)
         except RequestError as error:
-            log.info("a permit was not released, and is held until its attempt ends: %s", error)
+            log.info("a permit was not released, and stays in use until its attempt ends: %s", error)
 
     async def _call(self, name: str, request: Message, response: type[Response]) -> Response:
         while True:
