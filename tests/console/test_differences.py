@@ -17,10 +17,10 @@ pytestmark = pytest.mark.thorough
             "PRO, OTHER = Tariff(71), 5",
             "sleep(PRO.cents + OTHER)",
             "",
-            "-PRO.cents = 71  # priced_0.py:29+PRO.cents = 83",
+            "-PRO.cents = 71  # priced_0.py:33+PRO.cents = 83",
         ),
         ("@dataclass\nclass Fee:\n    n: int = 71", "sleep(fee.n)", ", fee: Fee", "n.default: 71 → 83"),
-        ("TOKEN = 'hunter71'", "log_in(TOKEN)", "", "changed task log-in priced_1.py:30"),
+        ("TOKEN = 'hunter71'", "log_in(TOKEN)", "", "changed task log-in priced_1.py:34"),
         ("TOKEN = 'hunter71'", "log_in(token)", ", token: Secret = TOKEN", "its masked default has changed"),
     ],
 )

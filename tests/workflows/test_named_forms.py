@@ -105,7 +105,7 @@ def test_an_answer_without_an_id_takes_the_users_own_form_and_warns_of_a_guess(c
 
 def test_the_command_that_konik_show_suggests_can_be_repeated(cluster, monkeypatch):
     asked(connect(monkeypatch, cluster), 5, 5000)
-    command = shlex.split(re.search(r"konik\s+(complete\s+\S+)", konik("show", "a_1").stdout)[1])
+    command = shlex.split(re.search(r"konik\s+(answer\s+\S+)", konik("show", "a_1").stdout)[1])
     for _ in range(2):
         konik(*command, "approved=true")
     assert "already answered" in konik(*command, "approved=false", code=1).stderr

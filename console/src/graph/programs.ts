@@ -1,4 +1,4 @@
-/** Splits a program node into its decisions, its `undo` calls, and the code between them. See docs/programs.md. */
+/** Splits a program node into its decisions, its `undo` calls, and the code between them. See docs/reference/programs.md. */
 
 import type { Node } from "../contract";
 

@@ -174,7 +174,7 @@ def test_the_shell_finds_runs_by_their_inputs(konik, sync):
 
 def test_the_shell_queues_starts_with_an_event_and_follows(konik):
     assert "the event is stored" in konik("send", "events-added", "shell", "b").stdout
-    assert "number 2 in the queue" in konik("send", "events-added", "shell", "c").stdout
+    assert "number 2 in the event queue" in konik("send", "events-added", "shell", "c").stdout
     start = ("events-cart", "user=shell", "size=4", "--id", "cart-shell", "--if-exists", "use")
     assert konik("run", *start, "--event", "events-added=a=1").stdout == "cart-shell\n"
     lines = [line.split("  ") for line in konik("events", "cart-shell", "events-grown").stdout.splitlines()]

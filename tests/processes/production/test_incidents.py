@@ -86,7 +86,7 @@ async def rescue_in_bulk(cluster):
         assert incident.id in listed and "[/b] request" in listed and "call-bank (test_incidents.py:" in listed
         assert runs[0].id in await asyncio.to_thread(konik, cluster, "incidents", "runs", incident.id[:8].upper())
         rescue = ("incidents", "rescue", incident.id)
-        assert "retry call-bank in 3 failed runs of settle?" in await asyncio.to_thread(
+        assert "rescue call-bank in 3 failed runs of settle?" in await asyncio.to_thread(
             konik, cluster, *rescue, typed="n"
         )
         assert await asyncio.to_thread(konik, cluster, *rescue, "--yes") == "3 of 3 runs rescued\n"

@@ -202,7 +202,7 @@ def test_a_stuck_run_says_what_it_waits_for_and_until_when(client, konik, monkey
         r"│ sleep 30 days +│ RUNNING .*test_retries_and_history.py:\d+  sleep\(timedelta\(days=30\)\)",
         rf"It sleeps until {at} \(in 30 days\)",
         rf"`konik send shown-greeted 'two words' …`\n    It times out at {at} \(in 2 days\)",
-        r"It waits for the group finance to fill in shown-approval",
+        r"It waits for the group finance to answer shown-approval",
         r"It waits for a condition to become true\.\n.*stage == 'done'",
         r"It waits for the child workflow shown-child: `konik show ",
         r"It waits for 6 of 6 branches",
