@@ -307,13 +307,14 @@ class Cluster:
     def start(self, workflow: Any, /, *args: Any, **kwargs: Any) -> "Run[Any] | Schedule[Any]":
         """Starts a run, and advances it until it finishes or waits. With `buy.every(…)`, it creates a schedule."""
         self._prepare(workflow)
-        require_workflow(workflow := standalone.startable(workflow))
-        if isinstance(workflow, Repeated):
-            request = schedule_request(self._client, workflow, *args, **kwargs)
-            created = self._do(put_schedule(self._client, request, workflow.workflow))
-            return self._schedule(workflow.workflow, created.wf_spec_id.name, created.id.id)
-        run = self._do(workflow.start(self._client, *args, **kwargs))
-        return self._handle(workflow.workflow if isinstance(workflow, WithOptions) else workflow, id_of(run))
+        started: WorkflowFunction[..., Any] | WithOptions[..., Any] | Repeated[..., Any]
+        require_workflow(started := standalone.startable(workflow))
+        if isinstance(started, Repeated):
+            request = schedule_request(self._client, started, *args, **kwargs)
+            created = self._do(put_schedule(self._client, request, started.workflow))
+            return self._schedule(started.workflow, created.wf_spec_id.name, created.id.id)
+        run = self._do(started.start(self._client, *args, **kwargs))
+        return self._handle(started.workflow if isinstance(started, WithOptions) else started, id_of(run))
 
     @overload
     def start_many(

@@ -207,6 +207,8 @@ class Run(Generic[R]):
         return finish(self._client.get_wf_run(self.id))
 
     def _why_unfinished(self) -> str:
+        if (run := self.read()).is_delayed:
+            return f"its start is delayed until {run.delayed_until.ToJsonString()}; let that time pass with skip()"
         steps = self._node_runs() if self.is_held else ()
         for step in (each for each in steps if is_held(each)):
             return f"it is held by hold_failures, until rescue() or fail(): {message_of(step.failures[-1])}"

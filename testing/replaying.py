@@ -110,6 +110,7 @@ class _Replay(Cluster):
         request = RunWfRequest(wf_spec_name=workflow.name, variables=_inputs(workflow, recording, inputs))
         request.id = recording.run.id.id  # for `run_id()`
         started_ms, ended_ms = recording.run.start_time.ToMilliseconds(), 0
+        request.delay_ms = max(0, recording.run.delayed_until.ToMilliseconds() - started_ms)
         self.engine.now_ms = max(self.engine.now_ms, started_ms)  # for `datetime.now()`
         self._root = self.engine.call("RunWf", request, WfRun).id
         self._work()

@@ -74,6 +74,7 @@ class TaskWorkflow:
             for name, value in given.items()
         }
         request = RunWfRequest(wf_spec_name=self.name, variables=variables, task_signature=self.fingerprint)
+        request.answer_with_id = True
         if options:
             request.variables[TASK_OPTIONS].bytes = options
         return request

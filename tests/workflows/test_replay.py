@@ -90,6 +90,20 @@ def test_nothing_is_different_for_the_same_workflow(amount: float | None, approv
     assert replay(sell, recorded(amount, approved)) == []
 
 
+def test_a_replay_has_the_delay_of_the_start() -> None:
+    @workflow
+    def wait_briefly() -> float:
+        return paid.wait("ink", timeout=timedelta(hours=1))
+
+    cluster = Cluster(wait_briefly)
+    run = cluster.start(wait_briefly.options(delay=timedelta(days=1)))
+    cluster.skip(timedelta(days=1, minutes=30))
+    cluster.send(paid, "ink", 1.5)
+    assert run.result == 1.5
+    client: Any = _Asked(cluster)
+    assert replay(wait_briefly, asyncio.run(record(client, run.id))) == []
+
+
 def test_a_replay_says_that_masked_outcomes_may_explain_a_difference() -> None:
     @workflow
     def quote(item: Annotated[str, Var(masked=True)]) -> None:

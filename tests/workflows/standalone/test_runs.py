@@ -153,6 +153,8 @@ def test_a_delayed_task_can_be_cancelled_or_paused():
     cluster.abort(cancelled)
     cluster.pause(paused)
     cluster.skip(HOUR - timedelta(seconds=1))
+    with pytest.raises(RunFailed, match="its start is delayed until 1970-01-01T01:16:40Z"):
+        print(kept.result)
     assert cluster.calls == []
     cluster.skip(HOUR)
     assert (kept.status, cancelled.failure, paused.status, len(cluster.calls)) == ("COMPLETED", "aborted", "HALTED", 1)
