@@ -86,7 +86,6 @@ class Applier:
         """How many commands the first entry has."""
         self._spent = 0.0
         """How many seconds the first entry has taken in earlier slices."""
-        self._is_in_slice = False
         self._yields = False
         """Whether the slice ends with the current command."""
         self._waiting: list[tuple[int, int, Callable[[], None]]] = []
@@ -114,11 +113,6 @@ class Applier:
     def is_between_entries(self) -> bool:
         """Whether a checkpoint can be taken: the state holds whole entries only, and is not known to be wrong."""
         return self._steps is None and not self.halted
-
-    @property
-    def is_in_large_entry(self) -> bool:
-        """Whether the caller handles a step of an entry with many commands, so that more outputs will follow."""
-        return self._is_in_slice and self._steps is not None and self._commands > SMALL_ENTRY_COMMANDS_MAX
 
     @property
     def backlog(self) -> int:
@@ -195,7 +189,6 @@ class Applier:
             self._scheduled = True
             self._scheduler.call_at(self._braked_until, self._on_brake_end)
             return
-        self._is_in_slice = True
         try:
             self._slice(started)
             if brake := self.brake():
@@ -204,8 +197,6 @@ class Applier:
         except Exception as error:
             self._stopped = True
             self._on_fatal(error)
-        finally:
-            self._is_in_slice = False
 
     def _on_brake_end(self) -> None:
         self._braked_until = 0.0  # a timer may be early by a fraction of a millisecond

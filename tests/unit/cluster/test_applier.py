@@ -270,17 +270,3 @@ def test_a_replica_under_load_does_not_yield_for_an_urgent_command(world: World,
     yield_at_step(world, 1)
     world.applier.feed(committed)
     assert world.applier.applied == len(committed)
-
-
-@pytest.mark.parametrize("commands", [SMALL_ENTRY_COMMANDS_MAX, SMALL_ENTRY_COMMANDS_MAX + 1])
-def test_only_the_steps_of_a_large_entry_are_in_a_large_entry(world: World, clock: HandClock, commands: int) -> None:
-    in_steps: set[bool] = set()
-    apply, world.machine.cost = world.machine.apply, SLICE_SECONDS
-    world.machine.apply = lambda index, batch: (  # type: ignore[method-assign]
-        in_steps.add(world.applier.is_in_large_entry) or step for step in apply(index, batch)
-    )
-    world.on_entry = lambda index: world.entries.append(world.applier.is_in_large_entry)
-    world.applier.feed([entry(1, *range(commands))])
-    assert not world.applier.is_between_entries and not world.applier.is_in_large_entry
-    clock.advance(1.0)
-    assert in_steps == {commands > SMALL_ENTRY_COMMANDS_MAX} and world.entries == [False]
