@@ -21,7 +21,10 @@ from konik.cluster.peers.tls import TlsFiles
 from konik.statemachine.topology.routing import DEFINITIONS, SINGLE, Routing
 
 POLL_SECONDS: Final = 0.1
-"""How often the table and the time of a replica in this process are read. A watch would slow down every write."""
+"""How often the table of a replica in this process is read. A watch would slow down every write."""
+
+TIME_POLL_SECONDS: Final = 1.0
+"""How often that replica's time is read once it is known. A replica in another process reports it as often."""
 
 SILENT_SECONDS_MIN: Final = 0.6
 """A link to another node may be silent for as long as a leader may, but at least for several heartbeats."""
@@ -39,6 +42,7 @@ class ClusterPartitions:
         self._links: dict[tuple[int, str], LinkedPartition] = {}
         self._failovers: dict[int, Failover] = {}
         self._time = ClusterTime(SystemClock())
+        self._time_due = 0.0
         self._now_ms, self._now_until = 0, 0.0
         """`now_ms`, and the monotonic time until which it is reused. Every response needs it."""
         self._serving, self._serving_until = frozenset[int](), 0.0
@@ -102,7 +106,9 @@ class ClusterPartitions:
     def _poll(self) -> None:
         assert self.local is not None
         self.on_routing(self.local.routing)
-        self._time.note(self.local.number, self._node, self.local.status)
+        if (now := monotonic()) >= self._time_due and (status := self.local.status).now_ms:
+            self._time.note(self.local.number, self._node, status)
+            self._time_due = now + (TIME_POLL_SECONDS if status.is_serving else 0.0)
         self._poller = asyncio.get_running_loop().call_later(POLL_SECONDS, essential, self._poll)
 
     def _wake_all(self) -> None:

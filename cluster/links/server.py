@@ -93,7 +93,7 @@ class LinkServer:
         roster = self._cluster.roster
         welcome = messages.WELCOME, messages.VERSION, self.partition.number, roster and roster.hello
         session.transport.write(encode(welcome))
-        session.on_heartbeat(roster)
+        session.on_heartbeat(roster, self.partition.status)
         if self._heartbeat is None:
             self._heartbeat = asyncio.get_running_loop().call_later(HEARTBEAT_SECONDS, essential, self._beat)
 
@@ -101,9 +101,9 @@ class LinkServer:
         self._sessions.discard(session)
 
     def _beat(self) -> None:
-        roster = self._cluster.roster
+        roster, status = self._cluster.roster, self.partition.status
         for session in list(self._sessions):
-            session.on_heartbeat(roster)
+            session.on_heartbeat(roster, status)
         loop = asyncio.get_running_loop()
         self._heartbeat = loop.call_later(HEARTBEAT_SECONDS, essential, self._beat) if self._sessions else None
 
@@ -154,11 +154,11 @@ class _Session(Connection):
 
     # -- what the server sends unasked ------------------------------------------------------------------------------
 
-    def on_heartbeat(self, roster: Roster | None) -> None:
+    def on_heartbeat(self, roster: Roster | None, status: ReplicaStatus) -> None:
         if roster is not None and roster != self._roster:
             self._roster = roster
             self._on_roster(roster)
-        status, now = self._partition.status, monotonic()
+        now = monotonic()
         is_due = self._remote is not None or now - self._status_at >= LOCAL_HEARTBEAT_SECONDS
         if is_due or self._status is None or not self._status.now_ms or status[1:] != self._status[1:]:
             self._status, self._status_at = status, now

@@ -10,7 +10,7 @@ import pytest
 import pytest_asyncio
 
 from konik.cluster.callers.proposer import NO_LEADER, QUEUE_FULL
-from konik.cluster.links import client, connection, messages
+from konik.cluster.links import client, connection, messages, partitions
 from konik.cluster.links.endpoints import TcpEndpoint, UnixEndpoint
 from konik.cluster.partitions.streams import INTERNAL, decode_result, encode_result
 from konik.cluster.raft.membership import Membership
@@ -19,7 +19,7 @@ from konik.cluster.store.errors import CorruptState
 from konik.statemachine.entry import DONE, ClientId, Result, ok, refused
 from konik.statemachine.rejection import Code, RefusalCause, not_found
 from konik.statemachine.topology import routing
-from tests.unit.cluster.links.fakes import FakeReplica, running, until
+from tests.unit.cluster.links.fakes import NOW_MS, SERVING, FakeReplica, running, until
 
 pytestmark = pytest.mark.asyncio
 
@@ -297,3 +297,17 @@ async def test_a_malformed_message_closes_its_link_and_reaches_no_replica(machin
     await reader.read()
     writer.close()
     assert replica.asked.empty() and link.status is not None
+
+
+async def test_the_time_of_the_replica_in_this_process_is_read_often_only_until_it_serves(tmp_path, monkeypatch):
+    monkeypatch.setattr(partitions, "POLL_SECONDS", 0.001)
+    monkeypatch.setattr(partitions, "TIME_POLL_SECONDS", 3600)
+    local = FakeReplica()
+    local.status = SERVING._replace(is_serving=False)
+    async with running(tmp_path, local=local) as machine:
+        local.status = SERVING._replace(now_ms=2 * NOW_MS)
+        await until(lambda: machine.partitions.time_of(0) >= 2 * NOW_MS)
+        local.status = SERVING._replace(now_ms=3 * NOW_MS)
+        machine.store(routing.even([[]]), 0)
+        await until(lambda: machine.partitions._routing.version)
+        assert machine.partitions.time_of(0) < 3 * NOW_MS
