@@ -14,13 +14,18 @@ from konik.api.pb.security_pb2 import (
     ACL_ALL_RESOURCES,
     ACL_PRINCIPAL,
     ACL_QUOTA,
+    ACL_TASK,
     ACL_TENANT,
+    ACL_WORKFLOW,
     ALL_ACTIONS,
+    RUN,
     ACLAction,
     ACLResource,
     Principal,
     ServerACL,
 )
+from konik.statemachine import version
+from konik.statemachine.names import TASK_PREFIX, is_task_name
 from konik.statemachine.registry import Permission
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.storage.tables import PRINCIPALS, principal_key, tenant_key
@@ -53,6 +58,8 @@ def authorise(
     caller = _find_caller(state, principal)
     if permission is not None:
         _require(caller, tenant, permission, name)
+    if not caller.is_admin and permission == (ACL_WORKFLOW, RUN) and name is not None:
+        _require_task(state, caller, tenant, name)
     return caller.principal
 
 
@@ -119,6 +126,21 @@ def _require(
         missing = f"[{ACLAction.Name(action)}] over resources [{ACLResource.Name(resource)}]"
         but = "; there are some for single names, but this call is about none of them" if granting else ""
         raise Rejection(Code.PERMISSION_DENIED, f"Missing permissions {missing}{but}")
+
+
+def _require_task(state: Readable, caller: _Caller, tenant: str, name: Callable[[], str]) -> None:
+    """RUN on a standalone task needs RUN on its TaskDef too, or an ACL for all workflows would reach every task."""
+    if not version.STANDALONE_TASKS.is_active(state) or not is_task_name(wf_spec := name()):
+        return
+    task = wf_spec.removeprefix(TASK_PREFIX)
+    try:
+        _require(caller, tenant, (ACL_TASK, RUN), lambda: task)
+    except Rejection:
+        raise Rejection(
+            Code.PERMISSION_DENIED,
+            f"Missing permissions [RUN] over resources [ACL_TASK] for the task {task}. Starting or controlling a "
+            f"task without a workflow needs them besides RUN on the workflow {wf_spec}",
+        ) from None
 
 
 def _grants(acl: ServerACL, resource: ACLResource, action: ACLAction) -> bool:

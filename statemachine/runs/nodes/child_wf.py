@@ -63,6 +63,8 @@ def _plan(at: At, scope: Scope) -> Plan:
         raise NodeFailure("CHILD_FAILURE", message) from EvaluationError(
             message, with_values=shown, source=node.wf_spec_var
         )
+    if plan.is_task:  # The name may be an input, from a caller that has no permission for the task.
+        raise NodeFailure("CHILD_FAILURE", "A task cannot be started as a child workflow. Call it in a TASK node")
     return plan
 
 

@@ -8,13 +8,15 @@ from typing import Annotated
 
 import pytest
 
-from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.ids_pb2 import ScheduledWfRunId, WfRunId
+from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
 from konik.api.pb.internal_pb2 import RaiseVersion
 from konik.api.pb.limits_pb2 import DeleteLimitRequest, LimitList, ListLimitsRequest
 from konik.api.pb.metadata_requests_pb2 import DeleteTaskDefRequest
 from konik.api.pb.queries_pb2 import ListTaskRunsRequest, SearchWfSpecRequest, TaskRunList, WfSpecIdList
-from konik.api.pb.run_requests_pb2 import RunWfRequest
+from konik.api.pb.run_requests_pb2 import RescueThreadRunRequest, RunWfRequest
 from konik.api.pb.runs_pb2 import TerminateWfRunRequest
+from konik.api.pb.schedule_control_pb2 import BackfillScheduleRequest
 from konik.api.pb.security_pb2 import PutPrincipalRequest
 from konik.api.pb.standalone_pb2 import PutStandaloneTaskRequest
 from konik.api.pb.wf_run_pb2 import WfRun
@@ -24,7 +26,9 @@ from konik.sdk import (
     Limit,
     NotFound,
     PermissionDenied,
+    StartsFailed,
     Var,
+    Workflow,
     WorkflowError,
     from_value,
     struct,
@@ -32,15 +36,23 @@ from konik.sdk import (
     workflow,
 )
 from konik.sdk.client.deployment.registration import register_served
+from konik.sdk.client.standalone import startable
 from konik.statemachine import version
 from konik.statemachine.rejection import Code
 from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Engine
 
+
+def may_run(resource, **scope):
+    return {"resources": [resource], "allowed_actions": ["RUN"], **scope}
+
+
 ACLS = {
-    "worker": {"resources": ["ACL_TASK"], "allowed_actions": ["READ", "RUN", "WRITE_METADATA"]},
-    "caller": {"resources": ["ACL_WORKFLOW"], "allowed_actions": ["RUN"], "name": "task:send"},
-    "of-workflow": {"resources": ["ACL_WORKFLOW"], "allowed_actions": ["RUN"], "name": "send"},
+    "worker": [{"resources": ["ACL_TASK"], "allowed_actions": ["READ", "RUN", "WRITE_METADATA"]}],
+    "caller": [may_run("ACL_WORKFLOW", name="task:send"), may_run("ACL_TASK", name="send")],
+    "of-workflow": [may_run("ACL_WORKFLOW", name="send"), may_run("ACL_TASK", name="send")],
+    "of-all-workflows": [{"resources": ["ACL_WORKFLOW"], "allowed_actions": ["READ", "RUN"]}],
+    "of-another-task": [may_run("ACL_WORKFLOW"), may_run("ACL_TASK", name="other")],
 }
 
 
@@ -49,8 +61,8 @@ class Site:
 
     def __init__(self):
         self.engine = Engine()
-        for name, acl in ACLS.items():
-            self.engine.call("PutPrincipal", PutPrincipalRequest(id=name, per_tenant_acls={"default": {"acls": [acl]}}))
+        for name, acls in ACLS.items():
+            self.engine.call("PutPrincipal", PutPrincipalRequest(id=name, per_tenant_acls={"default": {"acls": acls}}))
 
     def _as(self, principal, call):
         self.engine.principal = principal
@@ -106,6 +118,50 @@ def test_a_worker_needs_only_its_permissions_for_tasks_and_a_caller_only_that_to
         site.start(send, "ada", by="of-workflow")
     by_name = site.engine.call("RunWf", RunWfRequest(wf_spec_name="task:send", variables={"to": {"str": "bob"}}), WfRun)
     assert site.call_of(by_name.id.id) == (1, 10, ["bob"])
+
+
+@pytest.mark.parametrize("principal", ["of-all-workflows", "of-another-task"])
+def test_the_permission_to_run_workflows_makes_no_task_run(principal):
+    site = Site()
+    site.serve(old())
+    site.start(send.options(id="job"), "ada")
+    hourly = send.every("0 * * * *", id="hourly")
+    asyncio.run(EngineClient(site.engine).start(hourly, "ada"))
+    schedule, run = {"id": "hourly"}, {"id": "job"}
+    requests = {
+        "RunWf": RunWfRequest(wf_spec_name="task:send", variables={"to": {"str": "bob"}}, major_version=1),
+        "ScheduleWf": startable(hourly).request("bob"),
+        "TriggerSchedule": ScheduledWfRunId(**schedule),
+        "ResumeSchedule": ScheduledWfRunId(**schedule),
+        "BackfillSchedule": BackfillScheduleRequest(id=schedule, start={}),
+        "RescueThreadRun": RescueThreadRunRequest(wf_run_id=run),
+        "ResolveIncident": ResolveIncidentRequest(wf_spec_name="task:send", id="any", action="RESCUE"),
+    }
+    site.engine.principal = principal
+    for method, request in requests.items():
+        answer = site.engine.answer(method, request)
+        assert answer.code is Code.PERMISSION_DENIED and "[ACL_TASK] for the task send" in answer.message, method
+    with pytest.raises(StartsFailed, match="for the task send"):
+        site._as(principal, lambda client: client.start_many(send, [("bob",)]))
+    site.engine.principal = "caller"
+    assert Code.PERMISSION_DENIED not in {site.engine.answer(*each).code for each in requests.items()}
+
+
+def test_an_input_that_names_a_child_workflow_starts_no_task():
+    def dispatch(thread):
+        thread.declare_str("child").required()
+        thread.run_wf("any", {"to": "ada"})
+
+    request = Workflow("dispatch", dispatch).compile()
+    (node,) = (each for each in request.thread_specs["entrypoint"].nodes.values() if each.HasField("run_child_wf"))
+    node.run_child_wf.wf_spec_var.variable_name = "child"
+    site = Site()
+    site.serve(old())
+    site.engine.call("PutWfSpec", request)
+    started = RunWfRequest(wf_spec_name="dispatch", id="parent", variables={"child": {"str": "task:send"}})
+    site.engine.call("RunWf", started)
+    (thread,) = site.engine.get("GetWfRun", WfRunId(id="parent"), WfRun).thread_runs
+    assert "A task cannot be started as a child workflow" in thread.error_message
 
 
 def test_a_start_before_any_worker_queues_and_the_worker_then_sets_the_options(caplog):
