@@ -27,8 +27,8 @@ def test_the_busiest_partition_is_compared_with_all_partitions_and_not_with_the_
 
 
 def test_a_target_is_missed_or_met_and_one_that_was_not_measured_is_left_out() -> None:
-    one = Figures(1000, 1.0, {}, {}, 100, throttled_tasks_per_s=100)
-    four = Figures(800, 1.4, {}, {}, 26, throttled_tasks_per_s=310)
+    one = Figures(1000, 0.9, {}, {}, 100, throttled_tasks_per_s=100)
+    four = Figures(800, 1.3, {}, {}, 26, throttled_tasks_per_s=310)
     assert {target.name: target.is_met for target in Results({}, {1: one, 4: four}).targets()} == {
         "CPU per task, ratio": False,
         "busiest partition (%)": True,

@@ -39,8 +39,8 @@ def signals_of(result):
     return sorted(json.loads(line) for line in Path(f"{result.id}.signals").read_text().splitlines())
 
 
-def abort(result):
-    shared_client().wait_for(Run(shared_client().client, wf_run_id(result.id), object).abort("not needed"))
+def run_of(result):
+    return Run(shared_client().client, wf_run_id(result.id), object)
 
 
 class Promises(SimpleTestCase):
@@ -122,6 +122,12 @@ class Promises(SimpleTestCase):
         for each, status in ((result, "SUCCESSFUL"), (failed, "FAILED"), (backed_off, "SUCCESSFUL")):
             assert [line[2] for line in signals_of(each) if line[0] == "task_finished"] == [status]
 
+    def test_a_failed_task_can_be_rescued(self):
+        result = until(describe.enqueue(failures=1))
+        assert result.status == Status.FAILED
+        shared_client().wait_for(run_of(result).rescue())
+        assert (until(result, Status.SUCCESSFUL).attempts, len(result.errors)) == (2, 1)
+
     def test_higher_priorities_go_first(self):
         self.assertRaisesMessage(InvalidTask, "'concurrent'", echo.using, priority=1)
         until(wait_for.using(backend="ranked").enqueue("ranked"), Status.RUNNING)
@@ -140,7 +146,7 @@ class Promises(SimpleTestCase):
         assert until(echo.using(run_after=soon - HOUR).enqueue()).status == Status.SUCCESSFUL
         later = echo.get_result(echo.using(run_after=soon + HOUR).enqueue(1).id)
         assert (later.status, later.task.run_after, later.args) == (Status.READY, soon + HOUR, [1])
-        abort(later)
+        shared_client().wait_for(run_of(later).abort("not needed"))
         assert (until(later).status, later.attempts, later.errors[0].exception_class) == (Status.FAILED, 0, WorkerError)
         assert "not needed" in later.errors[0].traceback
 
