@@ -116,6 +116,7 @@ class PythonEngine(Engine):
         match action.WhichOneof("action"):
             case "migrate":
                 plan = run.context.plan(key := wf_spec_key(run.context.tenant, action.migrate.wf_spec_id))
+                # `plan` also finds a deleted version. A run may be retried in that, but must not move to it.
                 if plan is None or (run.context.txn.get(key) is None and plan.spec.id != run.wf_run.wf_spec_id):
                     raise not_found("the version to which the run is to move is not registered")
                 move = early_switches.switch if action.migrate.from_now_on else moves.migrate

@@ -109,6 +109,7 @@ def _on_run_ended(turn: ThreadTurn) -> Next:
 
 def _on_finished(turn: ThreadTurn) -> Next:
     run, thread = turn.run, turn.thread
+    # A rescue of a group only wakes the other failed members. Each resumes here, in its own turn.
     if thread.status not in FAILED or thread.type != CHILD or not group.is_being_rescued(run, thread):
         return []
     rescue.revive(run, thread)
@@ -266,7 +267,8 @@ def _continue(turn: ThreadTurn) -> Next:
         return states.of_node(at)
     if run.wf_run.switch_position and attempts.lets_handlers_start(at):
         return [0]
-    if backlog.may_catch(run.context) if at.plan.kind == "nop" else slices.may_move(run, thread.number):
+    has_fuel = backlog.may_catch(run.context) if at.plan.kind == "nop" else slices.may_move(run, thread.number)
+    if has_fuel:
         return states.of_node(at)
     if transitions.is_between_steps(at):
         backlog.defer_first(run, thread.number)
@@ -310,6 +312,7 @@ def _end(at: At) -> list[int]:
         with evaluator(run, thread.number) as programs:
             programs.forget(list(temporaries))
     (interrupts.on_handler_end if thread.type == INTERRUPT else group.on_member_end)(run, thread)
+    # Thread 0 still has to read the failure of an unraised handler. `handler_failures.on_raised` prunes that one.
     if run.plan.drops_history and not thread.is_unraised:
         pruning.on_thread_end(run, thread)
     return [thread.parent_thread_id]

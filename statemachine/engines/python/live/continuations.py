@@ -51,6 +51,7 @@ def _arrive(run: Run, thread: ThreadRun, node: NodePlan, names: list[str], faile
     changed = names or (kept.assigned_since(run, call.sequence) if call is not None and call is not failed else [])
     is_same_call: bool | None = False
     if not changed or not version.FAITHFUL_REPAIRS.is_active(run.context.txn):
+        # Without a change this gives no preamble. Otherwise it is how version 3 computes the arguments again.
         preamble = kept.preamble(run.plan, thread, node, names)
         note = NodeRun(recomputed_from=() if preamble is None else names)
     elif (again := Recomputation(run, run.plan, thread.thread_spec_name, node.name, changed)).is_possible(

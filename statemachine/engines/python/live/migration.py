@@ -103,6 +103,8 @@ def leave_wait(at: At) -> Target | None:
         return None
     found, is_faithful = target.carryover, version.FAITHFUL_HANDOVER.is_active(run.context.txn)
     can_restart = found.can_restart and not is_answered(at)
+    # A wait starts again, if it can, when its arguments read a value that the migration assigns. Version 2 assumes
+    # that they read every such value, and ignores a changed deadline.
     reads_given = any(name in found.arguments or not is_faithful for name in _given(run))
     if found.is_same_step and (found.has_same_deadline or not is_faithful) and not (can_restart and reads_given):
         change_version(run, found)

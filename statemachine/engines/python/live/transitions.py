@@ -42,6 +42,7 @@ def leave(at: At, output: VariableValue | None) -> None:
     clause = None
     if at.thread.HasField("pending_failure") and handler_failures.is_pending(at.run, at.thread):
         failure = at.thread.pending_failure
+        # Nothing catches the handler's failure here, so raise it now. After a rescue, the code sees the handler's work.
         if handler_failures.may_keep_result(at) and _failure_sink(at.run, at.thread, at.plan, failure) is None:
             at.node_run.keeps_result = True
             fail(at, failure)

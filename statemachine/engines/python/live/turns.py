@@ -56,6 +56,7 @@ def take(at: At) -> None:
 def _on_turn(context: Context, turn: Turn) -> None:
     """The turn is stored, because the thread may have to wait for fuel."""
     run, at = wf_runs.find(context, turn.node_run_id.wf_run_id), at_node(context, turn.node_run_id)
+    # A queued interrupt has no NodeRun yet, so only the order identifies its turn.
     if run is not None and (queue := run.wf_run.pending_interrupts) and queue[0].turn == turn.order:
         queue[0].ClearField("turn")
         run.save()

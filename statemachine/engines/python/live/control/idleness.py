@@ -26,6 +26,7 @@ def review(at: At) -> None:
     for depth, each in enumerate(lineage):
         run, thread = each.run, each.thread
         is_enclosed = any(above.plan.node.blocks for above in lineage[depth + 1 :])
+        # The threads that this handler pauses may be idle now. Each finds that out in its own turn.
         if (is_enclosed or run.plan.has_blocks) and thread.number in interrupts.holding(run) and is_stopped(each):
             wakeups.wake_all(run, wakeups.INTERRUPTED)
         is_idle = is_stopped(each) and not _keep_only_locks(each) and is_enclosed

@@ -62,11 +62,13 @@ def _wait(at: At) -> None:
 
 def _has_completed(at: At) -> bool:
     child = child_of(at)
+    # A child's thread is only beaten during a handler, which is this run's or that of a run above it.
     if child is not None and (at.run.plan.entrypoint.interrupts or at.run.wf_run.HasField("parent_trigger")):
         wakeups.wake_all(child, wakeups.BEATEN, removes=True)
     if child is not None and discarding.reopen_child(at, child):
         return False
     if child is not None and child.wf_run.status in FAILED:
+        # This step has aborted the child, so it raises its own cancellation instead of the child's failure.
         if at.node_run.HasField("cancellation") and child.threads[0].aborted:
             return False
         if child.wf_run.HasField("failure"):

@@ -130,6 +130,7 @@ def _proceed(at: At) -> bool:
         return True
     if task.task_run.status in OPEN or task.task_run.cancelled:
         return False
+    # An operator's retry of the compensation has no thread to hold these locks, so the TaskRun records them.
     if at.plan.node.compensates and not task.task_run.locks and version.KEPT_LOCKS.is_active(at.run.context.txn):
         task.task_run.locks.extend(blocks.locks_of_compensation(at))
         task.save()

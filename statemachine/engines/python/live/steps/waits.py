@@ -125,6 +125,7 @@ def _claim_event(at: At) -> bool:
     """
     if (_is_overruled(at) and _leaves_events(at)) or (found := next_event(at)) is None:
         return False
+    # A rival may have an earlier arrival, so get in line. In its own turn, the wait takes the event.
     if found.arrival > at.turn and not at.node_run.HasField("cancellation") and races.has_rivals(at, found.arrival):
         turns.record(at, found.arrival)
         turns.request(at)
