@@ -67,6 +67,7 @@ def _delete_batch(context: Context, wf_run_id: WfRunId) -> bool:
     deleted = context.load(WF_RUNS, wf_run)
     if wf_run_id.HasField("parent_wf_run_id"):
         wake_parent(context, wf_run_id, deleted)
+    # A finished run has already told its schedule, in `Run.end`.
     if deleted is not None and deleted.HasField("scheduled_by") and deleted.status not in TERMINAL:
         report_to_schedule(context, deleted, HALTED)
     context.remove(WF_RUNS, wf_run)
@@ -129,6 +130,7 @@ def _is_awaited(child: Run) -> bool:
     if waiting is None:
         return False
     is_held = waiting.HasField("hold") and waiting.hold.outcome in (FailureHold.UNDECIDED, FailureHold.RETRIED)
+    # With `keeps_result` the node has failed, but a rescue reopens it and reads the child again.
     return waiting.status not in TERMINAL or waiting.keeps_result or is_held
 
 

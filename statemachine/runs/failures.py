@@ -207,6 +207,7 @@ def mask(state: Readable, failure: Failure) -> None:
     now, because it is copied to fields that are never hidden.
     """
     while True:
+        # Programs can read the message of a business error. A second masking must not keep the replaced one.
         if not failure.masked and "TaskException" in failure.classes and version.MASKED_TASKS.is_active(state):
             failure.unmasked_message = failure.message
         failure.masked = True

@@ -167,6 +167,7 @@ def _on_action_due(context: Context, subject: UserTaskAction, created_ms: int) -
     task = context.load(USER_TASK_RUNS, key)
     if task is None or task.status not in OPEN or milliseconds(task.scheduled_time) != created_ms:
         return
+    # A timer from before version 3 has no guid.
     if subject.user_task_guid not in ("", task.id.user_task_guid):
         return
     if subject.action >= len(at.plan.node.user_task.actions):  # The timer was overdue when the run migrated.

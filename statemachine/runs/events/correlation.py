@@ -123,6 +123,7 @@ def forward(context: Context, event: CorrelatedEvent, is_continuation: bool = Fa
     if len(waiting) == limits.FORWARDED_PER_TRANSACTION_MAX:
         context.save(CORRELATED_EVENTS, event_key, event)
         context.send(_on_continue_forwarding, event.id)
+    # The last batch can be empty, although the earlier ones have delivered the event.
     elif (waiting or is_continuation) and external_events.config_of(context, name).delete_after_first_correlation:
         remove(context, event)
     else:

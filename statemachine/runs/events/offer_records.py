@@ -96,13 +96,16 @@ def admit(context: Context, answer: EventOfferAnswer) -> bool:
     if not answer.HasField("details"):
         return True
     is_suspended, arrival_ms = deliveries.is_suspended(context), external_events.time_of(answer.details.arrival)
+    # No record is left that could show whether another run took the event before the recovery.
     if answer.taken and not answer.details.is_repeated and deliveries.is_uncertain(context, arrival_ms):
         report(context, answer, Loss.EVENT_TAKEN_TWICE)
     rivals = list(_disputing(context, answer.id, answer.details.arrival, "")) if answer.taken else []
+    # An offer within one partition has no record, so it only needs a check after a recovery.
     if not (is_suspended or rivals or deliveries.crosses(context, run_slot(context, answer))):
         return True
     known = find(context, deliveries.OFFERED, answer)
     if known is None:
+        # The key may have acted on this answer long ago, and dropped the record since.
         if answer.details.is_repeated and deliveries.may_have_expired(context, answer.details.final_ms):
             return False
         if is_suspended:
@@ -111,7 +114,7 @@ def admit(context: Context, answer: EventOfferAnswer) -> bool:
         if is_final(answer) and answer.taken != known.taken:
             _on_contradiction(context, known, answer)
         return False
-    elif known.held and not is_final(answer):
+    elif known.held and not is_final(answer):  # It only repeats that the thread is held.
         return False
     else:
         answer.was_held = known.held

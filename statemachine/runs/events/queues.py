@@ -123,6 +123,7 @@ def advance(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
     waiters = correlation_waiters_prefix(context.tenant, name, id.key)
     claims = offer_records.claims_on(context, head)
     has_expired = expiry_ms != 0 and expiry_ms <= context.now_ms
+    # The suspension has kept the event from its waiters and claimants, so they still get it.
     if has_expired and deliveries.was_withheld(context, expiry_ms):
         has_expired = not claims and context.txn.first(waiters, keys.after(waiters)) is None
     if has_expired or any(each.taken for each in claims):

@@ -56,6 +56,7 @@ def _on_action(context: Context, action: IncidentAction) -> None:
     outcome = IncidentOutcome(job=action.job, wf_run_id=action.wf_run_id)
     joined = None if run is None else context.load(INCIDENT_MEMBERSHIPS, records.membership_key(run.prefix, request.id))
     is_handled = progress.is_handled(context, action.wf_run_id, action.job)
+    # Another entry means that the run has left the incident and joined it again since the batch listed it.
     if run is None or joined is None or joined.entry != action.entry or is_handled:
         outcome.skipped = True
     elif (incident := _incident(context, joined)).state == Incident.HELD and not is_abort:

@@ -186,6 +186,7 @@ class Key:
         if self._arrived or state.keeper:
             self._announce_waits()
         is_used = state.holders or state.waiters or state.in_lanes or state.override.ByteSize()
+        # Deleting an unused key would reset its rate, its closure and its window, so it stays until they are over.
         if not is_used and (state.spent or state.HasField("closed_until") or state.HasField("window")):
             idle_ms = self._refilled_ms(0) or 0, milliseconds(state.closed_until), windows.empty_ms(state.window)
             due_ms = max(idle_ms) or None

@@ -79,6 +79,7 @@ def _start_of_backoff(task: Task) -> int | None:
     queued_ms = milliseconds(attempt.schedule_time) if attempt.status == TASK_SCHEDULED else task.context.now_ms
     earliest_ms, latest_ms = milliseconds(previous.start_time), queued_ms - backoff_ms
     was_skipped = latest_ms < earliest_ms
+    # The replacement of a lost attempt has no backoff, and an operator can cut one short.
     if not is_due or was_lost or was_skipped:
         return None
     return min(max(milliseconds(previous.end_time), earliest_ms), latest_ms)

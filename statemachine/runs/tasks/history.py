@@ -37,6 +37,7 @@ def trim(task_run: TaskRun) -> bool:
     if excess > 0:
         excess -= _shorten(attempts[:-1], excess + _SLACK_BYTES)
     to_drop = 0
+    # The latest attempt always stays, and `>=` leaves one position for the placeholder.
     while to_drop < len(attempts) - 1 and (excess > 0 or len(attempts) - to_drop >= kept_max):
         excess -= attempts[to_drop].ByteSize()
         to_drop += 1

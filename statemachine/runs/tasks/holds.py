@@ -28,6 +28,7 @@ def hold(task: Task) -> bool:
     if (run := wf_runs.find(context, task.task_run.id.wf_run_id)) is None:
         return False
     holder = _holder(run, task)
+    # With LittleHorse's semantics a reminder outlasts its form, so only a termination ends it.
     if (run.plan.semantics.ends_reminders or is_terminated(run)) and is_obsolete(run, task):
         task.task_run.cancelled = True
         task.drop()
