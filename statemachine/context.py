@@ -476,6 +476,7 @@ class Context(Reader):
     def _write(self, key: bytes, slot: _Slot) -> None:
         table, stored, message = slot.table, slot.stored, slot.message
         raw = None if message is None else message.SerializeToString(deterministic=True)
+        # Callers may save an unchanged object. That must write no index entry, and no change for the feed.
         if raw == stored:
             return
         if table in _DEFINITIONS:

@@ -116,6 +116,7 @@ def raise_floor(view: View, floor: CommandId) -> None:
     process = Process(floor.node, floor.nonce)
     session = keys.of_process(keys.SESSION, *process)
     lowest = _number(view, session)
+    # A late floor must not reopen an ended session, whose stored floor was deleted.
     if floor.number <= lowest or (lowest == 0 and has_ended(view, process)):
         return
     view.write(dict.fromkeys(_result_keys(view, process, lowest, floor.number)) | {session: keys.long(floor.number)})

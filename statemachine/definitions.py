@@ -144,4 +144,5 @@ def is_latest(reader: Reader, id: WfSpecId, fingerprint: str) -> bool:
     """Returns whether this is the latest version. A fingerprint tells it from other code with the same numbers."""
     key = latest_key(reader, id.name)
     plan = None if key is None else reader.plan(key)
+    # A job that version 3 has started has stored no fingerprint.
     return plan is not None and plan.spec.id == id and fingerprint in ("", plan.spec.fingerprint)

@@ -153,6 +153,7 @@ class Machine:
         """
         transactions, view = self._transactions, self._transactions.view
         version.check(entry.version, transactions.release.known, f"entry {index}")
+        # Every batch writes the time below, so only the first one finds none.
         if view.get(meta.TIME_KEY) is None:
             security.write_initial_state(view, entry.time_ms)
         now_ms = self.time_ms

@@ -44,6 +44,7 @@ class Deliveries:
                 yield TransactionOutput(None, None, tuple(context.effects))
             else:
                 insort(ordered, sent, key=lambda each: messages.order_of(each) or b"")
+            # One at a time, so that each ordered message sees all consequences of the earlier ones.
             if ordered and not pending and deferred is None:
                 pending.append(due := ordered.pop(0))
         for sent in (*pending, *ordered):

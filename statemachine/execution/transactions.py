@@ -110,6 +110,7 @@ class Transactions:
             return context
         except Rejection as rejection:
             refusal, reason = rejection, rejection.message
+        # A repetition needs a step to blame, and is not repeated itself.
         if isinstance(refusal.__cause__, WorkExceeded) and context.step and not context.failing_step:
             repeated = self.context(progress, context.tenant, now_ms=context.now_ms)
             repeated.failing_step = context.step

@@ -161,7 +161,8 @@ class Cron:
                 first, last = start.day if (year, month) == (start.year, start.month) else 1, monthrange(year, month)[1]
                 for day in self._days if self._needs_both_days else range(first, last + 1):
                     is_weekday = (before + day) % 7 in self._weekdays
-                    if first <= day <= last and (is_weekday or not self._needs_both_days and day in self._days):
+                    # If both fields must match, this loop has already selected the days of the month.
+                    if first <= day <= last and (is_weekday or (not self._needs_both_days and day in self._days)):
                         yield before + day - _EPOCH_DAY
 
     def _minute_from(self, earliest: int) -> int | None:
@@ -183,7 +184,7 @@ def _values(field: _Field, text: str) -> list[int]:
         for term in set(chunk.split(",")):
             span, has_step, digits = term.partition("/")
             values = span_of(span, has_step)
-            if values is None or has_step and not digits.isdecimal():
+            if values is None or (has_step and not digits.isdecimal()):
                 raise ValueError(f"the field {text} cannot be read")
             if values and (step := _number(digits) if has_step else 1):
                 found.update(values[::step])

@@ -474,7 +474,7 @@ _APPLYING = (
     Mutant(
         "a new method is unknown until its version is in force",
         "konik.statemachine.execution.calls",
-        " or registered.since and not registered.since.is_active(self._transactions.view)",
+        " or (registered.since and not registered.since.is_active(self._transactions.view))",
         "",
         "engine/test_version.py::test_a_method_of_a_later_version_is_unknown_to_all_until_that_version_is_in_force",
     ),
