@@ -41,6 +41,7 @@ from konik.sdk.client.runs import TypedWorkflow, namespace_of, require_run_of
 from konik.sdk.client.schedules import Repeated, ScheduleStatus, put_schedule, schedule_request, warn_of_other_workflow
 from konik.sdk.client.searches import RunFilters, every_page
 from konik.sdk.client.start_batches import workflow_of
+from konik.sdk.client.starts import start_one
 from konik.sdk.ids import wf_run_id
 from konik.sdk.language.forms import form_name
 from konik.sdk.language.interceptors import Interceptor, checked_interceptors
@@ -313,7 +314,7 @@ class Cluster:
             request = schedule_request(self._client, started, *args, **kwargs)
             created = self._do(put_schedule(self._client, request, started.workflow))
             return self._schedule(started.workflow, created.wf_spec_id.name, created.id.id)
-        run = self._do(started.start(self._client, *args, **kwargs))
+        run = self._do(start_one(self._client, started, *args, **kwargs))
         return self._handle(started.workflow if isinstance(started, WithOptions) else started, id_of(run))
 
     @overload

@@ -54,9 +54,9 @@ from konik.sdk.client.migration_reports import MigrationReport
 from konik.sdk.client.open_forms import OpenForm
 from konik.sdk.client.repairs import Step
 from konik.sdk.client.runs import Run
-from konik.sdk.client.schedules import Repeated, Schedule, ScheduleStatus, list_schedules, status_of
+from konik.sdk.client.schedules import Repeated, Schedule, ScheduleStatus, list_schedules, start_schedule, status_of
 from konik.sdk.client.searches import RunFilters, Status, matching_ids, search_request, with_members
-from konik.sdk.client.starts import WithOptions, for_start, set_id, start_run
+from konik.sdk.client.starts import WithOptions, for_start, set_id, start_one, start_run
 from konik.sdk.clock import Clock
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import AlreadyExists, ValueConversionError, WorkflowError
@@ -393,7 +393,9 @@ class Client(Connection):
         started: WithOptions[..., Any] | Repeated[..., Any] = standalone.startable(workflow)
         require_workflow(started)
         await standalone.prepare(self, workflow)
-        return await started.start(self, *args, **kwargs)
+        if isinstance(started, Repeated):
+            return await start_schedule(self, started, *args, **kwargs)
+        return await start_one(self, started, *args, **kwargs)
 
     @overload
     async def start_many(
@@ -408,7 +410,8 @@ class Client(Connection):
         """Starts one run for each tuple of arguments, in few requests, and returns the handles in the same order.
 
         A tuple may begin with its own options: `(resize.options(id=photo.id), photo)`. All items are converted first,
-        each inside the interceptors, so a bad argument starts nothing. No run starts twice, also across a failover.
+        each inside the interceptors, so an argument that cannot be converted starts nothing. One that the cluster
+        refuses for its type fails only its item. No run starts twice, also across a failover.
 
         Raises StartsFailed, which lists every item, unless all have started. It waits for a quota or a leader until
         no start has had an outcome for `timeout_s`.

@@ -13,6 +13,7 @@ from konik.api.pb.run_requests_pb2 import ScheduleWfRequest
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.errors import ValueConversionError
+from konik.sdk.names import TASK_OPTIONS
 from konik.sdk.values.conversion import from_value, to_value
 from konik.sdk.values.narrowing import is_dict, is_list
 from konik.sdk.values.typedefs import LATEST
@@ -26,7 +27,7 @@ def may_change(request: ScheduleWfRequest) -> bool:
 
 def keep(request: ScheduleWfRequest, stored: Iterable[ScheduledWfRun], function: Callable[..., Any]) -> None:
     """Gives the request the bytes of the stored schedule that has equal inputs, if there is one, and thereby its id."""
-    hints = get_type_hints(function, include_extras=True)
+    hints = get_type_hints(function, include_extras=True) | {TASK_OPTIONS: bytes}
     equal = [each for each in stored if _is_like(each, request) and _has_equal_inputs(each, request, hints)]
     if (found := min(equal, key=lambda each: _differing_inputs(each, request), default=None)) is None:
         return

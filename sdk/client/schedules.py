@@ -248,9 +248,16 @@ class Repeated(Generic[P, R]):
 
     async def start(self, client: "ApiClient", *args: P.args, **kwargs: P.kwargs) -> "Schedule[R]":
         """Creates or updates the schedule with these arguments, like `client.start`."""
-        request = await _in_thread(schedule_request, client, self, *args, **kwargs)
-        await require_version(client, f"the schedule of {request.wf_spec_name}")
-        return Schedule(client, await put_schedule(client, request, self.workflow), self.workflow)
+        return await start_schedule(client, self, *args, **kwargs)
+
+
+async def start_schedule(
+    client: "ApiClient", repeated: Repeated[P, T], /, *args: P.args, **kwargs: P.kwargs
+) -> "Schedule[T]":
+    """Like `Repeated.start`, but takes an argument of the runs that is named `client`."""
+    request = await _in_thread(schedule_request, client, repeated, *args, **kwargs)
+    await require_version(client, f"the schedule of {request.wf_spec_name}")
+    return Schedule(client, await put_schedule(client, request, repeated.workflow), repeated.workflow)
 
 
 def schedule_request(

@@ -142,7 +142,7 @@ def naming_item(index: int) -> Generator[None]:
 
 
 async def start_many(client: BatchClient, workflow: object, items: Iterable[object]) -> list[Run[Any]]:
-    """Converts all items before it sends any, so that a bad argument starts nothing."""
+    """Converts all items before it sends any, so that one that cannot be converted starts nothing."""
     typed, requests = workflow_of(workflow), list[bytes]()
     await require_version(client, "start_many", ", or call start for each run", needed=STARTS)
     await standalone.prepare(client, workflow)

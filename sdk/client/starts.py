@@ -33,6 +33,7 @@ from konik.sdk.values.transfers import NeedsTransfer, without_transfers
 
 if TYPE_CHECKING:
     from konik.sdk.language.primitives import Event
+    from konik.sdk.language.workflows import WorkflowFunction
     from konik.sdk.transport.interfaces import ApiClient
 
 P = ParamSpec("P")
@@ -200,6 +201,13 @@ class WithOptions(Generic[P, R]):
 
     async def start(self, client: "ApiClient", *args: P.args, **kwargs: P.kwargs) -> Run[R]:
         """Starts a run with these arguments, like `client.start`."""
-        request = await for_start(client, self.id or None, lambda: self.request(*args, **kwargs))
-        started = await start_run(client, request)
-        return Run(client, started.id, self.workflow.returns, self.workflow)
+        return await start_one(client, self, *args, **kwargs)
+
+
+async def start_one(
+    client: "ApiClient", given: "WorkflowFunction[P, T] | WithOptions[P, T]", /, *args: P.args, **kwargs: P.kwargs
+) -> Run[T]:
+    """Starts a run. Unlike the `start` methods, it takes an argument of the run that is named `client`."""
+    workflow, id = (given.workflow, given.id) if isinstance(given, WithOptions) else (given, None)
+    started = await start_run(client, await for_start(client, id or None, lambda: given.request(*args, **kwargs)))
+    return Run(client, started.id, workflow.returns, workflow)

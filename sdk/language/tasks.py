@@ -23,7 +23,7 @@ from konik.sdk.errors import TaskSignatureError, ValueConversionError
 from konik.sdk.language import rehearsal, source_files
 from konik.sdk.language.class_paths import class_path
 from konik.sdk.language.limits import RANGES, Limits, Permit, checked_queue, permits_of
-from konik.sdk.language.retries import ExceptionClasses, Retries, RetryPolicy
+from konik.sdk.language.retries import ExceptionClasses, InvalidOption, Retries, RetryPolicy, is_within
 from konik.sdk.language.task_context import TaskContext
 from konik.sdk.names import is_a_name, prefixed
 from konik.sdk.options import takes_options
@@ -37,6 +37,8 @@ if typing.TYPE_CHECKING:
 # Covariant and unbounded, so that a list of different tasks is a list of tasks to type checkers.
 Function = TypeVar("Function", covariant=True)
 Decorated = TypeVar("Decorated", bound=Callable[..., Any])
+
+_TIMEOUT_MAX = timedelta(seconds=2**31 - 1)
 
 
 class StepOptions(TypedDict, total=False):
@@ -183,6 +185,11 @@ class Task(Generic[Function]):
         given = {name: value for name, value in options.items() if value is not None}
         start = {name: given.pop(name) for name in list(given) if name not in StepOptions.__annotations__}
         other = self._changed(**typing.cast(StepOptions, given))
+        # Each start reads these again, when an iterator would be exhausted and a list may have changed.
+        if "non_retryable" in given:
+            given["non_retryable"] = other.retry_policy.non_retryable
+        if "limit" in given:
+            given["limit"] = permits_of(given["limit"])
         other.given_options = (*self.given_options, given) if given else self.given_options
         return TaskStart(other, start) if start else other
 
@@ -211,7 +218,11 @@ class Task(Generic[Function]):
         return RepeatedTask(self, cron, timezone, id, overlap, catch_up)
 
     def node(self) -> TaskNode:
-        """The options as the cluster has them, for a call without a workflow."""
+        """The options as the cluster has them, for a call without a workflow. Raises InvalidOption."""
+        if self.timeout is not None and not is_within(self.timeout, timedelta, timedelta(), _TIMEOUT_MAX):
+            raise InvalidOption(
+                f"{self.name}: timeout is {self.timeout!r}; write a timedelta of up to {_TIMEOUT_MAX.days:,} days"
+            )
         node = TaskNode(timeout_seconds=0 if self.timeout is None else math.ceil(self.timeout.total_seconds()))
         # A start can add retries, so the backoff is written even without any.
         self.retry_policy.write(node, _path_in_report, are_retries_computed=True)

@@ -18,7 +18,7 @@ from konik.api.pb.wf_spec_pb2 import WfSpec, WorkflowRetentionPolicy
 from konik.sdk.arguments import require_workflow
 from konik.sdk.client.runs import Run, TypedWorkflow
 from konik.sdk.client.schedules import Overlap, Repeated, Timing
-from konik.sdk.client.starts import IfExists, WithOptions, for_start, start_options, start_run
+from konik.sdk.client.starts import IfExists, WithOptions, start_one, start_options
 from konik.sdk.errors import ValueConversionError, WorkflowError
 from konik.sdk.language import rehearsal, source_files
 from konik.sdk.language.primitives import Callee, CurrentVersion, timeout
@@ -179,8 +179,7 @@ class WorkflowFunction(Callee, Generic[P, R]):
 
     async def start(self, client: "ApiClient", *args: P.args, **kwargs: P.kwargs) -> Run[R]:
         """Starts a run with these arguments, like `client.start`."""
-        started = await start_run(client, await for_start(client, None, lambda: self.request(*args, **kwargs)))
-        return Run(client, started.id, self.returns, self)
+        return await start_one(client, self, *args, **kwargs)
 
     @typing.overload
     def options(self, *, id: str | UUID | None = None, if_exists: IfExists = "fail") -> WithId[P, R]: ...

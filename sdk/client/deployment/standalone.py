@@ -18,6 +18,7 @@ from konik.sdk.client.deployment.specs import in_use, nodes_of, task_calls
 from konik.sdk.client.machine_version import STANDALONE_TASKS, require_version
 from konik.sdk.errors import InvalidArgument, KonikError, PermissionDenied, ResourceExhausted, WorkflowError
 from konik.sdk.language.limits import Limit
+from konik.sdk.language.retries import InvalidOption
 from konik.sdk.language.tasks import Parameter, Task
 from konik.sdk.logs import logger
 from konik.sdk.transport.interfaces import ApiClient
@@ -40,7 +41,7 @@ async def register_for_worker(client: ApiClient, tasks: Sequence[Task[Any]], rev
     for task, revision in zip(tasks, revisions, strict=True):
         try:
             await put(client, task, revision, is_of_caller=False)
-        except (InvalidArgument, ResourceExhausted) as error:  # Workflows may still be able to call it.
+        except (InvalidArgument, InvalidOption, ResourceExhausted) as error:  # Workflows may still be able to call it.
             log.warning("The task %s cannot be started without a workflow: %s", task.name, error)
 
 

@@ -9,10 +9,13 @@ from konik.api.pb.expressions_pb2 import TaskNode
 from konik.api.pb.queries_pb2 import ListTaskRunsRequest, TaskRunList
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.standalone_pb2 import TaskOptions
-from konik.sdk import Limit, Rate, WorkflowSyntaxError, task, undo, workflow
+from konik.sdk import Limit, Rate, TaskSignatureError, WorkflowSyntaxError, task, undo, workflow
+from konik.sdk.client.deployment.registration import register_served
 from konik.sdk.language.tasks import StepOptions
 from konik.statemachine.rejection import Code
 from konik.testing import Cluster
+from konik.testing.client import EngineClient, finish
+from konik.testing.engine import Engine
 
 SECOND = timedelta(seconds=1)
 crm, mail = Limit("crm", concurrent=5), Limit("mail", rate=Rate(10, per=SECOND, strict=True))
@@ -113,6 +116,47 @@ def test_non_retryable_tells_classes_with_one_name_apart(raised, listed, attempt
     cluster = Cluster(retries=True)
     cluster.start(fails.options(non_retryable=kinds[listed]))
     assert len(cluster.calls) == attempts
+
+
+class Mail:
+    class Refused(Exception): ...
+
+    class Bounced(Refused): ...
+
+
+class Sms:
+    class Refused(Exception): ...
+
+
+@pytest.mark.parametrize(("raised", "attempts"), [(Mail.Refused, 1), (Mail.Bounced, 1), (Sms.Refused, 2)])
+def test_a_declaration_gets_the_workers_non_retryable_classes_by_their_paths(raised, attempts):
+    @task(retries=1, backoff=timedelta(), non_retryable=Mail.Refused)
+    def work() -> None:
+        raise raised()
+
+    cluster = Cluster(tasks=[work], retries=True)
+    run = cluster.start(declaration())
+    assert list(task_run(cluster, run).non_retryable) == [f"{__name__}.Mail.Refused"]
+    assert (run.status, len(cluster.calls)) == ("ERROR", attempts)
+
+
+def test_options_keep_the_items_that_their_collections_had():
+    classes, limits = [KeyError], [mail]
+    kept = [declaration().options(non_retryable=each, limit=limits) for each in (classes, iter(classes))]
+    classes.clear()
+    limits.clear()
+    cluster = Cluster(tasks=[implementation()], retries=True)
+    for each in kept:
+        call = task_run(cluster, cluster.start(each))
+        assert (list(call.non_retryable), len(call.permits)) == (["std.KeyError"], 1)
+
+
+@pytest.mark.parametrize("timeout", [5, -SECOND, timedelta.max])
+def test_a_bad_timeout_refuses_the_start_but_not_the_worker(timeout, caplog):
+    with pytest.raises(TaskSignatureError, match="work: timeout is .*; write a timedelta"):
+        Cluster(tasks=[implementation()]).start(declaration().options(timeout=timeout))
+    assert finish(register_served(EngineClient(Engine()), [implementation(timeout=timeout)])) == [1]
+    assert "cannot be started without a workflow" in caplog.text
 
 
 def packed(*fields, **node):

@@ -176,6 +176,56 @@ def test_a_schedule_passes_its_options_and_its_time():
     assert (call.timeout_seconds, [each.workflow for each in cluster.schedules(tick)]) == (3600, ["task:tick"])
 
 
+def test_a_schedule_with_options_and_a_class_is_registered_again_without_an_id():
+    @task
+    def file(receipt: Receipt) -> None:
+        print(end="")
+
+    cluster, receipt = Cluster(), Receipt("ada", Decimal(1))
+    ids = [cluster.start(file.options(queue=queue).every(HOUR), receipt).id for queue in ("eu", "us", "eu", "us")]
+    assert ids[:2] == ids[2:] and len(cluster.schedules(file)) == 2
+
+
+def test_a_parameter_may_have_the_name_of_one_of_start():
+    @task
+    def bill(*, client: str, workflow: str = "", task: str = "") -> str:
+        return client
+
+    @workflow
+    def billing(client: str) -> str:
+        return client
+
+    cluster = Cluster(billing)
+    for each in (bill, billing, billing.options(delay=timedelta())):
+        assert cluster.start(each, client="a").result == cluster.sync_client().start(each, client="a").result() == "a"
+    assert cluster.sync_client().start(bill.every(HOUR), client="a").trigger().result() == "a"
+
+
+def test_a_search_selects_by_task_status_and_start_time():
+    def found(**filters):
+        return [run.id.id for run in cluster.runs(charge, **filters)]
+
+    cluster = Cluster(wrapper)
+    began = cluster.now
+    for to in ("ada", "broke", "lost"):
+        cluster.start(charge.options(id=to), to)
+        cluster.start(wrapper, to)
+        cluster.start(later, to)
+        cluster.skip(HOUR)
+    finish(register_served(EngineClient(cluster.engine), [charge]))  # a second version
+    cluster.start(charge.options(id="delayed", delay=HOUR), "bob")
+    assert found() == ["delayed", "lost", "broke", "ada"]
+    assert [found(status=each) for each in ("RUNNING", "COMPLETED", "failed")] == [
+        ["delayed"],
+        ["ada"],
+        ["lost", "broke"],
+    ]
+    assert found(since=began + HOUR / 2, until=began + 2.5 * HOUR) == ["lost", "broke"]
+    assert found(status="failed", since=began + 1.5 * HOUR) == ["lost"]
+    cluster.skip(HOUR)
+    assert (found(status="RUNNING"), found(status="COMPLETED")) == ([], ["delayed", "ada"])
+
+
 def test_a_rescue_keeps_the_idempotency_key_the_checkpoints_and_the_options():
     seen, made = [], []
 
