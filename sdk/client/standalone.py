@@ -94,7 +94,7 @@ _workflow_of = lru_cache(maxsize=1_024)(TaskWorkflow)
 def task_in(given: object) -> Task[Any] | None:
     if isinstance(given, TaskStart | RepeatedTask):
         return cast("TaskStart[Any]", given).task
-    return cast("Task[Any] | None", given if isinstance(given, Task) else None)
+    return given if isinstance(given, Task) else None  # pyright: ignore[reportUnknownVariableType]
 
 
 def typed(given: Any) -> Any:

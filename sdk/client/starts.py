@@ -4,7 +4,7 @@ from collections.abc import AsyncGenerator, Callable
 from contextlib import ExitStack, asynccontextmanager
 from datetime import UTC, datetime, timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Generic, Literal, ParamSpec, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Final, Generic, Literal, ParamSpec, Protocol, TypeVar, cast
 from uuid import UUID, uuid4
 
 from konik.api.pb.ids_pb2 import ExternalEventDefId
@@ -33,7 +33,6 @@ from konik.sdk.values.transfers import NeedsTransfer, without_transfers
 
 if TYPE_CHECKING:
     from konik.sdk.language.primitives import Event
-    from konik.sdk.language.workflows import WorkflowFunction
     from konik.sdk.transport.interfaces import ApiClient
 
 P = ParamSpec("P")
@@ -204,9 +203,15 @@ class WithOptions(Generic[P, R]):
         return await start_one(client, self, *args, **kwargs)
 
 
+class _Workflow(TypedWorkflow, Protocol[P]):
+    """A `WorkflowFunction`, whose module imports this one."""
+
+    def request(self, *args: P.args, **kwargs: P.kwargs) -> RunWfRequest: ...
+
+
 async def start_one(
-    client: "ApiClient", given: "WorkflowFunction[P, T] | WithOptions[P, T]", /, *args: P.args, **kwargs: P.kwargs
-) -> Run[T]:
+    client: "ApiClient", given: _Workflow[P] | WithOptions[P, Any], /, *args: P.args, **kwargs: P.kwargs
+) -> Run[Any]:
     """Starts a run. Unlike the `start` methods, it takes an argument of the run that is named `client`."""
     workflow, id = (given.workflow, given.id) if isinstance(given, WithOptions) else (given, None)
     started = await start_run(client, await for_start(client, id or None, lambda: given.request(*args, **kwargs)))
