@@ -29,7 +29,8 @@ def order_item(item: str) -> str:
 
 
 @task
-def remind(who: str) -> None: ...
+def remind(who: str) -> None:
+    print(f"{who}: a request is waiting for you")
 
 
 @workflow

@@ -10,6 +10,7 @@ identity_verified = Event("identity-verified", bool)
 @task(retries=3)
 def verify(full_name: str, email: str) -> None:
     """Requests a check from an external service, which answers later with an event."""
+    print(f"requested a check of {full_name} <{email}>")
 
 
 @task

@@ -13,7 +13,8 @@ def book_flight(to: str) -> str:
 
 
 @task
-def cancel_flight(flight: str) -> None: ...
+def cancel_flight(flight: str) -> None:
+    print(f"cancelled the {flight}")
 
 
 @task

@@ -5,6 +5,7 @@ from datetime import timedelta
 import pytest
 
 from konik.sdk import Event
+from konik.sdk.client.deployment.tasks import is_stub
 from konik.testing import Cluster, Run
 from tests.workflows.gallery import BUILT, Built, Case, cases, load
 
@@ -24,6 +25,11 @@ def test_an_example_without_a_server(case: Case) -> None:
     cluster.skip(PATIENCE)
     assert (run.result if run.status == "COMPLETED" else run.failure) == case.result
     assert run.thrown == [(event.name, content) for event, content in case.thrown]
+
+
+def test_konik_worker_serves_every_task_of_the_examples() -> None:
+    """It leaves a task whose body is `...` or a docstring to other workers, so the example's run would wait."""
+    assert {task.name for case in cases() for task in case.workflow.tasks if is_stub(task)} == set()
 
 
 @pytest.mark.parametrize("case", BUILT, ids=str)
