@@ -6,6 +6,10 @@ that version is active. The leader raises the version once every member's proces
 
 Code never compares version numbers. It names a row of the table below, and asks `is_active`. A method or an index is
 registered with its row as `since`, and the gate asks for it. Never remove a row: old entries must keep their meaning.
+
+Today's rule comes first. Earlier behaviour stands behind one early `if not …is_active(…)`, without an `else`. If it is
+longer than a line, it is a function `_legacy_…` in the module's last section, `# Legacy`. That section also has the
+code that only the data of earlier versions needs.
 """
 
 from dataclasses import dataclass
