@@ -82,6 +82,7 @@ INTEGRATIONS = (
     "konik.sdk.agents.langgraph",
     "konik.sdk.outbox.sqlalchemy",
     "konik.sdk.outbox.django",
+    "konik.sdk.django",
 )
 """The public modules that `konik.sdk` does not import."""
 
@@ -125,7 +126,7 @@ def builder() -> str:
 
 
 def integrations() -> str:
-    """The adapters for agents and the outboxes."""
+    """The adapters for agents, the outboxes and the backend for Django's tasks."""
     text = f"{HEAD}# Integrations\n\nImport these names from the module that their section names.\n"
     modules = map(import_module, INTEGRATIONS)
     return text + "".join(_section(module.__name__, module, module.__all__) for module in modules)
