@@ -10,6 +10,7 @@ import ast
 import inspect
 import linecache
 import os
+import re
 import time
 import traceback
 import warnings
@@ -72,7 +73,7 @@ def is_stub_body(definition: Definition) -> bool:
     """Whether the body is only a docstring, `...` or `raise NotImplementedError`."""
     return not isinstance(definition, ast.Lambda) and all(
         (isinstance(each, ast.Expr) and isinstance(each.value, ast.Constant))
-        or ast.unparse(each).startswith("raise NotImplementedError")
+        or re.match(r"raise NotImplementedError\b", ast.unparse(each))
         for each in definition.body
     )
 

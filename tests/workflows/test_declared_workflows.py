@@ -1,5 +1,6 @@
 """A workflow whose body is `...` stands for one that another codebase deploys."""
 
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import Annotated
@@ -9,7 +10,7 @@ import pytest
 from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk import DeployError, Failure, NotFound, Var, Workflow, task, workflow
-from konik.sdk.client.deployment import plans
+from konik.sdk.client.deployment import declarations, plans, registration
 from konik.testing import Cluster
 from konik.testing.client import finish
 from tests.samples import sample
@@ -306,3 +307,50 @@ def test_emptying_a_deployed_workflow_causes_a_warning(caplog):
 
     cluster.deploy(real_audit_emptied())
     assert "audit is only declared, so 0.0 stays current" in caplog.text
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("earlier", [[], [audit]])
+@pytest.mark.parametrize("way", WAYS)
+def test_code_that_its_owner_deploys_meanwhile_is_not_replaced(way, earlier, monkeypatch):
+    cluster, for_cluster = Cluster(*earlier), registration.for_cluster
+
+    async def after_the_owners_deploy(client, workflows):
+        monkeypatch.undo()
+        await cluster.client().deploy(real_audit)
+        return await for_cluster(client, workflows)
+
+    monkeypatch.setattr(registration, "for_cluster", after_the_owners_deploy)
+    with suppress(DeployError):
+        WAYS[way](cluster, audit)
+    cluster.start(audit, "a")
+    assert cluster.calls == [("record", "a")]
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("way", WAYS)
+def test_an_empty_body_with_a_result_that_an_earlier_release_registered_keeps_working(way, monkeypatch):
+    @workflow
+    def hopeful() -> str:
+        ship(Address("Bonn"))
+        return "done"
+
+    with monkeypatch.context() as earlier_release:
+        earlier_release.setattr(declarations, "_can_be_placeholder", lambda *_: True)
+        cluster = Cluster(hopeful)
+    WAYS[way](cluster, hopeful)
+    assert cluster.start(hopeful).result == "done"
+
+
+@pytest.mark.thorough
+def test_a_body_that_raises_another_error_is_code():
+    class NotImplementedErrorInRegion(Failure):
+        pass
+
+    @workflow(name="audit")
+    def closed(order: str) -> None:
+        raise NotImplementedErrorInRegion(order)
+
+    cluster = Cluster(real_audit)
+    cluster.deploy(closed)
+    assert cluster.start(closed, "a").status == "EXCEPTION"

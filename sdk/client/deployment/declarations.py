@@ -62,7 +62,7 @@ async def look_up(client: ApiClient, workflows: Sequence[Workflow]) -> Declared:
         is_called = any(name in each.declared_children for each in workflows)
         with suppress(PermissionDenied):  # The cluster then refuses a placeholder if it has other code.
             current = await latest_version(client, name)
-        if current is not None and _stub_of(current) is None:
+        if current is not None and has_code(current):
             found.deployed[name] = current
             found.skipped.add(name)
             if text := refusal(declaration, current, Contract.of(current), f"{name} {version_text(current.id)}"):
@@ -72,13 +72,18 @@ async def look_up(client: ApiClient, workflows: Sequence[Workflow]) -> Declared:
                     "%s is only declared, so %s stays current. If it is meant to do nothing, write `pass`",
                     *(name, version_text(current.id)),
                 )
-        elif not _can_be_placeholder(declaration):
+        elif not _can_be_placeholder(declaration, current):
             text = f"the workflow {name} is only declared, and the cluster does not have it. Deploy its code first"
             if is_called or all(each.is_declaration for each in workflows):
                 raise DeployError(f"{text}. In a test, pass a workflow of that name to Cluster")
             log.warning("%s", text)
             found.skipped.add(name)
     return found
+
+
+def has_code(spec: Spec) -> bool:
+    """Whether the version is not a placeholder, so that no declaration may replace it."""
+    return _stub_of(spec) is None
 
 
 def _origin(spec: Spec) -> list[tuple[str, str]]:
@@ -98,7 +103,10 @@ def _stub_of(spec: Spec) -> ast.AST | None:
     return None
 
 
-def _can_be_placeholder(declaration: Workflow) -> bool:
+def _can_be_placeholder(declaration: Workflow, current: WfSpec | None) -> bool:
+    # Earlier releases registered any empty body, and the workers of such a program must still start.
+    if current is not None and any(each.text == current.sources[0].text for each in declaration.request.sources[:1]):
+        return True
     result, function = declaration.exchanged[_RESULT], _stub_of(declaration.request)
     raises = function is not None and any(isinstance(each, ast.Raise) for each in ast.walk(function))
     return raises or result in (Any, object, NoneType) or may_be_none(result)

@@ -120,6 +120,8 @@ async def register_workflows(
         name = workflow.request.name
         known = versions.get(name)
         current = await _readable_version(client, name)
+        if workflow.is_declaration and current is not None and declarations.has_code(current):
+            raise DeployError(f"{name} is only declared here, and its code was deployed at the same time. Try again")
         if known is not None and current is not None and known.id != current.id:
             log.warning(
                 "this process has the code of %s %s, and the current version stays %s. `konik deploy` changes it",
