@@ -73,7 +73,7 @@ class TaskBackend(BaseTaskBackend):
         if (found := declared(task.module_path)) is None or found.func is not task.func:
             raise InvalidTask(f"a worker could not find a task at {task.module_path}; write @task above that function")
         delay = task.run_after and task.run_after.astimezone(UTC)
-        args, kwargs, run_after = normalize_json(args), normalize_json(kwargs), delay and delay.timestamp()
+        args, kwargs, run_after = normalize_json(args), normalize_json(kwargs), delay.timestamp() if delay else None
         call = Call(args, kwargs, self.alias, task.queue_name, int(task.priority), run_after, time.time()).dumps()
         carrier = self._carrier(task.queue_name)
         limit = carrier.permits[0].limit(priority=int(task.priority)) if task.priority else None
