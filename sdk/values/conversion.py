@@ -1,4 +1,4 @@
-"""Converts Python values to VariableValues and back. docs/values.md specifies the format."""
+"""Converts Python values to VariableValues and back. docs/reference/values.md specifies the format."""
 
 from dataclasses import replace
 from typing import Any, TypeVar, overload
