@@ -231,20 +231,6 @@ def test_all_runs_of_an_incident_get_a_value_are_rewound_and_are_let_fail(page):
     expect(job(page)).to_have_text("Finished: 2 of 2 runs failed")
 
 
-def test_a_caller_without_the_permission_to_repair_sees_that_reason(page):
-    """It comes last, because the caller cannot get its permissions back."""
-    subscribe(page, "Margaret", is_held=True)
-    for id, actions in (("admin", ["ALL_ACTIONS"]), ("anonymous", ["READ", "RUN"])):
-        acls = {"acls": [{"resources": ["ACL_ALL_RESOURCES"], "allowedActions": actions}]}
-        principal = {"id": id, "globalAcls": acls, "overwrite": True}
-        assert page.request.post("/littlehorse.LittleHorse/PutPrincipal", data=principal).ok
-    page.reload()
-    for action in ("Fail", "Set a variable", "Rewind to this step"):
-        assert "anonymous lacks the permission REPAIR" in refusal(page, action)
-    ask(page, "Fail")
-    look(page, "denied")
-
-
 def test_a_rescue_after_cleanup_asks_for_its_consent(page):
     declined.add("Zoe")
     page.goto(f"/#/runs/{begin(page, 'settle', customer={'str': 'Zoe'})}")
@@ -342,3 +328,17 @@ def reminds_late():
 def reminds_early():
     remind()
     sleep(DAY)
+
+
+def test_a_caller_without_the_permission_to_repair_sees_that_reason(page):
+    """It comes last, because the caller cannot get its permissions back."""
+    subscribe(page, "Margaret", is_held=True)
+    for id, actions in (("admin", ["ALL_ACTIONS"]), ("anonymous", ["READ", "RUN"])):
+        acls = {"acls": [{"resources": ["ACL_ALL_RESOURCES"], "allowedActions": actions}]}
+        principal = {"id": id, "globalAcls": acls, "overwrite": True}
+        assert page.request.post("/littlehorse.LittleHorse/PutPrincipal", data=principal).ok
+    page.reload()
+    for action in ("Fail", "Set a variable", "Rewind to this step"):
+        assert "anonymous lacks the permission REPAIR" in refusal(page, action)
+    ask(page, "Fail")
+    look(page, "denied")
