@@ -16,12 +16,14 @@ from konik.sdk.client.sync_client import SyncClient
 from konik.sdk.django import results
 from konik.sdk.django.framework import base, declared, signals, task_backends
 from konik.sdk.django.results import Call, Status
-from konik.sdk.errors import TaskException, WorkerError
+from konik.sdk.errors import TaskException, ValueConversionError, WorkerError
 from konik.sdk.language import reports
 from konik.sdk.language.retries import RetryAfter
 from konik.sdk.language.task_context import TaskContext, task_context
+from konik.sdk.worker.attempts import LOG_CHARACTERS_MAX
 
 HEARTBEAT_S = 1.0
+_STORED_BYTES_MAX = reports.RESULT_BYTES_MAX - 4_000  # The rest is for the TaskRun's ids, times and attempts.
 
 
 @cache
@@ -46,7 +48,7 @@ def execute(function: str, call: str) -> str:
             signals.task_started.send(sender, task_result=result)
             first = [base.TaskContext(task_result=result)] if task.takes_context else []
             returned = results.dumps(task.call(*first, *result.args, **result.kwargs))
-        reports.success(returned, str)  # A result that is too large must fail before it is signalled.
+        _require_size(function + call + returned, context)
     except BaseException as error:
         path, trace = results.class_path(type(error)), "".join(traceback.format_exception(error))
         context.log(results.RAISED + path)  # The worker adds the traceback, unless the error is one of these two.
@@ -59,6 +61,16 @@ def execute(function: str, call: str) -> str:
     object.__setattr__(result, "_return_value", json.loads(returned))
     _finish(sender, result, Status.SUCCESSFUL)
     return returned
+
+
+def _require_size(stored: str, context: TaskContext) -> None:
+    """A TaskRun holds the arguments and the result. If they do not fit, the task must fail before it is signalled."""
+    log = reports.storable(context.log_output, LOG_CHARACTERS_MAX)
+    if (size := len((stored + log).encode())) > _STORED_BYTES_MAX:
+        raise ValueConversionError(
+            f"the task's arguments, result and log have {size:,} bytes; the limit is {_STORED_BYTES_MAX:,}. "
+            "Save large data elsewhere, and pass its key"
+        )
 
 
 def _is_final(error: BaseException, context: TaskContext, task_run: TaskRun) -> bool:

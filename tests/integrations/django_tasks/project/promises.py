@@ -93,6 +93,12 @@ class Promises(SimpleTestCase):
                 assert ["task_finished", "TaskBackend", "FAILED", True, 1] in signals_of(result)
                 self.assertRaisesMessage(ValueError, "Task failed", getattr, result, "return_value")
 
+    def test_a_result_that_is_too_large_beside_its_arguments_is_signalled_as_failed(self):
+        assert until(echo.enqueue("x" * 520_000)).status == Status.SUCCESSFUL
+        result = until(echo.enqueue("x" * 600_000))
+        assert (result.status, result.errors[0].exception_class) == (Status.FAILED, ValueConversionError)
+        assert ["task_finished", "TaskBackend", "FAILED", True, 1] in signals_of(result)
+
     def test_signals(self):
         assert signals_of(until(double.enqueue(1))) == [
             ["task_enqueued", "TaskBackend", "READY", False, 0],
