@@ -7,10 +7,8 @@ from functools import partial
 from typing import Annotated
 
 import typer
-from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.ids_pb2 import TaskDefId, WfSpecId
-from konik.api.pb.metadata_requests_pb2 import DeleteTaskDefRequest
 from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.cli.arguments import Yes, confirmed
@@ -266,7 +264,7 @@ def undeploy(
 
     async def delete(client: Client) -> None:
         if task:
-            await client.call("DeleteTaskDef", DeleteTaskDefRequest(id=TaskDefId(name=name), force=force), Empty)
+            await plans.undeploy_task(client, name, force=force)
         else:
             await plans.undeploy(client, name, version, force=force)
 

@@ -4,15 +4,16 @@ import copy
 import json
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
 import grpc
 from google.protobuf.empty_pb2 import Empty
 
-from konik.api.pb.ids_pb2 import WfSpecId
+from konik.api.pb.ids_pb2 import TaskDefId, WfSpecId
 from konik.api.pb.limits_pb2 import PutLimitRequest
-from konik.api.pb.metadata_requests_pb2 import DeleteWfSpecRequest, PutWfSpecRequest
+from konik.api.pb.metadata_requests_pb2 import DeleteTaskDefRequest, DeleteWfSpecRequest, PutWfSpecRequest
 from konik.api.pb.overview_pb2 import MachineVersion
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client.deployment import (
@@ -49,9 +50,10 @@ from konik.sdk.client.deployment.zone_rules import Zones, with_latest
 from konik.sdk.client.machine_version import FACTORIES, MASKS, language_of, require_version
 from konik.sdk.client.migrations import Destination
 from konik.sdk.client.schedules import list_schedules
-from konik.sdk.errors import DeployError, FailedPrecondition, abridged
+from konik.sdk.errors import DeployError, FailedPrecondition, PermissionDenied, abridged
 from konik.sdk.language.workflows import WorkflowFunction, with_children
 from konik.sdk.logs import logger
+from konik.sdk.names import TASK_PREFIX
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 
 _PROTECTS_DEPLOYS_VERSION = 3
@@ -252,6 +254,18 @@ async def undeploy(client: ApiClient, name: str, version: str | None = None, *, 
     for id in deleted:
         await client.call("DeleteWfSpec", DeleteWfSpecRequest(id=id, force=force), Empty)
     return deleted
+
+
+async def undeploy_task(client: ApiClient, name: str, *, force: bool) -> None:
+    """Deletes a task. Raises FailedPrecondition if a live run, or a schedule that the client may read, needs it."""
+    with suppress(PermissionDenied):
+        if not force and (schedules := await list_schedules(client, TASK_PREFIX + name)):
+            message = (
+                f"the schedule {schedules[0].id.id} needs the task {name}. "
+                "Delete the schedule first, or force the deletion"
+            )
+            raise FailedPrecondition("DeleteTaskDef", grpc.StatusCode.FAILED_PRECONDITION, message)
+    await client.call("DeleteTaskDef", DeleteTaskDefRequest(id=TaskDefId(name=name), force=force), Empty)
 
 
 async def _require_no_stranded_schedule(client: ApiClient, name: str, deleted: Sequence[WfSpecId]) -> None:

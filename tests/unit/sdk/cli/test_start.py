@@ -8,6 +8,7 @@ from typing import Annotated
 
 import pytest
 
+from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
 from konik.sdk import Sealed, configure_values, task, workflow
 from konik.testing import Cluster
 from tests.unit.sdk.cli.terminal import connect, konik
@@ -147,3 +148,12 @@ def test_a_schedule_starts_a_task_at_an_interval(cluster):
     assert konik("schedule", "show", "often").stdout.count("COMPLETED") == 3
     konik("schedule", "delete", "often")
     assert "often" not in konik("schedule", "list").stdout
+
+
+def test_a_task_with_a_schedule_is_deleted_only_by_force(cluster):
+    cluster.start(send_mail.every(timedelta(hours=1), id="digest"), "ada")
+    refused = konik("undeploy", "--task", "send-mail", "--yes", code=1)
+    assert "the schedule digest needs the task send-mail" in refused.stderr
+    assert konik("undeploy", "--task", "send-mail", "--yes", "--force").stdout == "deleted the task send-mail\n"
+    cluster.engine.call("PutTaskDef", PutTaskDefRequest(name="unserved"))
+    assert konik("undeploy", "--task", "unserved", "--yes").stdout == "deleted the task unserved\n"
