@@ -13,6 +13,7 @@ from konik.api.pb.task_run_pb2 import TaskAttempt, TaskRun
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.django.framework import base, normalize_json
 from konik.sdk.errors import WorkerError
+from konik.sdk.language.class_paths import STANDARD
 
 RAISED = "The Django task has raised "
 """Begins the line of an attempt's log that names the exception's class. The traceback follows it."""
@@ -100,6 +101,10 @@ def _has_failed(attempt: TaskAttempt) -> bool:
 
 def _error_of(attempt: TaskAttempt) -> base.TaskError:
     _, is_raised, rest = f"\n{attempt.log_output.str}".partition(f"\n{RAISED}")
+    if not is_raised and attempt.error.origins.paths:  # A long log has lost its middle, and so that line.
+        path = attempt.error.origins.paths[0].removeprefix(STANDARD)
+        path = path if "." in path else f"builtins.{path}"
+        return base.TaskError(exception_class_path=path, traceback=attempt.log_output.str or attempt.error.message)
     if not is_raised:
         return _other_error(attempt.error.message or f"the worker {attempt.task_worker_id} has stopped responding")
     path, _, traceback = rest.partition("\n")

@@ -93,6 +93,9 @@ class Promises(SimpleTestCase):
                 assert ["task_finished", "TaskBackend", "FAILED", True, 1] in signals_of(result)
                 self.assertRaisesMessage(ValueError, "Task failed", getattr, result, "return_value")
 
+    def test_an_error_keeps_its_class_if_the_log_is_cut(self):
+        assert until(fail.enqueue("long")).errors[0].exception_class is KeyError
+
     def test_a_result_that_is_too_large_beside_its_arguments_is_signalled_as_failed(self):
         assert until(echo.enqueue("x" * 520_000)).status == Status.SUCCESSFUL
         result = until(echo.enqueue("x" * 600_000))

@@ -62,6 +62,9 @@ def fail(how):
             return {1}
         case "size":
             return "x" * 2_000_000
+        case "long":
+            task_context().log("x" * 20_000)
+            raise KeyError("y" * 20_000)
     raise Declined("the card has expired")
 
 
