@@ -198,7 +198,9 @@ def test_a_parameter_cannot_be_inserted_while_the_next_is_renamed_but_each_can_f
     old = load(CHARGE)
     cluster = Cluster(old.buy)
     run = cluster.start(old.buy)
-    with pytest.raises(DeployError, match=r"'cents' is gone .* could arrive as 'discount'; if it was renamed, deploy"):
+    with pytest.raises(
+        DeployError, match=r"'cents' was renamed or removed.* could arrive as 'discount'; if it was renamed, deploy"
+    ):
         cluster.deploy(load(CHARGE, *renamed, ("amount: int", "discount: int = 0, amount: int = 0")).buy)
     cluster.deploy(load(CHARGE, *renamed).buy)
     cluster.deploy(load(CHARGE, *renamed, ("amount: int", "amount: int, discount: int = 0")).buy)

@@ -448,7 +448,7 @@ def renumbered(plan: New) -> str:
 
 
 CHANGES = [
-    (renamed, "is gone", "that has no parameter plan"),
+    (renamed, "was removed", "that has no parameter plan"),
     (extended, "has no default", "its parameter seats has no default"),
     (retyped, "has changed incompatibly", "the input plan does not fit its new type"),
     (renumbered, "has changed incompatibly", "the input plan would arrive as another value"),

@@ -415,8 +415,9 @@ class _Comparison:
             overlaps = any(self._overlaps.exists(one["type"], other["type"]) for one, other in later)
             if overlaps or (later and old[index]["has_default"] != new[index]["has_default"]):
                 text = (
-                    f"{place.format(before[index])} is gone while the number of positions has changed, so its values "
-                    f"could arrive as {after[index]!r}; if it was renamed, deploy that by itself first"
+                    f"{place.format(before[index])} was renamed or removed, and the number of positions has changed "
+                    f"too, so its values could arrive as {after[index]!r}; if it was renamed, deploy that by itself "
+                    "first"
                 )
                 return [Problem(text, is_silent=True, is_guess=True)]
         return []

@@ -224,7 +224,9 @@ class _Change:
                 text = f"{what} has no default, and {subject}, do not pass it. Give it a default, or force the change"
                 yield (what, key[1]), Refusal(text)
             elif key not in self._types:
-                text = f"{what} is gone, and {subject}, pass it. Keep it until no run passes it, or force the change"
+                text = (
+                    f"{what} was removed, and {subject}, pass it. Keep it until no run passes it, or force the change"
+                )
                 yield (what, key[1]), Refusal(text)
             elif key in theirs:
                 yield from self._refusal(key, subject, forward(theirs[key], self._types[key], _place(key)))

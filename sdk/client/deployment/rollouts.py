@@ -38,7 +38,7 @@ class Options:
             raise WorkflowError("pass either migrate=True, if the old code was wrong, or from_now_on=True")
         consents = migrations.consents(self.accept)
         if (self.dry_run or consents) and not self.has_report:
-            raise WorkflowError(f"accept and dry_run concern live runs; pass {choices} too")
+            raise WorkflowError(f"accept and dry_run apply only when live runs get the new code; pass {choices} too")
         return consents
 
 
