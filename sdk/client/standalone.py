@@ -149,7 +149,8 @@ async def prepare(client: "MetadataClient", given: object) -> None:
         prepared.add(task.plain)
     for limit in (each.limit for each in task.permits if each.limit.name not in prepared):
         with suppress(PermissionDenied):
-            if not await standalone.declare(client, limit) and limit not in (x.limit for x in task.declared.permits):
+            differs = await standalone.declare(client, limit) != limit.definition().settings
+            if differs and limit not in (x.limit for x in task.declared.permits):
                 log.warning(
                     "The limit %s keeps its settings, not those of %r. See `konik limit set`", limit.name, limit
                 )

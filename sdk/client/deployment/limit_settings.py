@@ -11,12 +11,15 @@ from typing import Any, cast
 from google.protobuf.json_format import MessageToDict, ParseDict
 
 from konik.api.pb.limits_pb2 import LimitDef, LimitSettings, PutLimitRequest
+from konik.api.pb.queries_pb2 import SearchWfSpecRequest, WfSpecIdList
 from konik.sdk.client import limits
 from konik.sdk.client.deployment.specs import Spec, in_use, latest_version, nodes_of, skipped_if_denied, task_calls
 from konik.sdk.client.machine_version import LIMITS
-from konik.sdk.errors import DeployError, WorkflowError, abridged
+from konik.sdk.client.searches import every_page
+from konik.sdk.errors import DeployError, PermissionDenied, WorkflowError, abridged
 from konik.sdk.language.primitives import workflows_named
 from konik.sdk.logs import logger
+from konik.sdk.names import TASK_PREFIX
 from konik.sdk.transport.interfaces import ApiClient
 
 log = logger(__name__)
@@ -74,6 +77,8 @@ async def refusals(client: ApiClient, declarations: Declarations, together: Coll
             continue
         if versions is None:
             versions = [each.spec for each in await in_use(client, together, "other declarations of a limit")]
+        current = filter(None, [await latest_version(client, each) for each in declarations])
+        await _warn_of_other_tasks(client, name, stored, wanted, _called_tasks([*versions, *current]))
         others = {each.id.name for each in versions if _expects_other(each, name, wanted)}.difference(together)
         agreements = {each: _agreements(each, name, wanted) for each in sorted(others)}
         if not (doubtful := {other: each for other, each in agreements.items() if not (each and all(each))}):
@@ -92,6 +97,44 @@ async def refusals(client: ApiClient, declarations: Declarations, together: Coll
                 "another name, or force the change for all of them"
             )
     return found
+
+
+async def put_for_tasks(
+    client: ApiClient, limit: PutLimitRequest, stored: LimitSettings, tasks: Collection[str]
+) -> None:
+    """Changes a limit as a worker's `tasks` declare it, unless a workflow uses it. Raises PermissionDenied."""
+    await client.call("SearchWfSpec", SearchWfSpecRequest(limit=0), WfSpecIdList)  # `in_use` would only warn.
+    versions = await in_use(client, (), f"users of the limit {limit.name}")
+    if not (users := [each.spec for each in versions if _asks_for(each.spec, limit.name)]):
+        await _warn_of_other_tasks(client, limit.name, stored, limit.settings, tasks)
+        await client.call("PutLimit", limit, LimitDef)
+    elif uncalled := sorted(set(tasks) - _called_tasks(users)):  # A deploy brings the settings of a called task.
+        log.warning(
+            "The limit %s keeps %s for the workflow %s, although the task %s declares %s. Declare it alike, or rename "
+            "one limit",
+            *(limit.name, _text(stored), users[0].id.name, uncalled[0], _text(limit.settings)),
+        )
+
+
+async def _warn_of_other_tasks(
+    client: ApiClient, name: str, stored: LimitSettings, wanted: LimitSettings, agreeing: Collection[str]
+) -> None:
+    """A task's version does not record the settings that it expects, so a change cannot be refused for its sake."""
+    others = list[str]()
+    with suppress(PermissionDenied):
+        ids = await every_page(client, "SearchWfSpec", SearchWfSpecRequest(prefix=TASK_PREFIX), WfSpecIdList)
+        for task in sorted({each.name.removeprefix(TASK_PREFIX) for each in ids}.difference(agreeing)):
+            if (spec := await latest_version(client, TASK_PREFIX + task)) is not None and _asks_for(spec, name):
+                others.append(task)
+    if others:
+        log.warning(
+            "The limit %s changes from %s to %s, also for the tasks %s. Declare it alike, or rename one limit",
+            *(name, _text(stored), _text(wanted), abridged(", ".join(others))),
+        )
+
+
+def _called_tasks(specs: Sequence[Spec]) -> set[str]:
+    return {call.task_def_id.name for spec in specs for node in nodes_of(spec) for call in task_calls(node)}
 
 
 def _agreements(workflow: str, name: str, wanted: LimitSettings) -> list[bool]:
@@ -119,6 +162,10 @@ def _expects_other(spec: Spec, name: str, wanted: LimitSettings) -> bool:
     """A version without a record is taken to expect the stored settings."""
     if declared := declared_by(spec):
         return any(each.name == name and each.settings != wanted for each in declared)
+    return _asks_for(spec, name)
+
+
+def _asks_for(spec: Spec, name: str) -> bool:
     steps = [node.acquire.permits for node in nodes_of(spec)]
     steps += (call.permits for node in nodes_of(spec) for call in task_calls(node))
     return any(each.limit == name for permits in steps for each in permits)

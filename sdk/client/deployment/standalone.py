@@ -8,13 +8,12 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any
 
-from konik.api.pb.limits_pb2 import LimitDef, PutLimitRequest
-from konik.api.pb.queries_pb2 import SearchWfSpecRequest, WfSpecIdList
+from konik.api.pb.limits_pb2 import LimitDef, LimitSettings, PutLimitRequest
 from konik.api.pb.standalone_pb2 import PutStandaloneTaskRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.sdk.client.deployment.limit_settings import put_for_tasks
 from konik.sdk.client.deployment.signatures import Signature
-from konik.sdk.client.deployment.specs import in_use, nodes_of, task_calls
 from konik.sdk.client.machine_version import STANDALONE_TASKS, require_version
 from konik.sdk.errors import InvalidArgument, KonikError, PermissionDenied, ResourceExhausted, WorkflowError
 from konik.sdk.language.limits import Limit
@@ -36,8 +35,9 @@ async def register_for_worker(client: ApiClient, tasks: Sequence[Task[Any]], rev
         return
     for limit in dict.fromkeys(permit.limit for task in tasks for permit in task.permits):
         with suppress(PermissionDenied):  # A start that lacks its limit is refused, and gives the reason.
-            if not await declare(client, limit) and not await _is_used_by_workflow(client, limit.name):
-                await client.call("PutLimit", limit.definition(), LimitDef)
+            if (stored := await declare(client, limit)) != (wanted := limit.definition()).settings:
+                users = [task.name for task in tasks if wanted in (each.limit.definition() for each in task.permits)]
+                await put_for_tasks(client, wanted, stored, users)
     for task, revision in zip(tasks, revisions, strict=True):
         try:
             await put(client, task, revision, is_of_caller=False)
@@ -45,18 +45,10 @@ async def register_for_worker(client: ApiClient, tasks: Sequence[Task[Any]], rev
             log.warning("The task %s cannot be started without a workflow: %s", task.name, error)
 
 
-async def declare(client: ApiClient, limit: Limit) -> bool:
-    """Creates the limit unless it exists. Returns whether it has these settings."""
+async def declare(client: ApiClient, limit: Limit) -> LimitSettings:
+    """Creates the limit unless it exists. Returns its declared settings in the cluster."""
     request = PutLimitRequest(name=limit.name, settings=limit.definition().settings, unless_known=True)
-    return (await client.call("PutLimit", request, LimitDef)).declared == request.settings
-
-
-async def _is_used_by_workflow(client: ApiClient, limit: str) -> bool:
-    """Only a deploy changes such a limit. Raises PermissionDenied, where `in_use` would find no workflow."""
-    await client.call("SearchWfSpec", SearchWfSpecRequest(limit=0), WfSpecIdList)
-    nodes = [node for each in await in_use(client, (), f"users of the limit {limit}") for node in nodes_of(each.spec)]
-    asked = [node.acquire.permits for node in nodes] + [call.permits for node in nodes for call in task_calls(node)]
-    return any(permit.limit == limit for permits in asked for permit in permits)
+    return (await client.call("PutLimit", request, LimitDef)).declared
 
 
 async def put(client: ApiClient, task: Task[Any], revision: int, *, is_of_caller: bool) -> WfSpec:
