@@ -10,8 +10,8 @@ from konik.statemachine.commands.definitions.usage import Definition, require_un
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.names import require_name
 from konik.statemachine.registry import command, survey
-from konik.statemachine.rejection import invalid, not_found
-from konik.statemachine.runs.permits import limit_keys, sweeps
+from konik.statemachine.rejection import failed_precondition, invalid, not_found
+from konik.statemachine.runs.permits import limit_keys, sweeps, waiters
 from konik.statemachine.storage.tables import LIMIT_DEFS, limit_def_key
 
 
@@ -55,6 +55,13 @@ def override_limit(context: Context, request: OverrideLimitRequest) -> Empty:
 def _check_deletion(reader: Reader, request: DeleteLimitRequest) -> None:
     _require(reader, request.name)
     require_unused(reader, request, Definition("limit", request.name))
+    # No WfSpec shows a limit that only the options of a start name, and the deletion would grant all its waiters.
+    if not request.force and version.STANDALONE_TASKS.is_active(reader.txn):
+        if waiters.backlog(reader.txn, reader.tenant, request.name)[0]:
+            raise failed_precondition(
+                f"runs wait for the limit {request.name}. Let them finish or abort them, or force the deletion, "
+                "which lets all of them continue at once"
+            )
 
 
 @command("DeleteLimit", DeleteLimitRequest, (ACL_WORKFLOW, WRITE_METADATA), since=version.PERMITS)
