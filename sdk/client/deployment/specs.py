@@ -61,8 +61,13 @@ async def live_runs(client: ApiClient, name: str, version: WfSpecId | None = Non
     return await _runs(client, name, version, (RUNNING, HALTED), COUNTED_RUNS_MAX)
 
 
+async def has_runs(client: ApiClient, name: str) -> bool:
+    """Whether a run of the workflow is stored, with any status."""
+    return bool(await _runs(client, name, None, (None,), 1))
+
+
 async def _runs(
-    client: ApiClient, name: str, version: WfSpecId | None, statuses: Collection[LHStatus], limit: int
+    client: ApiClient, name: str, version: WfSpecId | None, statuses: Collection[LHStatus | None], limit: int
 ) -> list[WfRunId]:
     found = list[WfRunId]()
     for status in statuses:

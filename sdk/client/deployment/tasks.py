@@ -22,7 +22,7 @@ from konik.sdk.client.deployment.compatibility import Problem
 from konik.sdk.client.deployment.contracts import called_signatures
 from konik.sdk.client.deployment.descriptions import DetailedDescriber
 from konik.sdk.client.deployment.signatures import Signature, comparable
-from konik.sdk.client.deployment.specs import in_use, latest_version, live_runs, nodes_of, task_calls
+from konik.sdk.client.deployment.specs import has_runs, in_use, latest_version, nodes_of, task_calls
 from konik.sdk.client.schedules import list_schedules
 from konik.sdk.errors import AlreadyExists, NotFound, PermissionDenied
 from konik.sdk.language import source_files
@@ -107,7 +107,8 @@ async def register_task(
 async def _has_callers(client: ApiClient, name: str, replaced: Collection[str]) -> bool:
     with suppress(PermissionDenied):
         if await latest_version(client, own := TASK_PREFIX + name) is not None:
-            if await live_runs(client, own) or await list_schedules(client, own):
+            # No deploy checks the callers of jobs, so a finished job counts too. A failed one may also be rescued.
+            if await has_runs(client, own) or await list_schedules(client, own):
                 return True
     specs = (each.spec for each in await in_use(client, replaced, f"callers of {name}") if not each.is_idle)
     return any(call.task_def_id.name == name for spec in specs for node in nodes_of(spec) for call in task_calls(node))
