@@ -150,7 +150,7 @@ _ADDED_IN_4: Final = {
     "PutSubscriptionRequest": "workflows statuses",
     "PutStandaloneTaskRequest": "task inputs fingerprint is_of_caller",
     "RunWfRequest": "task_signature delay_ms delay_from answer_with_id",
-    "ScheduleWfRequest": "interval_seconds",
+    "ScheduleWfRequest": "interval_seconds task_signature",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

@@ -13,7 +13,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class ScheduledWfRun(_message.Message):
-    __slots__ = ("id", "wf_spec_id", "variables", "parent_wf_run_id", "cron_expression", "created_at", "equivalent_cron_expression", "options", "state", "interval_seconds")
+    __slots__ = ("id", "wf_spec_id", "variables", "parent_wf_run_id", "cron_expression", "created_at", "equivalent_cron_expression", "options", "state", "interval_seconds", "task_signature")
     class VariablesEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -31,6 +31,7 @@ class ScheduledWfRun(_message.Message):
     OPTIONS_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     INTERVAL_SECONDS_FIELD_NUMBER: _ClassVar[int]
+    TASK_SIGNATURE_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.ScheduledWfRunId
     wf_spec_id: _ids_pb2.WfSpecId
     variables: _containers.MessageMap[str, _values_pb2.VariableValue]
@@ -41,4 +42,5 @@ class ScheduledWfRun(_message.Message):
     options: _schedules_pb2.ScheduleOptions
     state: _schedules_pb2.ScheduleState
     interval_seconds: int
-    def __init__(self, id: _Optional[_Union[_ids_pb2.ScheduledWfRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., variables: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., parent_wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., cron_expression: _Optional[str] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., equivalent_cron_expression: _Optional[str] = ..., options: _Optional[_Union[_schedules_pb2.ScheduleOptions, _Mapping]] = ..., state: _Optional[_Union[_schedules_pb2.ScheduleState, _Mapping]] = ..., interval_seconds: _Optional[int] = ...) -> None: ...
+    task_signature: str
+    def __init__(self, id: _Optional[_Union[_ids_pb2.ScheduledWfRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., variables: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., parent_wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., cron_expression: _Optional[str] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., equivalent_cron_expression: _Optional[str] = ..., options: _Optional[_Union[_schedules_pb2.ScheduleOptions, _Mapping]] = ..., state: _Optional[_Union[_schedules_pb2.ScheduleState, _Mapping]] = ..., interval_seconds: _Optional[int] = ..., task_signature: _Optional[str] = ...) -> None: ...

@@ -1988,6 +1988,7 @@ export interface ScheduleWfRequest {
   cronExpression?: string;
   options?: ScheduleOptions;
   intervalSeconds?: string;
+  taskSignature?: string;
 }
 
 export interface ScheduledBy {
@@ -2007,6 +2008,7 @@ export interface ScheduledWfRun {
   options?: ScheduleOptions;
   state?: ScheduleState;
   intervalSeconds?: string;
+  taskSignature?: string;
 }
 
 export interface ScheduledWfRunId {

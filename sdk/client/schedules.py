@@ -214,6 +214,7 @@ class Timing:
             variables=run.variables,
             cron_expression=cron,
             interval_seconds=seconds,
+            task_signature=run.task_signature,
             options=options,
         )
 

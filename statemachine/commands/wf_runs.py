@@ -48,7 +48,7 @@ def run_wf(context: Context, request: RunWfRequest) -> StoredAnswer | WfRun:
     _check_id(request)
     if request.trace_parent and _TRACE_PARENT.fullmatch(request.trace_parent) is None:
         raise invalid("trace_parent is not a W3C traceparent of the form 00-TRACE_ID-SPAN_ID-FLAGS")
-    plan = _plan(context, request)
+    plan, request = _resolved(context, request)
     wf_run = _new_run(request)
     id = wf_run.id
     id.id = request.id if request.HasField("id") else ids.for_request(context)
@@ -116,8 +116,8 @@ def _on_finished(context: Context, id: WfRunId) -> None:
     """If the start is refused, the run stays, and shows its events as dropped."""
     run = wf_runs.find(context, id)
     if run is not None and run.wf_run.status == COMPLETED and successors.left_by(run):
-        request = successors.request_of(run)
-        _start(context, request, _plan(context, request), _new_run(request, id), run.wf_run)
+        plan, request = _resolved(context, successors.request_of(run))
+        _start(context, request, plan, _new_run(request, id), run.wf_run)
 
 
 def _uses(context: Context, request: RunWfRequest, existing: WfRun) -> bool:
@@ -211,22 +211,28 @@ def _check_parent(context: Context, spec: WfSpec, id: WfRunId) -> None:
         id.parent_wf_run_id.CopyFrom(parent.id)  # A caller that parsed the id may have taken an `_` for a separator.
 
 
-def _plan(context: Context, request: RunWfRequest) -> Plan:
-    """Returns the requested version: an exact one, the latest of a major version, or the latest of all."""
+def _resolved(context: Context, request: RunWfRequest) -> tuple[Plan, RunWfRequest]:
+    """Returns the requested version (an exact one, or the latest of a major version or of all) and its request."""
     major = request.major_version if request.HasField("major_version") and request.major_version >= 0 else None
     revision = request.revision if major is not None and request.HasField("revision") else None
-    plan = plan_to_start(context, request.wf_spec_name, major, revision, request.variables, request.task_signature)
+    if _is_chosen_by_signature(context, request.wf_spec_name, major):
+        return standalone.start_of(context, request)
+    plan = plan_to_start(context, request.wf_spec_name, major, revision, request.variables)
     if plan is None:
         raise not_found(f"Couldn't find specified WfSpec {request.wf_spec_name}")
-    return plan
+    return plan, request
+
+
+def _is_chosen_by_signature(context: Context, name: str, major: int | None) -> bool:
+    return major is None and is_task_name(name) and version.STANDALONE_TASKS.is_active(context.txn)
 
 
 def plan_to_start(
     context: Context, name: str, major: int | None, revision: int | None, inputs: Collection[str], signature: str = ""
 ) -> Plan | None:
     """Returns None if the version does not exist. For a task without any, it raises NOT_FOUND with advice."""
-    if major is None and is_task_name(name) and version.STANDALONE_TASKS.is_active(context.txn):
-        return context.plan(standalone.version_key(context, name, inputs, signature))
+    if _is_chosen_by_signature(context, name, major):
+        return standalone.callers_version(context, name, inputs, signature)
     key = latest_key(context, name, major, revision)
     return None if key is None else context.plan(key)
 

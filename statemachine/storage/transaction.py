@@ -101,8 +101,8 @@ class Transaction:
             yield from _present(pair)
 
     def scan_back(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
-        """Like `scan`, in reverse order. Only for queries: the transaction must have no writes."""
-        assert not self._writes, "a transaction with writes cannot scan backwards"
+        """Like `scan`, in reverse order. The transaction must have no writes in the range."""
+        assert not self._own(start, stop), "a transaction cannot scan its own writes backwards"
         return self._view.scan_back(start, stop)
 
     def _own(self, start: bytes, stop: bytes) -> list[tuple[bytes, bytes | None]]:

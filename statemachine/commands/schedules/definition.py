@@ -80,12 +80,13 @@ def _definition(
     context: Context, request: ScheduleWfRequest, major: int | None, revision: int | None
 ) -> ScheduledWfRun:
     passed = {*request.variables, request.options.time_variable} - {""}
-    plan = plan_to_start(context, request.wf_spec_name, major, revision, passed)
+    plan = plan_to_start(context, request.wf_spec_name, major, revision, passed, request.task_signature)
     if plan is None:
         raise invalid(f"Couldn't find specified WfSpec {request.wf_spec_name}")
     definition = ScheduledWfRun(
         cron_expression=request.cron_expression, wf_spec_id=plan.spec.id, variables=request.variables
     )
+    definition.task_signature = request.task_signature
     if request.interval_seconds:
         _check_interval(request)
         definition.interval_seconds = request.interval_seconds

@@ -33,7 +33,7 @@ def check_inputs(context: Context, request: RunWfRequest) -> None:
 def _plan(context: Context, request: RunWfRequest) -> Plan | None:
     major = request.major_version if request.HasField("major_version") else None
     revision = request.revision if request.HasField("revision") else None
-    return plan_to_start(context, request.wf_spec_name, major, revision, request.variables)
+    return plan_to_start(context, request.wf_spec_name, major, revision, request.variables, request.task_signature)
 
 
 def _run_id(request: RunWfRequest) -> WfRunId:

@@ -68,6 +68,7 @@ class Schedule:
         """Returns the request for the run of a scheduled time, without an id."""
         definition = self.definition
         request = RunWfRequest(wf_spec_name=definition.wf_spec_id.name, variables=definition.variables)
+        request.task_signature = definition.task_signature
         self._pin(request)
         if definition.HasField("parent_wf_run_id"):
             request.parent_wf_run_id.CopyFrom(definition.parent_wf_run_id)

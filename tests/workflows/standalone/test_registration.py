@@ -362,3 +362,113 @@ def test_an_older_cluster_keeps_its_workers_and_refuses_a_start_with_the_reason(
         finish(EngineClient(engine, clock=Clock()).start(old(), "ada"))
     engine.call("konik.RaiseVersion", RaiseVersion(version=version.STANDALONE_TASKS.version))
     assert finish(finish(EngineClient(engine).start(old(), "ada")).status()) == "RUNNING"
+
+
+def test_a_caller_with_a_parameters_earlier_name_gets_the_latest_options():
+    secret = Annotated[str, Var(masked=True)]
+
+    @task(name="send")
+    def before(recipient: secret, copies: int = 2, subject: str = "old") -> None:
+        print(recipient)
+
+    @task(name="send")
+    def declared(recipient: secret) -> None: ...
+
+    @task(name="send", timeout=timedelta(seconds=20))
+    def after(to: secret, count: int, title: str = "new") -> None:
+        print(to)
+
+    site, client = Site(), lambda: EngineClient(site.engine)
+    site.serve(before)
+    schedule = asyncio.run(client().start(before.every(timedelta(hours=1), id="hourly"), "ada"))
+    site.serve(after)
+    latest = (2, 20, ["*****", 2, "new"])
+    assert site.start(before, "ada") == site.start(declared, "ada") == latest
+    assert site.call_of(finish(schedule.trigger()).id) == latest
+    assert site.start(before.options(retries=1), "ada", subject="own") == (2, 20, ["*****", 2, "own"])
+
+
+def test_an_old_caller_gets_a_changed_default():
+    @task(timeout=timedelta(seconds=10))
+    def send(to: str, copies: int = 5, subject: str = "") -> None:
+        print(to)
+
+    site = Site()
+    site.serve(new())
+    site.serve(send)
+    assert site.start(new(), "ada") == (2, 10, ["ada", 5, ""])
+    assert site.start(new(), "ada", 3) == (1, 10, ["ada", 3])
+
+
+def test_a_limit_that_only_a_start_names_is_not_deleted_while_jobs_wait_for_it():
+    site, deletion = Site(), DeleteLimitRequest(name="smtp", force=False)
+    site.serve(old())
+    for id in ("holds", "waits"):
+        site.start(send.options(id=id, limit=Limit("smtp", concurrent=1)), "ada", by="anonymous")
+    assert "runs wait for the limit smtp" in site.engine.answer("DeleteLimit", deletion).message
+    site.engine.call("TerminateWfRun", TerminateWfRunRequest(wf_run_id={"id": "waits"}))
+    assert site.engine.answer("DeleteLimit", deletion).code is Code.OK
+
+
+def test_different_declarations_of_a_limit_cause_a_warning(caplog):
+    def limited(name, count):
+        return task(name=name, limit=Limit("smtp", concurrent=count))(old().function)
+
+    def warnings(action):
+        caplog.clear()
+        action()
+        return "\n".join(each for each in caplog.messages if "smtp" in each)
+
+    def serve(*tasks):
+        return warnings(lambda: finish(register_served(EngineClient(site.engine), tasks)))
+
+    site, step = Site(), limited("step", 7)
+
+    @workflow
+    def flow() -> None:
+        step("ada")
+
+    assert serve(limited("mail", 2)) == serve(limited("mail", 1)) == ""
+    assert "from concurrent=1 to concurrent=50, also for the tasks mail." in serve(limited("news", 50))
+    assert serve(limited("mail", 3), limited("news", 3)) == ""
+    assert "also for the tasks mail." in serve(limited("mail", 3), limited("news", 4))
+    assert "also for the tasks mail, news." in warnings(lambda: finish(flow.register(EngineClient(site.engine))))
+    assert "keeps concurrent=7" in serve(limited("mail", 1))
+    assert serve(limited("step", 8)) == ""  # The deploy of its workflow follows.
+
+
+def test_a_worker_that_would_misread_the_callers_of_earlier_jobs_is_refused():
+    def served(kind):
+        @task
+        def send(color: kind) -> None:
+            print(color)
+
+        return send
+
+    before, after = IntEnum("Color", "RED GREEN"), IntEnum("Color", "GREEN RED")
+    site = Site()
+    site.serve(served(before))
+    site.start(served(before).options(id="job"), before.RED)
+    site.engine.call("TerminateWfRun", TerminateWfRunRequest(wf_run_id={"id": "job"}))
+    with pytest.raises(AlreadyExists, match="changed incompatibly"):
+        site.serve(served(after), by="anonymous")
+
+
+def test_a_schedule_reaches_only_workers_that_can_read_its_arguments():
+    def served(*fields):
+        kind = make_dataclass("Mail", [("to", str), *fields])
+
+        @task
+        def send(mail: kind) -> None:
+            print(mail)
+
+        return send, kind
+
+    site, (before, _), (after, kind) = Site(), served(), served(("is_draft", bool, False))
+    for each in (before, after, before):
+        site.serve(each)
+    schedule = asyncio.run(EngineClient(site.engine).start(after.every(timedelta(hours=1)), kind("ada", True)))
+    assert site.call_of(finish(schedule.trigger()).id) == (2, 60, [{"to": "ada", "is_draft": True}])
+    site.engine.wait_until(3_600_000)
+    (fired,) = (each for each in finish(schedule.status()).recent if each.cause == "cron")
+    assert site.call_of(fired.run_id)[0] == 2
