@@ -114,6 +114,11 @@ async def require_version(client: "ApiClient", feature: str, alternative: str = 
         await client.clock.sleep(_POLL_S)
 
 
+async def has_version(client: "ApiClient", needed: int) -> bool:
+    """Returns whether the version is active, without waiting for it. Raises Unimplemented for LittleHorse and 0.1."""
+    return _ACTIVE.get(client, 0) >= needed or (await _ask(client)).active >= needed
+
+
 async def active_language(client: "ApiClient") -> int:
     """Returns the newest language version that both this SDK and a cluster with programs have."""
     if _ACTIVE.get(client, 0) < LANGUAGE:

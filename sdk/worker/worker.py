@@ -21,6 +21,7 @@ from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.api.pb.version_pb2 import LittleHorseVersion
 from konik.sdk.client.async_client import Client
+from konik.sdk.client.deployment import standalone
 from konik.sdk.client.deployment.registration import register_served
 from konik.sdk.client.deployment.tasks import is_stub
 from konik.sdk.client.machine_version import PERMITS, require_version
@@ -100,7 +101,8 @@ class Worker:
         self._outages = Outages(client)
         self._loop: asyncio.AbstractEventLoop | None = None
         self._stopping = asyncio.Event()
-        self._is_registered = False
+        self._is_registered = self._awaits_upgrade = False
+        self._revisions: list[int] = []
         self._in_background: asyncio.Task[None] | None = None
         self._port = port
         slots = Slots(concurrency_in_all)
@@ -146,12 +148,13 @@ class Worker:
                 await self._client.call("GetServerVersion", Empty(), LittleHorseVersion, timeout_s=PATIENCE_S)
                 if self._has_queues:
                     await require_version(self._client, "a named queue", needed=PERMITS)
-                revisions = await register_served(self._client, self._tasks)
+                self._awaits_upgrade = not await standalone.is_possible(self._client)
+                self._revisions = await register_served(self._client, self._tasks)
             except (Unavailable, DeadlineExceeded) as error:
                 await self._outages.failed(registering, servers, error)
             else:
                 for poller in self._pollers:
-                    poller.set_revision(revisions[self._tasks.index(poller.task)])
+                    poller.set_revision(self._revisions[self._tasks.index(poller.task)])
                 self._outages.worked(registering)
                 self._is_registered = True
 
@@ -223,6 +226,8 @@ class Worker:
                 group.create_task(poller.heartbeats())
             if any(poller.task.is_async for poller in self._pollers):
                 group.create_task(self._watch_event_loop())
+            if self._awaits_upgrade:
+                group.create_task(standalone.register_after_upgrade(self._client, self._tasks, self._revisions))
 
     async def _watch_event_loop(self) -> None:
         """Logs one warning if the event loop is blocked, which makes the whole worker appear to hang."""

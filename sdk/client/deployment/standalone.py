@@ -14,8 +14,15 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client.deployment.limit_settings import put_for_tasks
 from konik.sdk.client.deployment.signatures import Signature
-from konik.sdk.client.machine_version import STANDALONE_TASKS, require_version
-from konik.sdk.errors import InvalidArgument, KonikError, PermissionDenied, ResourceExhausted, WorkflowError
+from konik.sdk.client.machine_version import STANDALONE_TASKS, has_version
+from konik.sdk.errors import (
+    InvalidArgument,
+    KonikError,
+    PermissionDenied,
+    RequestError,
+    ResourceExhausted,
+    Unimplemented,
+)
 from konik.sdk.language.limits import Limit
 from konik.sdk.language.retries import InvalidOption
 from konik.sdk.language.tasks import Parameter, Task
@@ -26,12 +33,37 @@ from konik.sdk.values.schema import holds_envelope, is_masked
 
 log = logger(__name__)
 
+_FIRST_PAUSE_S, _PAUSE_S_MAX = 0.05, 30.0
+
+
+async def is_possible(client: ApiClient) -> bool:
+    """Returns whether the cluster has standalone tasks now."""
+    with suppress(Unimplemented):
+        return await has_version(client, STANDALONE_TASKS)
+    return False
+
+
+async def register_after_upgrade(client: ApiClient, tasks: Sequence[Task[Any]], revisions: Sequence[int]) -> None:
+    """Registers a running worker's tasks once the cluster has standalone tasks, so that it needs no restart.
+
+    A new cluster has them after a moment, and one that is being upgraded after its last node.
+    """
+    pause_s = _FIRST_PAUSE_S
+    while True:
+        try:
+            if await has_version(client, STANDALONE_TASKS):
+                return await register_for_worker(client, tasks, revisions)
+        except Unimplemented:
+            return
+        except RequestError as error:
+            log.debug("The tasks are not yet registered for standalone starts: %s", error)
+        await client.clock.sleep(pause_s)
+        pause_s = min(2 * pause_s, _PAUSE_S_MAX)
+
 
 async def register_for_worker(client: ApiClient, tasks: Sequence[Task[Any]], revisions: Sequence[int]) -> None:
     """Does nothing on a cluster that is too old, whose workflows the worker must still serve."""
-    try:
-        await require_version(client, "a standalone task", needed=STANDALONE_TASKS)
-    except WorkflowError:
+    if not await is_possible(client):
         return
     for limit in dict.fromkeys(permit.limit for task in tasks for permit in task.permits):
         with suppress(PermissionDenied):  # A start that lacks its limit is refused, and gives the reason.
