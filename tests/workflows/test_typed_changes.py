@@ -240,7 +240,7 @@ def test_a_filter_hides_no_gap():
         ({"workflows": sale}, "workflows is a list"),
         ({"workflows": []}, "workflows selects no change"),
         ({"workflows": ["sael"]}, "no workflow named sael"),
-        ({"workflows": [bill]}, "neither a @workflow function nor"),
+        ({"workflows": [bill.function]}, "neither a @workflow function nor"),
         ({"statuses": "failed"}, "statuses is a list"),
         ({"statuses": ["done"]}, "'done' is not a status; choose from running"),
         ({"statuses": ["failed"], "kinds": ["task_run"]}, "add that kind"),
