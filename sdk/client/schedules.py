@@ -233,7 +233,7 @@ class Repeated(Generic[P, R]):
         self.workflow, self._request, self._id = workflow, request, id
         self._timing = Timing(cron) if isinstance(cron, str) else cron
 
-    def request(self, *args: P.args, **kwargs: P.kwargs) -> ScheduleWfRequest:
+    def request(self, /, *args: P.args, **kwargs: P.kwargs) -> ScheduleWfRequest:
         """The request that creates or updates the schedule with these arguments."""
         bound = inspect.signature(self._request if self.workflow is None else self.workflow.function).bind(
             *args, **kwargs

@@ -190,7 +190,7 @@ class WithOptions(Generic[P, R]):
             extended._stored_content = convert
         return extended
 
-    def request(self, *args: P.args, **kwargs: P.kwargs) -> RunWfRequest:
+    def request(self, /, *args: P.args, **kwargs: P.kwargs) -> RunWfRequest:
         """The request that starts a run with these arguments."""
         request = self._request(*args, **kwargs)
         request.MergeFrom(self._options)
@@ -206,7 +206,7 @@ class WithOptions(Generic[P, R]):
 class _Workflow(TypedWorkflow, Protocol[P]):
     """A `WorkflowFunction`, whose module imports this one."""
 
-    def request(self, *args: P.args, **kwargs: P.kwargs) -> RunWfRequest: ...
+    def request(self, /, *args: P.args, **kwargs: P.kwargs) -> RunWfRequest: ...
 
 
 async def start_one(

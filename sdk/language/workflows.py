@@ -161,7 +161,7 @@ class WorkflowFunction(Callee, Generic[P, R]):
     def _hints(self) -> dict[str, Any]:
         return typing.get_type_hints(self.function, include_extras=True)
 
-    def request(self, *args: P.args, **kwargs: P.kwargs) -> RunWfRequest:
+    def request(self, /, *args: P.args, **kwargs: P.kwargs) -> RunWfRequest:
         """The request that starts a run with these arguments."""
         signature, hints = self._signature, self._hints
         given = signature.bind(*args, **kwargs).arguments
