@@ -34,7 +34,7 @@ from konik.sdk.language.interceptors import Interceptor, enter_start
 from konik.sdk.language.primitives import Event
 from konik.sdk.language.tasks import Task, TaskStart
 from konik.sdk.language.workflows import WorkflowFunction
-from konik.sdk.outbox.rows import NAME_CHARACTERS_MAX, Kind
+from konik.sdk.outbox.rows import LIMIT_PREFIX, NAME_CHARACTERS_MAX, Kind
 from konik.sdk.transport.sizes import RECEIVED_BYTES_MAX, too_large
 from konik.sdk.values import losses, transfers
 from konik.sdk.values.codec.shape import IS_PROBING
@@ -119,6 +119,8 @@ class Start(Command[RunWfRequest]):
                 "letters, digits and characters of - _ / . : @ + =, with at least one letter or digit"
             )
         self._workflow, self._args, self._kwargs, self._interceptors = workflow, args, kwargs, interceptors
+        task = standalone.task_in(started)
+        self._limits = [each.limit for each in task.permits if each not in task.declared.permits] if task else []
         super().__init__(Owner(tenant, "runs", (self.id,)))
 
     def _request(self) -> RunWfRequest:
@@ -131,6 +133,8 @@ class Start(Command[RunWfRequest]):
             request.event_guid = uuid4().hex
         arguments = {f"the argument {name}": value for name, value in request.variables.items()}
         _check_limits(arguments | {"the event's content": request.event_content})
+        for limit in self._limits:
+            request.variables[LIMIT_PREFIX + limit.name].bytes = limit.definition().settings.SerializeToString()
         return request
 
     @contextmanager

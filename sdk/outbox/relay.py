@@ -17,6 +17,7 @@ Only the first row of an ordering key is ever due, so nothing overtakes it. The 
 import asyncio
 import re
 import time
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any, Final
 
@@ -25,6 +26,7 @@ from google.protobuf.message import DecodeError
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
 from konik.api.pb.external_event_pb2 import CorrelatedEvent
 from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.limits_pb2 import LimitDef, LimitSettings, PutLimitRequest
 from konik.api.pb.run_requests_pb2 import IF_EXISTS_FAIL, IF_EXISTS_USE, RunWfRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
@@ -51,7 +53,7 @@ from konik.sdk.errors import (
 )
 from konik.sdk.logs import logger
 from konik.sdk.names import TASK_PREFIX
-from konik.sdk.outbox.rows import Change, Row, Store
+from konik.sdk.outbox.rows import LIMIT_PREFIX, Change, Row, Store
 from konik.sdk.values.envelopes import objects_in
 
 log = logger("konik.sdk.outbox")
@@ -92,6 +94,8 @@ class Relay:
 
     def __init__(self, store: Store, client: Client) -> None:
         self._store, self._client = store, client
+        self._limits = set[str]()
+        """The limits that it has declared since the cluster last missed something."""
         self.delivered = 0
 
     async def run(self, poll_s: float) -> None:
@@ -192,13 +196,30 @@ class Relay:
         await require_delays(self._client, start)
         if start.wf_spec_name.startswith(TASK_PREFIX):
             await require_version(self._client, "starting a task without a workflow", needed=STANDALONE_TASKS)
+            await self._declare_limits(start)
         try:
             await call("RunWf", start, WfRun, row.request_id)
+        except NotFound:
+            self._limits.clear()  # One may have been deleted, or the relay may have got the permission meanwhile.
+            raise
         except OutcomeUnknown:
             if start.if_exists not in (IF_EXISTS_FAIL, IF_EXISTS_USE) or not await self._has_run(start):
                 return _set_aside(row, UNKNOWN_START)
             return _AGAIN if start.HasField("event_def_id") else None
         return None
+
+    async def _declare_limits(self, start: RunWfRequest) -> None:
+        """Creates the limits of a stored start unless they exist, and removes them from its variables."""
+        for variable in [each for each in start.variables if each.startswith(LIMIT_PREFIX)]:
+            name = variable.removeprefix(LIMIT_PREFIX)
+            settings = LimitSettings.FromString(start.variables[variable].bytes)
+            del start.variables[variable]
+            if name not in self._limits:
+                request = PutLimitRequest(name=name, settings=settings, unless_known=True)
+                # Only the start's own refusal shows that no earlier attempt has run. It names a missing limit.
+                with suppress(PermissionDenied, *_REFUSALS):
+                    await self._client.call("PutLimit", request, LimitDef)
+                self._limits.add(name)
 
     def _require_own_objects(self, *values: VariableValue) -> None:
         """Another tenant's collector would remove the objects while the run needs them."""

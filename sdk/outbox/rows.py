@@ -9,6 +9,12 @@ ONCE_TABLE: Final = "konik_once"
 NAME_CHARACTERS_MAX: Final = 255
 """The width of `name` and `ordering_key`. Every supported database can index a column of this width."""
 
+LIMIT_PREFIX: Final = "%limit "
+"""A stored start has one such variable for each limit of its own options, with the LimitSettings as bytes.
+
+The application does not reach the cluster, so the relay declares these limits, and removes the variables.
+"""
+
 Kind = Literal["start", "event"]
 
 

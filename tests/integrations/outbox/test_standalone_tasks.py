@@ -4,7 +4,8 @@ import asyncio
 
 import pytest
 
-from konik.sdk import TaskContext, ValueConversionError, WorkflowError, task
+from konik.api.pb.limits_pb2 import LimitList, ListLimitsRequest
+from konik.sdk import Limit, TaskContext, ValueConversionError, WorkflowError, task
 from konik.statemachine import version
 from konik.statemachine.machine import Machine
 from konik.statemachine.storage import keys
@@ -35,3 +36,12 @@ def test_the_row_waits_for_an_upgrade_and_for_a_worker(app, active, text):
     app.start(greet, "Ada")
     assert asyncio.run(app.outbox.flush(client)) == 0
     assert app.rows() == [("task:greet", False)] and text in app.error()
+
+
+def test_the_relay_declares_a_limit_that_only_a_start_names(app):
+    cluster = Cluster(tasks=[greet])
+    id = app.start(greet.options(limit=Limit("smtp", concurrent=3)), "Ada")
+    assert asyncio.run(app.outbox.flush(cluster.client())) == 1
+    assert cluster.run(greet, id).result == "Hello, Ada"
+    (found,) = asyncio.run(cluster.client().call("ListLimits", ListLimitsRequest(), LimitList)).results
+    assert (found.limit.name, found.limit.declared.concurrent) == ("smtp", 3)
