@@ -7,6 +7,7 @@ workers differ, a caller's signature can be older or newer than that version's.
 from collections.abc import Collection, Iterator, Mapping
 from copy import deepcopy
 from itertools import islice
+from typing import Final
 
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.values_pb2 import VariableValue
@@ -18,7 +19,10 @@ from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.standalone import call_of, has_same_options, options_in
 from konik.statemachine.rejection import not_found
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import wf_spec_prefix
+from konik.statemachine.storage.tables import TASK_DEFS, task_def_key, wf_spec_prefix
+
+_FORCED: Final = '"is_forced":true'
+"""Marks the signature of an incompatible revision. The SDK writes that JSON, which the server does not parse."""
 
 
 def callers_version(reader: Reader, name: str, inputs: Collection[str], signature: str) -> Plan:
@@ -78,13 +82,27 @@ def _versions(reader: Reader, name: str, inputs: Collection[str], signature: str
         return latest, latest
     if not signature:
         plans = (_plan(reader, each) for each in _keys(reader, prefix))
-        return next((each for each in plans if _takes(each, inputs)), latest), latest
-    if (own := fingerprint_key(reader, name, signature)) is None:
+        own = next((each for each in plans if _takes(each, inputs)), latest)
+    elif (key := fingerprint_key(reader, name, signature)) is not None:
+        own = _plan(reader, key)
+    else:
         raise not_found(
             f"no worker has registered the task {task} with this caller's signature. Start a worker that has the "
             "caller's code, or give the caller the permission to register tasks"
         )
-    return _plan(reader, own), latest
+    if _is_forced_between(reader, task, own, latest):
+        raise not_found(
+            f"the task {task} has changed incompatibly since this caller's signature, so its workers could misread "
+            "the call. Update the caller, or roll the workers back"
+        )
+    return own, latest
+
+
+def _is_forced_between(reader: Reader, task: str, own: Plan, latest: Plan) -> bool:
+    """A worker gets the calls of all earlier revisions, also those that it was not checked against."""
+    first, last = (max(1, call_of(each.spec).task_def_revision) for each in (own, latest))
+    task_def = reader.definition(TASK_DEFS, task_def_key(reader.tenant, task)) if first < last else None
+    return task_def is not None and any(_FORCED in each.signature for each in task_def.revisions[first:last])
 
 
 def _keys(reader: Reader, prefix: bytes) -> Iterator[bytes]:

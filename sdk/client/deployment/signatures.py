@@ -18,7 +18,10 @@ class Signature:
     result: TypeJson
     classes: Classes
     is_forced: bool = False
-    """It was deployed although it is incompatible. Later signatures are not compared with those before it."""
+    """It was deployed although it is incompatible. Later signatures are not compared with those before it.
+
+    The server looks for this field in `text`, to refuse the jobs of earlier signatures.
+    """
     detailed: "Signature | None" = None
     """The same signature by a `DetailedDescriber`. None if release 0.2.0 has stored it."""
 

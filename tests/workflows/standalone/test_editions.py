@@ -1,0 +1,158 @@
+"""Workers and callers with randomly edited code: a job gets the arguments that its caller meant, or is refused."""
+
+import asyncio
+import inspect
+import random
+from dataclasses import dataclass, replace
+from datetime import timedelta
+from enum import IntEnum
+from functools import cached_property
+
+import pytest
+
+from konik.sdk import AlreadyExists, InvalidArgument, NotFound, task
+from konik.sdk.client.deployment.registration import register_served
+from konik.sdk.client.deployment.tasks import register_task
+from konik.testing import Cluster
+from konik.testing.client import EngineClient, finish
+from tests.samples import sample
+from tests.workflows.standalone.test_registration import Site
+
+NAMES = "abcd"
+
+
+@dataclass(frozen=True)
+class Input:
+    meaning: int
+    """It survives every edit. Each value of the input begins with it."""
+    name: str
+    default: str | None
+
+
+@dataclass(frozen=True)
+class Edition:
+    inputs: tuple[Input, ...]
+    seconds: int = 1
+
+    @property
+    def names(self):
+        return [each.name for each in self.inputs]
+
+    @cached_property
+    def task(self):
+        def send(*args, **kwargs):
+            print(args, kwargs)
+
+        kind, empty = inspect.Parameter.KEYWORD_ONLY, inspect.Parameter.empty
+        parameters = [inspect.Parameter(x.name, kind, default=x.default or empty) for x in self.inputs]
+        send.__signature__ = inspect.Signature(parameters)
+        send.__annotations__ = {each.name: str for each in self.inputs} | {"return": None}
+        return task(timeout=timedelta(seconds=self.seconds))(send)
+
+    def edited(self, chance):
+        inputs, at = list(self.inputs), chance.randrange(len(self.inputs))
+        unused = [name for name in NAMES if name not in {each.name for each in inputs}]
+        match chance.choice(["rename", "rename", "rename", "append", "default", "require", "move", "none"]):
+            case "rename":
+                inputs[at] = replace(inputs[at], name=chance.choice(unused))
+            case "append" if len(unused) > 1:
+                inputs.append(Input(len(inputs), chance.choice(unused), f"{len(inputs)} default"))
+            case "default":
+                inputs[at] = replace(inputs[at], default=f"{inputs[at].meaning} default {chance.random()}")
+            case "require":
+                inputs[at] = replace(inputs[at], default=None)
+            case "move":
+                inputs.append(inputs.pop(at))
+        return Edition(tuple(inputs), self.seconds + chance.randrange(2))
+
+
+def check_start(site, caller, workers, chance):
+    """`workers` has the editions that are being served, each with its revision, the last one to start last."""
+    given = {x.meaning: f"{x.meaning} given" for x in caller.inputs if x.default is None or chance.random() < 0.5}
+    arguments = {each.name: given[each.meaning] for each in caller.inputs if each.meaning in given}
+    try:
+        if chance.random() < 0.3:
+            every = caller.task.every(timedelta(hours=1), id="hourly")
+            schedule = asyncio.run(EngineClient(site.engine).start(every, **arguments))
+            revision, seconds, values = site.call_of(finish(schedule.trigger()).id)
+        else:
+            revision, seconds, values = site.start(caller.task, **arguments)
+    except (AlreadyExists, InvalidArgument, NotFound):
+        assert caller not in workers
+        return
+    for worker in (each for each, own in workers.items() if own >= revision):
+        assert len(values) <= len(worker.inputs)
+        received = dict(zip((each.meaning for each in worker.inputs), values, strict=False))
+        assert all(value.startswith(str(meaning)) for meaning, value in received.items()), (caller, worker, values)
+        assert {meaning: value for meaning, value in received.items() if "given" in value} == given
+    last = list(workers)[-1]
+    if caller in workers and workers[caller] <= workers[last]:
+        assert seconds == last.seconds
+        for each, value in zip(last.inputs, values, strict=False):
+            assert each.meaning in given or each.default in (value, None)
+
+
+@pytest.mark.parametrize("seed", sample(range(150), every=50))
+def test_a_job_gets_the_arguments_that_its_caller_meant_or_is_refused(seed, caplog):
+    chance, site, workers, replaced = random.Random(seed), Site(), {}, []
+
+    def serve(edition):
+        (revision,) = site._as("anonymous", lambda client: register_served(client, [edition.task]))
+        workers.pop(edition, None)
+        workers[edition] = revision
+
+    def deploy(edition):
+        earlier = list(workers)
+        caplog.clear()
+        try:
+            serve(edition)
+            if "would refuse this code" not in caplog.text:
+                return
+        except AlreadyExists:
+            if chance.random() < 0.5:
+                return
+            site._as("anonymous", lambda client: register_task(client, edition.task, force=True))
+            serve(edition)
+        for each in earlier:  # An incompatible change replaces all workers, but their callers remain.
+            del workers[each]
+        replaced.extend(earlier)
+
+    serve(Edition((Input(0, "a", "0 default"), Input(1, "b", "1 default"))))
+    for _ in range(20):
+        if (draw := chance.random()) < 0.45:
+            edition = list(workers)[-1].edited(chance)
+            # With the names of a replaced edition, only its author could know that the inputs mean something else.
+            if all(edition.names != each.names for each in replaced):
+                deploy(edition)
+        elif draw < 0.5:
+            serve(chance.choice(list(workers)))
+        else:
+            check_start(site, chance.choice([*workers, *replaced]), workers, chance)
+
+
+def test_an_old_caller_is_refused_if_a_worker_has_changed_a_meaning_before_the_first_job():
+    def served(kind):
+        @task
+        def send(color: kind) -> None:
+            print(color)
+
+        return send
+
+    site, before, after = Site(), IntEnum("Color", "RED GREEN"), IntEnum("Color", "GREEN RED")
+    site.serve(served(before))
+    site.serve(served(after), by="anonymous")
+    with pytest.raises(NotFound, match="changed incompatibly since this caller's signature"):
+        site.start(served(before), before.RED)
+    site.serve(served(before))  # A rollback
+    assert site.start(served(before), before.RED)[0] == 1
+
+
+def test_an_input_may_be_named_self():
+    @task
+    def echo(self: str) -> str:
+        return self
+
+    cluster = Cluster()
+    schedule = cluster.start(echo.every(timedelta(hours=1)), self="scheduled")
+    assert cluster.start(echo, self="started").result == "started"
+    assert schedule.trigger().result == "scheduled"
