@@ -46,7 +46,7 @@ from konik.sdk.compiler.write_guards import add_guards
 from konik.sdk.errors import TaskSignatureError, ValueConversionError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.class_paths import STANDARD
 from konik.sdk.language.primitives import Callee, Failure
-from konik.sdk.language.source_files import is_stub
+from konik.sdk.language.source_files import declares_workflow
 from konik.sdk.language.tasks import Task
 from konik.sdk.values import schema, transfers
 from konik.sdk.values.conversion import to_value
@@ -176,7 +176,7 @@ def compile_source(
     if to.restarts:
         module = json.dumps(json.loads(module) | {RESTARTS: restart_digests(to, inputs, request)})
     request.module = with_language(module, LANGUAGE)
-    is_declaration = is_stub(source.function)
+    is_declaration = declares_workflow(source.function)
     return Compiled(
         request,
         structs=structs_in([*found.annotations, *(each for task in found.tasks.values() for each in task.types)]),
@@ -196,7 +196,7 @@ def compile_source(
         needs=assembler.needs | ({catalog.NAMESAKES: catalog.SINCE[catalog.NAMESAKES]} if ambiguous else {}),
         variables={each.name: each.type for each in to.threads[0].variables if each.type is not None},
         is_declaration=is_declaration,
-        declared_children=frozenset(name for name, each in found.children.items() if is_stub(each.function)),
+        declared_children=frozenset(name for name, each in found.children.items() if declares_workflow(each.function)),
     )
 
 

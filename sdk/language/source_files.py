@@ -69,6 +69,14 @@ def is_stub(function: object) -> bool:
     return False
 
 
+def declares_workflow(function: object) -> bool:
+    """Like `is_stub`. A call among the arguments of the error makes the body code, because it may be a step."""
+    if not inspect.isfunction(function) or not is_stub(function):
+        return False
+    raised = [each.exc for each in ast.walk(definitions_of(function)[1][0]) if isinstance(each, ast.Raise) and each.exc]
+    return not any(isinstance(part, ast.Call) and part is not each for each in raised for part in ast.walk(each))
+
+
 def is_stub_body(definition: Definition) -> bool:
     """Whether the body is only a docstring, `...` or `raise NotImplementedError`."""
     return not isinstance(definition, ast.Lambda) and all(

@@ -354,3 +354,23 @@ def test_a_body_that_raises_another_error_is_code():
     cluster = Cluster(real_audit)
     cluster.deploy(closed)
     assert cluster.start(closed, "a").status == "EXCEPTION"
+
+
+def test_a_body_that_calls_a_task_for_its_error_is_code():
+    @workflow
+    def unfinished(order: str) -> None:
+        raise NotImplementedError(record(order))
+
+    cluster = Cluster(unfinished)
+    assert cluster.start(unfinished, "a").status == "ERROR"
+    assert cluster.calls == [("record", "a")]
+
+
+def test_such_a_body_replaces_the_code_before_it():
+    @workflow(name="audit")
+    def unfinished(order: str) -> None:
+        raise NotImplementedError(record(order))
+
+    cluster = Cluster(real_audit)
+    cluster.deploy(unfinished)
+    assert cluster.start(unfinished, "a").status == "ERROR"

@@ -30,7 +30,7 @@ from konik.sdk.language.named_limits import named_limits
 from konik.sdk.language.primitives import Callee, CurrentVersion
 from konik.sdk.language.rehearsal import problem_of_child_id
 from konik.sdk.language.retries import InvalidOption
-from konik.sdk.language.source_files import is_stub
+from konik.sdk.language.source_files import declares_workflow
 from konik.sdk.language.tasks import StartOptions, StepOptions, Task
 from konik.sdk.values import schema
 
@@ -299,7 +299,7 @@ def _start(workflow: Callee, arguments: Arguments, node: ast.Call, to: Translato
     hints: Mapping[str, Annotation] = hints_of(workflow.function)
     bound = bind(signature_of(workflow.function), for_step(arguments, to), node, to)
     start = Node()
-    if is_stub(workflow.function) and to.module.is_corrected:  # Its owner decides which code is current.
+    if declares_workflow(workflow.function) and to.module.is_corrected:  # Its owner decides which code is current.
         prefers_current = True
     if prefers_current:  # The other parameters get the defaults of the version that starts.
         bound, start.run_child_wf.prefers_current = passed(bound, workflow.function, arguments), True
