@@ -1,8 +1,8 @@
 """The Python workflows of the benchmarks."""
 
+from konik.sdk import WorkflowFunction, workflow
 from konik.sdk.language.primitives import Event, WorkflowEvent, parallel, undo
 from konik.sdk.language.tasks import task
-from konik.sdk.language.workflows import WorkflowFunction, workflow
 
 
 @task(name="bench-double")

@@ -13,10 +13,10 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.api.pb.values_pb2 import VariableValue
 from konik.bench.load import STEPS, TASK, WORKFLOW, define_task, success, ten_steps
+from konik.sdk import workflow
 from konik.sdk.builder import ThreadBuilder, Workflow
 from konik.sdk.client.async_client import Client
 from konik.sdk.language.tasks import task
-from konik.sdk.language.workflows import workflow
 
 LINES_MAX = 10_000
 """The longest order that is below the size limit of a value."""

@@ -11,12 +11,6 @@ The names in `__all__` are the public API. The submodules are internal, except `
 from importlib import import_module
 from typing import TYPE_CHECKING
 
-from konik.sdk.client.long_polls import Published
-from konik.sdk.client.migration_reports import CarriedVariable, Finding, LoopSwitch, MigrationGroup, MigrationReport
-from konik.sdk.client.runs import Run
-from konik.sdk.client.schedules import SCHEDULED_TIME, Firing, Repeated, Schedule, ScheduleStatus
-from konik.sdk.client.starts import WithOptions
-from konik.sdk.client.stream_readers import StreamReader, SyncStreamReader
 from konik.sdk.errors import (
     AddressError,
     AlreadyExists,
@@ -79,7 +73,6 @@ from konik.sdk.language.retries import RetryAfter
 from konik.sdk.language.streams import Stream
 from konik.sdk.language.task_context import TaskContext, task_context
 from konik.sdk.language.tasks import RepeatedTask, Task, TaskStart, task
-from konik.sdk.language.workflows import WorkflowFunction, workflow
 from konik.sdk.model import (
     CorrelatedEventConfig,
     ExponentialBackoffRetryPolicy,
@@ -90,11 +83,18 @@ from konik.sdk.model import (
     WaitForThreadsStrategy,
     WfRunId,
 )
+from konik.sdk.resources.long_polls import Published
+from konik.sdk.resources.migration_reports import CarriedVariable, Finding, LoopSwitch, MigrationGroup, MigrationReport
+from konik.sdk.resources.runs import Run
+from konik.sdk.resources.schedules import SCHEDULED_TIME, Firing, Repeated, Schedule, ScheduleStatus
+from konik.sdk.resources.starts import WithOptions
+from konik.sdk.resources.stream_readers import StreamReader, SyncStreamReader
 from konik.sdk.values.conversion import from_value, to_value
 from konik.sdk.values.markers import Sealed, Stored
 from konik.sdk.values.registry import convert, struct
 from konik.sdk.values.settings import configure_values
 from konik.sdk.values.typedefs import Var
+from konik.sdk.workflow_function import WorkflowFunction, workflow
 
 if TYPE_CHECKING:
     from konik.sdk.builder import ThreadBuilder, Workflow
@@ -103,11 +103,11 @@ if TYPE_CHECKING:
     from konik.sdk.client.collector import collect_objects
     from konik.sdk.client.environment import from_environment
     from konik.sdk.client.incidents import Incident, Resolution, StepCount
-    from konik.sdk.client.jobs import BulkJob
-    from konik.sdk.client.limits import LimitKeyStatus, LimitStatus
     from konik.sdk.client.open_forms import OpenForm
     from konik.sdk.client.sync_client import SyncClient, SyncRun, SyncSchedule
     from konik.sdk.clock import Clock, SystemClock
+    from konik.sdk.resources.jobs import BulkJob
+    from konik.sdk.resources.limits import LimitKeyStatus, LimitStatus
     from konik.sdk.worker.worker import Worker
 
 __all__ = [
@@ -240,9 +240,9 @@ _LAZY = {
     "collect_objects": "client.collector",
     "OpenForm": "client.open_forms",
     "Incident": "client.incidents",
-    "LimitKeyStatus": "client.limits",
-    "LimitStatus": "client.limits",
-    "BulkJob": "client.jobs",
+    "LimitKeyStatus": "resources.limits",
+    "LimitStatus": "resources.limits",
+    "BulkJob": "resources.jobs",
     "Resolution": "client.incidents",
     "StepCount": "client.incidents",
     "SubscriptionStatus": "client.changes",

@@ -8,7 +8,7 @@ import json
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from konik.sdk.client.machine_version import PROGRAMS, with_language
+from konik.sdk.resources.machine_version import PROGRAMS, with_language
 from konik.sdk.values.narrowing import is_list
 
 _BRACKETS = {"list": "[]", "tuple": "()", "set": "{}", "dict": "{}", "generator": "()"}

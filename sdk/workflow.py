@@ -22,7 +22,7 @@ from konik.sdk.builder import (
     Workflow,
 )
 from konik.sdk.deprecation import warn_deprecated
-from konik.sdk.language.workflows import workflow as _decorator
+from konik.sdk.workflow_function import workflow as _decorator
 
 __all__ = [
     "Expression",

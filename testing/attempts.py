@@ -15,8 +15,8 @@ from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.sdk import WorkerError
 from konik.sdk.language import task_loop
+from konik.sdk.language.attempts import Cancellation
 from konik.sdk.language.task_context import heartbeat_of
-from konik.sdk.worker.attempts import Cancellation
 from konik.sdk.worker.blocks import Block, Blocks, record_nesting
 from konik.statemachine.rejection import Code
 from konik.statemachine.runs.tasks import history

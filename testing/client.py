@@ -32,11 +32,11 @@ from konik.sdk import (
     Task,
     Unimplemented,
 )
-from konik.sdk.client.deployment.tasks import is_stub
 from konik.sdk.clock import Clock, seconds
 from konik.sdk.errors import ClientClosed
+from konik.sdk.language.attempts import run_blocking
+from konik.sdk.registration.tasks import is_stub
 from konik.sdk.transport.statuses import BY_STATUS
-from konik.sdk.worker.executors import run_blocking
 from konik.statemachine.entry import ClientId
 from konik.statemachine.registry import METHODS, Kind
 from konik.statemachine.rejection import Code, Rejection

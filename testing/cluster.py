@@ -28,27 +28,34 @@ from konik.sdk import (
     WorkflowFunction,
 )
 from konik.sdk.arguments import require_event, require_workflow
-from konik.sdk.client import async_client, jobs, migrations, open_forms, owners, repetitions, standalone
+from konik.sdk.client import async_client, open_forms, standalone
 from konik.sdk.client.deployment import families, rollouts
-from konik.sdk.client.deployment.registration import register_served, register_workflows
-from konik.sdk.client.deployment.tasks import is_stub
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
-from konik.sdk.client.long_polls import put_request, reply_of
-from konik.sdk.client.migration_reports import MigrationReport
 from konik.sdk.client.open_forms import FormId, OpenForm
-from konik.sdk.client.repairs import Step
-from konik.sdk.client.runs import TypedWorkflow, namespace_of, require_run_of
-from konik.sdk.client.schedules import Repeated, ScheduleStatus, put_schedule, schedule_request, warn_of_other_workflow
-from konik.sdk.client.searches import RunFilters, every_page
 from konik.sdk.client.start_batches import workflow_of
-from konik.sdk.client.starts import start_one
 from konik.sdk.ids import wf_run_id
+from konik.sdk.language.attempts import run_blocking
 from konik.sdk.language.forms import form_name
 from konik.sdk.language.interceptors import Interceptor, checked_interceptors
 from konik.sdk.language.tasks import RepeatedTask, TaskStart
 from konik.sdk.options import takes_options
+from konik.sdk.registration.tasks import is_stub
+from konik.sdk.registration.workflows import register_served, register_workflows
+from konik.sdk.resources import jobs, migrations, owners, repetitions
+from konik.sdk.resources.long_polls import put_request, reply_of
+from konik.sdk.resources.migration_reports import MigrationReport
+from konik.sdk.resources.repairs import Step
+from konik.sdk.resources.runs import TypedWorkflow, namespace_of, require_run_of
+from konik.sdk.resources.schedules import (
+    Repeated,
+    ScheduleStatus,
+    put_schedule,
+    schedule_request,
+    warn_of_other_workflow,
+)
+from konik.sdk.resources.searches import RunFilters, every_page
+from konik.sdk.resources.starts import start_one
 from konik.sdk.values.codec.times import require_aware
-from konik.sdk.worker.executors import run_blocking
 from konik.testing import no_retries
 from konik.testing.client import ApplicationClient, ApplicationSyncClient, EngineClient, EngineClock, finish
 from konik.testing.engine import Engine

@@ -24,15 +24,15 @@ from konik.api.pb.runs_pb2 import ListThreadRunsRequest, ThreadRunList
 from konik.api.pb.streams_pb2 import ReadStreamRequest, StreamPieces
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import RunFailed, ScheduleStatus, WorkflowEvent, from_value
-from konik.sdk.client.failures import message_of
-from konik.sdk.client.inspection import log_lines
-from konik.sdk.client.long_polls import Published
-from konik.sdk.client.migration_reports import MigrationReport
-from konik.sdk.client.repairs import Step
-from konik.sdk.client.runs import TypedWorkflow
-from konik.sdk.client.searches import every_page
 from konik.sdk.language.streams import Stream, decode
 from konik.sdk.names import step_label
+from konik.sdk.resources.failures import message_of
+from konik.sdk.resources.inspection import log_lines
+from konik.sdk.resources.long_polls import Published
+from konik.sdk.resources.migration_reports import MigrationReport
+from konik.sdk.resources.repairs import Step
+from konik.sdk.resources.runs import TypedWorkflow
+from konik.sdk.resources.searches import every_page
 from konik.statemachine.runs.incidents.steps import is_held
 from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Engine

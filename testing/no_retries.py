@@ -9,8 +9,8 @@ from konik.api.pb.expressions_pb2 import TaskNode
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest, ScheduleWfRequest
 from konik.api.pb.standalone_pb2 import PutStandaloneTaskRequest, TaskOptions
-from konik.sdk.client.deployment.specs import nodes_of, task_calls
 from konik.sdk.names import TASK_OPTIONS
+from konik.sdk.registration.specs import nodes_of, task_calls
 
 M = TypeVar("M", bound=Message)
 

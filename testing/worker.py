@@ -20,11 +20,10 @@ from konik.api.pb.task_requests_pb2 import (
 from konik.api.pb.task_run_pb2 import Checkpoint
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import Interceptor, Task, TaskContext, WorkerError, task_context
-from konik.sdk.language import task_loop
+from konik.sdk.language import attempts, task_loop
+from konik.sdk.language.attempts import run_blocking
 from konik.sdk.language.named_limits import named_limits
 from konik.sdk.transport.statuses import from_status
-from konik.sdk.worker import attempts
-from konik.sdk.worker.executors import run_blocking
 from konik.statemachine.limits import TASK_DEF_REVISIONS_MAX
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import TASK_QUEUE, TASK_RUNS, task_run_key

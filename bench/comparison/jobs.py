@@ -20,9 +20,9 @@ from typing import Any
 import psutil
 import uvloop
 
+from konik.sdk import workflow
 from konik.sdk.client.async_client import Client
 from konik.sdk.language.tasks import task
-from konik.sdk.language.workflows import workflow
 from konik.sdk.worker.worker import Worker
 
 CALLERS = 32

@@ -20,9 +20,9 @@ from konik.bench.cluster import Cluster
 from konik.bench.load import STEPS
 from konik.bench.report import Report, node_figures
 from konik.bench.workloads import Order, order
+from konik.sdk import workflow
 from konik.sdk.client.async_client import Client
 from konik.sdk.language.tasks import task
-from konik.sdk.language.workflows import workflow
 from konik.sdk.worker.worker import Worker
 
 LINES, IN_FLIGHT = 5, 32

@@ -26,8 +26,8 @@ from konik.bench.load import (
 from konik.bench.report import Report, node_figures, percentiles_ms
 from konik.bench.workers import Protocol, reporting_worker
 from konik.bench.workloads import Workload, execute, step_of
+from konik.sdk import Run
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.runs import Run
 
 # The first runs open connections and fill caches.
 WARM_UP_RUNS = 5

@@ -20,12 +20,12 @@ from konik.bench.cluster import Cluster
 from konik.bench.load import STEPS
 from konik.bench.report import Report, node_figures
 from konik.bench.workloads import Order, order
+from konik.sdk import WorkflowFunction, workflow
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError
 from konik.sdk.language.limits import COUNT_MAX, PERIOD_MAX, Limit, Rate
 from konik.sdk.language.primitives import parallel, sleep
 from konik.sdk.language.tasks import task
-from konik.sdk.language.workflows import WorkflowFunction, workflow
 from konik.sdk.worker.worker import Worker
 
 LINES, IN_FLIGHT = 5, 32

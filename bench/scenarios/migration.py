@@ -25,8 +25,8 @@ from konik.bench.scenarios.departure import WORKFLOW, Callers, ends_at_once
 from konik.sdk.admin.backup import take_backup
 from konik.sdk.builder import Workflow
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.migration_reports import MigrationReport
 from konik.sdk.errors import KonikError, NotFound
+from konik.sdk.resources.migration_reports import MigrationReport
 from konik.sdk.worker.worker import Worker
 
 TENANT: Final = "bench-neighbour"

@@ -20,11 +20,11 @@ from konik.bench.cluster import Cluster, own_packages_only
 from konik.bench.load import identity
 from konik.bench.report import Report, node_figures, percentiles_ms
 from konik.bench.workloads import Line, Order, order
+from konik.sdk import workflow
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError, RunFailed
 from konik.sdk.language.primitives import Event, Failure, undo
 from konik.sdk.language.tasks import task
-from konik.sdk.language.workflows import workflow
 from konik.sdk.worker.worker import Worker
 
 LINES = 5

@@ -17,10 +17,10 @@ from rich.progress import Progress
 from konik.bench import machine
 from konik.bench.cluster import Cluster
 from konik.bench.report import Report, node_figures, percentiles_ms
+from konik.sdk import workflow
 from konik.sdk.client.async_client import Client
 from konik.sdk.language.streams import Stream
 from konik.sdk.language.tasks import task
-from konik.sdk.language.workflows import workflow
 from konik.sdk.worker.worker import Worker
 
 PIECES_PER_S = 50

@@ -10,8 +10,8 @@ from typing import NamedTuple
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import Node, SourceText, WfSpec
 from konik.sdk.cli.outline import policy_text
-from konik.sdk.client.deployment.descriptions import type_text
-from konik.sdk.client.deployment.specs import ANNOTATIONS, nodes_of, task_calls
+from konik.sdk.registration.descriptions import type_text
+from konik.sdk.registration.specs import ANNOTATIONS, nodes_of, task_calls
 
 Version = PutWfSpecRequest | WfSpec
 

@@ -11,9 +11,9 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.input_types import Enclosed
-from konik.sdk.client.owners import owner_of, tenant_of
-from konik.sdk.client.starts import serving_id
+from konik.sdk.resources.input_types import Enclosed
+from konik.sdk.resources.owners import owner_of, tenant_of
+from konik.sdk.resources.starts import serving_id
 from konik.sdk.values import transfers
 from konik.sdk.values.codec.enclosure import content_of, enclose, marking_of_envelope
 from konik.sdk.values.codec.messages import document_of, message_of

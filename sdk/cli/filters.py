@@ -10,7 +10,7 @@ from konik.api.inputs.times import parse_time
 from konik.api.pb.wf_spec_pb2 import IndexedInput, WfSpec
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import inputs_of
-from konik.sdk.client.input_types import input_types
+from konik.sdk.resources.input_types import input_types
 
 
 def period(since: str | None, until: str | None, zone: tzinfo | None = None) -> tuple[datetime | None, datetime | None]:

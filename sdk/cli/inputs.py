@@ -18,11 +18,11 @@ from konik.sdk.cli.envelopes import enclosed, from_text
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.markers import places_in, places_of_event, require_markers
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.deployment.contracts import event_type
-from konik.sdk.client.deployment.descriptions import UNKNOWN
-from konik.sdk.client.input_types import InputType
 from konik.sdk.errors import NotFound, PermissionDenied, ValueConversionError
 from konik.sdk.ids import wf_run_id
+from konik.sdk.registration.contracts import event_type
+from konik.sdk.registration.descriptions import UNKNOWN
+from konik.sdk.resources.input_types import InputType
 from konik.sdk.values.codec.times import parse_datetime
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.narrowing import is_dict, is_list

@@ -16,7 +16,7 @@ from konik.sdk.cli import django_project, sources
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.language.source_files import is_stub
 from konik.sdk.language.tasks import Task
-from konik.sdk.language.workflows import WorkflowFunction
+from konik.sdk.workflow_function import WorkflowFunction
 
 
 @dataclass(frozen=True)

@@ -10,11 +10,11 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.deployment.contracts import Contract, Key
-from konik.sdk.client.deployment.specs import latest_version, readable
 from konik.sdk.client.marked_places import MarkedPlaces
-from konik.sdk.client.searches import every_page
 from konik.sdk.errors import PermissionDenied
+from konik.sdk.registration.contracts import Contract, Key
+from konik.sdk.registration.specs import latest_version, readable
+from konik.sdk.resources.searches import every_page
 from konik.sdk.values.codec.messages import document_of
 
 

@@ -12,13 +12,13 @@ from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.markers import places_in
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.deployment.descriptions import UTF8_BYTES, Described, Record, is_marking, type_text
-from konik.sdk.client.deployment.signatures import Signature
-from konik.sdk.client.deployment.specs import latest_version, nodes_of, task_calls
-from konik.sdk.client.input_types import InputType, input_types
 from konik.sdk.client.marked_places import MarkedPlaces
 from konik.sdk.errors import InvalidArgument, PermissionDenied
 from konik.sdk.names import TASK_PREFIX
+from konik.sdk.registration.descriptions import UTF8_BYTES, Described, Record, is_marking, type_text
+from konik.sdk.registration.signatures import Signature
+from konik.sdk.registration.specs import latest_version, nodes_of, task_calls
+from konik.sdk.resources.input_types import InputType, input_types
 from konik.sdk.values.codec.shape import TypeJson
 
 

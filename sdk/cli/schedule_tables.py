@@ -9,11 +9,11 @@ from rich.text import Text
 from konik.api.inputs.cron_steps import step_warnings
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.sdk.cli.values import duration, shown
-from konik.sdk.client import time_zones
-from konik.sdk.client.schedules import Firing, ScheduleStatus, status_of
 from konik.sdk.errors import WorkflowError
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.names import TASK_OPTIONS
+from konik.sdk.resources import time_zones
+from konik.sdk.resources.schedules import Firing, ScheduleStatus, status_of
 
 _SKIPPED = {
     "skipped_overlap": "skipped: an earlier run had not finished",

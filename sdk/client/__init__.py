@@ -1,4 +1,4 @@
-"""The client of a cluster, and the handles of runs and schedules."""
+"""`Client` and `SyncClient`, and the parts of them that need a `@workflow` function."""
 
 from konik.sdk.deprecation import forwarded_to
 

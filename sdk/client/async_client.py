@@ -28,35 +28,13 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
 from konik.sdk.arguments import require_event, require_incident, require_workflow
-from konik.sdk.client import (
-    changes,
-    completion,
-    incidents,
-    jobs,
-    limits,
-    migrations,
-    open_forms,
-    owners,
-    repetitions,
-    standalone,
-    start_batches,
-)
+from konik.sdk.client import changes, completion, incidents, open_forms, standalone, start_batches
 from konik.sdk.client.changes import Change, Kind, SubscriptionStatus
-from konik.sdk.client.definitions import missing_masks, task_def_differences, workflow_event_def_differences
 from konik.sdk.client.deployment import plans, rollouts
 from konik.sdk.client.feed_reader import Readers
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
-from konik.sdk.client.jobs import BulkJob
-from konik.sdk.client.limits import LimitKeyStatus, LimitStatus
-from konik.sdk.client.machine_version import require_version
 from konik.sdk.client.marked_places import require_searchable
-from konik.sdk.client.migration_reports import MigrationReport
 from konik.sdk.client.open_forms import OpenForm
-from konik.sdk.client.repairs import Step
-from konik.sdk.client.runs import Run
-from konik.sdk.client.schedules import Repeated, Schedule, ScheduleStatus, list_schedules, start_schedule, status_of
-from konik.sdk.client.searches import RunFilters, Status, matching_ids, search_request, with_members
-from konik.sdk.client.starts import WithOptions, for_start, set_id, start_one, start_run
 from konik.sdk.clock import Clock
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import AlreadyExists, ValueConversionError, WorkflowError
@@ -64,13 +42,24 @@ from konik.sdk.ids import id_text, wf_run_id
 from konik.sdk.language.interceptors import Interceptor, checked_interceptors
 from konik.sdk.language.limits import Limit, Rate
 from konik.sdk.language.tasks import RepeatedTask, Task, TaskStart
-from konik.sdk.language.workflows import WorkflowFunction
 from konik.sdk.logs import logger
 from konik.sdk.options import takes_options
+from konik.sdk.resources import jobs, limits, migrations, owners, repetitions
+from konik.sdk.resources.definitions import missing_masks, task_def_differences, workflow_event_def_differences
+from konik.sdk.resources.jobs import BulkJob
+from konik.sdk.resources.limits import LimitKeyStatus, LimitStatus
+from konik.sdk.resources.machine_version import require_version
+from konik.sdk.resources.migration_reports import MigrationReport
+from konik.sdk.resources.repairs import Step
+from konik.sdk.resources.runs import Run
+from konik.sdk.resources.schedules import Repeated, Schedule, ScheduleStatus, list_schedules, start_schedule, status_of
+from konik.sdk.resources.searches import RunFilters, Status, matching_ids, search_request, with_members
+from konik.sdk.resources.starts import WithOptions, for_start, set_id, start_one, start_run
 from konik.sdk.transport import stream_calls
 from konik.sdk.transport.connection import TIMEOUT_S, Connection
 from konik.sdk.values import losses
 from konik.sdk.values.conversion import to_value
+from konik.sdk.workflow_function import WorkflowFunction
 
 if TYPE_CHECKING:
     from konik.sdk.language.primitives import Event

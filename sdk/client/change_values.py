@@ -6,14 +6,14 @@ from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, TASK_SUCCESS
 from konik.api.pb.output_topic_pb2 import OutputTopicRecord
 from konik.api.pb.user_task_pb2 import DONE
 from konik.api.pb.values_pb2 import VariableValue
-from konik.sdk.client import masked_values
-from konik.sdk.client.failures import run_failed
-from konik.sdk.client.runs import TypedWorkflow, namespace_of
 from konik.sdk.errors import RunFailed, ValueConversionError, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.forms import form_name
 from konik.sdk.language.primitives import Callee, Event, WorkflowEvent
 from konik.sdk.language.tasks import Task
+from konik.sdk.resources import masked_values
+from konik.sdk.resources.failures import run_failed
+from konik.sdk.resources.runs import TypedWorkflow, namespace_of
 from konik.sdk.values import schema
 from konik.sdk.values.conversion import from_value
 from konik.sdk.values.records import is_record

@@ -14,18 +14,19 @@ from konik.api.pb.enums_pb2 import LHStatus
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.output_topic_pb2 import MetadataOutputTopicRecord, OutputTopicRecord
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk.client import change_values, owners, standalone
-from konik.sdk.client.deployment.specs import latest_version
-from konik.sdk.client.machine_version import CHANGE_FEED, FEED_FILTERS, require_version
-from konik.sdk.client.searches import STATUSES, Status
+from konik.sdk.client import change_values, standalone
 from konik.sdk.errors import WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.primitives import Callee, Event, WorkflowEvent
 from konik.sdk.language.tasks import Task
+from konik.sdk.registration.specs import latest_version
+from konik.sdk.resources import owners
+from konik.sdk.resources.machine_version import CHANGE_FEED, FEED_FILTERS, require_version
+from konik.sdk.resources.searches import STATUSES, Status
 from konik.sdk.transport.interfaces import ApiClient
 
 if TYPE_CHECKING:
-    from konik.sdk.language.workflows import WorkflowFunction
+    from konik.sdk.workflow_function import WorkflowFunction
 
 T = TypeVar("T")
 

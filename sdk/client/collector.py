@@ -28,12 +28,12 @@ from konik.sdk.client.feed_acks import OUTAGES
 from konik.sdk.client.object_claim import Claim
 from konik.sdk.client.object_owners import founded_s, open_events, record_of
 from konik.sdk.client.object_records import Holder, Note, Records, any_key, any_owner
-from konik.sdk.client.owners import tenant_of
-from konik.sdk.client.schedule_ids import is_hidden
-from konik.sdk.client.searches import every_page
 from konik.sdk.errors import ClientClosed, NotFound, SettingError, ValueAccessError, ValueConversionError
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.logs import logger
+from konik.sdk.resources.owners import tenant_of
+from konik.sdk.resources.schedule_ids import is_hidden
+from konik.sdk.resources.searches import every_page
 from konik.sdk.values import object_names, settings
 from konik.sdk.values.codec.enclosure import can_nest, content_of
 from konik.sdk.values.codec.messages import message_of

@@ -9,12 +9,12 @@ from google.protobuf.empty_pb2 import Empty
 from konik.api.pb.runs_pb2 import CompleteTaskRequest
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.api.pb.task_run_pb2 import TaskAttempt, TaskRun
-from konik.sdk.client import owners
-from konik.sdk.client.failures import message_of
 from konik.sdk.errors import FailedPrecondition, NotFound, PermissionDenied, ValueConversionError
 from konik.sdk.language import reports
 from konik.sdk.language.completion import CompleteLater, parse_token, traits_of
 from konik.sdk.language.sealed_errors import has_envelope
+from konik.sdk.resources import owners
+from konik.sdk.resources.failures import message_of
 from konik.sdk.values import losses
 from konik.sdk.values.codec.messages import document_of
 from konik.sdk.values.conversion import from_value, with_classes

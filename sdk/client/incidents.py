@@ -14,19 +14,20 @@ from konik.api.pb.queries_pb2 import ListTaskRunsRequest, TaskRunList
 from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk.client import jobs, lock_waiters, migrations, repairs
-from konik.sdk.client.deployment.specs import latest_version, version_text, versions
-from konik.sdk.client.machine_version import REPAIRS, require_version
-from konik.sdk.client.searches import every_page, pages
+from konik.sdk.client import lock_waiters
 from konik.sdk.errors import NotFound, PermissionDenied, SettingError, Unimplemented, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.sealed_errors import HIDDEN_TEXT, opened
 from konik.sdk.logs import logger
+from konik.sdk.registration.specs import latest_version, version_text, versions
+from konik.sdk.resources import jobs, migrations, repairs
+from konik.sdk.resources.machine_version import REPAIRS, require_version
+from konik.sdk.resources.searches import every_page, pages
 from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.settings import keyring
 
 if TYPE_CHECKING:
-    from konik.sdk.language.workflows import WorkflowFunction
+    from konik.sdk.workflow_function import WorkflowFunction
 
 log = logger(__name__)
 

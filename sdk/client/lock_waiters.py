@@ -6,9 +6,9 @@ from contextlib import suppress
 from konik.api.pb import limits_pb2 as pb
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk.client.limits import run_of
-from konik.sdk.client.searches import pages
 from konik.sdk.errors import NotFound, PermissionDenied, Unimplemented
+from konik.sdk.resources.limits import run_of
+from konik.sdk.resources.searches import pages
 from konik.sdk.transport.interfaces import ApiClient
 
 

@@ -11,16 +11,16 @@ from typing import TYPE_CHECKING, Any, Final, get_type_hints
 
 import grpc
 
-from konik.sdk.client.deployment.contracts import Contract, Key
-from konik.sdk.client.deployment.descriptions import Classes, Described, Record, is_marking
 from konik.sdk.errors import InvalidArgument
+from konik.sdk.registration.contracts import Contract, Key
+from konik.sdk.registration.descriptions import Classes, Described, Record, is_marking
 from konik.sdk.values.codec.classes import CLASS_KEY, FINAL_KEY
 from konik.sdk.values.codec.shape import Document, TypeJson
 from konik.sdk.values.narrowing import is_dict, is_list
 from konik.sdk.values.schema import holds_envelope
 
 if TYPE_CHECKING:
-    from konik.sdk.language.workflows import WorkflowFunction
+    from konik.sdk.workflow_function import WorkflowFunction
 
 _ENVELOPE: Final = re.compile(r"([^:]+:)?(bytes|text|value):.+")
 _NOT_TEXT: Final = ("bool", "int", "float", "timedelta")

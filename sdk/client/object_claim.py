@@ -18,8 +18,8 @@ from konik.sdk.client.async_client import Client
 from konik.sdk.client.changes import Kind, SubscriptionStatus
 from konik.sdk.client.object_owners import record_of, values_of
 from konik.sdk.client.object_records import Records
-from konik.sdk.client.owners import tenant_of
 from konik.sdk.errors import SettingError
+from konik.sdk.resources.owners import tenant_of
 from konik.sdk.values import object_names
 from konik.sdk.values.object_names import CLOCK_SKEW_S_MAX, HOUR_S, OWNER_KINDS, Owner, segment
 from konik.sdk.values.object_stores import ObjectStore

@@ -24,11 +24,11 @@ from konik.api.pb.security_pb2 import Tenant
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.deployment.contracts import Contract
-from konik.sdk.client.deployment.specs import nodes_of
-from konik.sdk.client.searches import pages
 from konik.sdk.errors import NotFound, PermissionDenied
 from konik.sdk.ids import PARENT_SEPARATOR
+from konik.sdk.registration.contracts import Contract
+from konik.sdk.registration.specs import nodes_of
+from konik.sdk.resources.searches import pages
 from konik.sdk.values.object_names import Owner
 
 _OPEN_TYPE: Final = re.compile(r'"(any|unknown|dict|Stored[^"]*)"')

@@ -19,13 +19,13 @@ from konik.api.pb.queries_pb2 import (
 )
 from konik.api.pb.user_task_pb2 import ASSIGNED, DONE, UNASSIGNED, CompleteUserTaskRunRequest, UserTaskDef, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
-from konik.sdk.client.machine_version import NAMED_FORMS, require_version
-from konik.sdk.client.owners import tenant_of
-from konik.sdk.client.searches import every_page, pages
 from konik.sdk.errors import FailedPrecondition, InvalidArgument, NotFound, PermissionDenied, RequestError, abridged
 from konik.sdk.ids import wf_run_id, wf_run_id_text
 from konik.sdk.language.forms import form_name, form_results, lost_fields
 from konik.sdk.logs import logger
+from konik.sdk.resources.machine_version import NAMED_FORMS, require_version
+from konik.sdk.resources.owners import tenant_of
+from konik.sdk.resources.searches import every_page, pages
 from konik.sdk.values import transfers
 from konik.sdk.values.codec.enclosure import content_of, marking_of_envelope
 from konik.sdk.values.codec.messages import document_of

@@ -34,8 +34,8 @@ from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import ThreadVarDef, WfSpec
-from konik.sdk.client.searches import every_page
 from konik.sdk.ids import wf_run_id_text
+from konik.sdk.resources.searches import every_page
 from konik.sdk.values.narrowing import is_dict, is_list
 
 if TYPE_CHECKING:

@@ -13,17 +13,17 @@ from weakref import WeakKeyDictionary
 
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.standalone_pb2 import TaskOptions
-from konik.sdk.client.deployment import standalone
-from konik.sdk.client.deployment.registration import _register_structs  # pyright: ignore[reportPrivateUsage]
-from konik.sdk.client.deployment.specs import latest_version
-from konik.sdk.client.deployment.tasks import is_stub, register_call
-from konik.sdk.client.machine_version import STANDALONE_TASKS, require_version
-from konik.sdk.client.schedules import Repeated, Timing
-from konik.sdk.client.starts import WithOptions, start_options
 from konik.sdk.errors import PermissionDenied
 from konik.sdk.language.tasks import RepeatedTask, Task, TaskStart
 from konik.sdk.logs import logger
 from konik.sdk.names import TASK_OPTIONS, TASK_PREFIX
+from konik.sdk.registration import standalone
+from konik.sdk.registration.specs import latest_version
+from konik.sdk.registration.tasks import is_stub, register_call
+from konik.sdk.registration.workflows import _register_structs  # pyright: ignore[reportPrivateUsage]
+from konik.sdk.resources.machine_version import STANDALONE_TASKS, require_version
+from konik.sdk.resources.schedules import Repeated, Timing
+from konik.sdk.resources.starts import WithOptions, start_options
 from konik.sdk.values import losses
 from konik.sdk.values.typedefs import masks_whole_value, structs_in
 

@@ -19,11 +19,7 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.starts_pb2 import RunWfsRequest, RunWfsResponse
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.arguments import require_workflow
-from konik.sdk.client import repetitions, standalone
-from konik.sdk.client.machine_version import STARTS, require_version
-from konik.sdk.client.runs import Run, TypedWorkflow
-from konik.sdk.client.schedules import Repeated
-from konik.sdk.client.starts import WithOptions, for_start, starting
+from konik.sdk.client import standalone
 from konik.sdk.errors import (
     ClientClosed,
     DeadlineExceeded,
@@ -39,6 +35,11 @@ from konik.sdk.errors import (
 )
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.tasks import Task, TaskStart
+from konik.sdk.resources import repetitions
+from konik.sdk.resources.machine_version import STARTS, require_version
+from konik.sdk.resources.runs import Run, TypedWorkflow
+from konik.sdk.resources.schedules import Repeated
+from konik.sdk.resources.starts import WithOptions, for_start, starting
 from konik.sdk.transport.failover import backoffs
 from konik.sdk.transport.interfaces import MetadataClient
 from konik.sdk.transport.statuses import from_status

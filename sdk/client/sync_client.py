@@ -10,31 +10,31 @@ from uuid import UUID
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.arguments import require_event
-from konik.sdk.client import migrations
 from konik.sdk.client.async_client import Client, Runnable, Startable
 from konik.sdk.client.changes import Kind, SubscriptionStatus, SyncChange
 from konik.sdk.client.deployment import rollouts
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
-from konik.sdk.client.jobs import BulkJob
-from konik.sdk.client.limits import LimitKeyStatus, LimitStatus
-from konik.sdk.client.long_polls import Published
 from konik.sdk.client.loop_thread import LoopThread
-from konik.sdk.client.migration_reports import MigrationReport
 from konik.sdk.client.open_forms import OpenForm
-from konik.sdk.client.repairs import Step
-from konik.sdk.client.runs import INSTEAD_OF_CANCEL, Run
-from konik.sdk.client.schedules import Repeated, Schedule, ScheduleStatus
-from konik.sdk.client.searches import RunFilters, Status
 from konik.sdk.client.start_batches import start_many
-from konik.sdk.client.starts import WithOptions
-from konik.sdk.client.stream_readers import ADDRESS_LIFETIME, OnReset, SyncStreamReader
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.language.limits import Limit, Rate
 from konik.sdk.language.primitives import Event, Request, WorkflowEvent
 from konik.sdk.language.streams import Stream
 from konik.sdk.language.tasks import RepeatedTask, Task, TaskStart
-from konik.sdk.language.workflows import WorkflowFunction
 from konik.sdk.options import takes_options
+from konik.sdk.resources import migrations
+from konik.sdk.resources.jobs import BulkJob
+from konik.sdk.resources.limits import LimitKeyStatus, LimitStatus
+from konik.sdk.resources.long_polls import Published
+from konik.sdk.resources.migration_reports import MigrationReport
+from konik.sdk.resources.repairs import Step
+from konik.sdk.resources.runs import INSTEAD_OF_CANCEL, Run
+from konik.sdk.resources.schedules import Repeated, Schedule, ScheduleStatus
+from konik.sdk.resources.searches import RunFilters, Status
+from konik.sdk.resources.starts import WithOptions
+from konik.sdk.resources.stream_readers import ADDRESS_LIFETIME, OnReset, SyncStreamReader
+from konik.sdk.workflow_function import WorkflowFunction
 
 P = ParamSpec("P")
 R = TypeVar("R")

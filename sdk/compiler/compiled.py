@@ -21,7 +21,6 @@ from konik.api.pb.limits_pb2 import PutLimitRequest
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef
-from konik.sdk.client.machine_version import EXCEPTIONS, FACTORIES, LANGUAGE, LOCALS, MASKS, RESTARTS, with_language
 from konik.sdk.compiler import catalog, decimals, graph, hazards, ir, sent_values, zones
 from konik.sdk.compiler.children import Traits, compiling, descendants
 from konik.sdk.compiler.constant_listing import constant_lines, constants_read
@@ -48,6 +47,7 @@ from konik.sdk.language.class_paths import STANDARD
 from konik.sdk.language.primitives import Callee, Failure
 from konik.sdk.language.source_files import declares_workflow
 from konik.sdk.language.tasks import Task
+from konik.sdk.resources.machine_version import EXCEPTIONS, FACTORIES, LANGUAGE, LOCALS, MASKS, RESTARTS, with_language
 from konik.sdk.values import schema, transfers
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.typedefs import masks_result, masks_whole_value, structs_in, type_definition

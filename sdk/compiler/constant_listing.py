@@ -21,10 +21,10 @@ from zoneinfo import ZoneInfo
 
 from konik.api.pb.limits_pb2 import PutLimitRequest
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
-from konik.sdk.client.deployment.specs import nodes_of, task_calls
 from konik.sdk.compiler.constructs.names import hints_of
 from konik.sdk.compiler.source import Source, bindings_of, body_of, parameters_of
 from konik.sdk.compiler.translator import Definitions
+from konik.sdk.registration.specs import nodes_of, task_calls
 from konik.sdk.values import schema
 from konik.sdk.values.records import is_record, record_of
 

@@ -12,7 +12,6 @@ from typing import Any, TypeGuard, cast
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
-from konik.sdk.client import time_zones
 from konik.sdk.compiler import catalog
 from konik.sdk.compiler.ir import Code, Constant, call
 from konik.sdk.compiler.types import IMMUTABLE, Annotation
@@ -20,6 +19,7 @@ from konik.sdk.errors import TaskSignatureError, ValueConversionError, WorkflowE
 from konik.sdk.language.class_paths import RAISED_BY_CLUSTER, STANDARD, class_path
 from konik.sdk.language.primitives import Failure
 from konik.sdk.names import dashed
+from konik.sdk.resources import time_zones
 from konik.sdk.values import schema, transfers
 from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of

@@ -14,8 +14,8 @@ from importlib import import_module, resources
 from itertools import pairwise
 from typing import Any
 
-from konik.sdk.client import time_zones
-from konik.sdk.client.deployment.zone_rules import Zones
+from konik.sdk.registration.zone_rules import Zones
+from konik.sdk.resources import time_zones
 from konik.sdk.values.narrowing import is_dict, is_list
 
 FUNCTION = "zoneinfo.ZoneInfo"

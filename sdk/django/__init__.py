@@ -18,7 +18,6 @@ from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
 
 from konik.api.pb.queries_pb2 import ListTaskRunsRequest, TaskRunList
-from konik.sdk.client.inspection import main_variables
 from konik.sdk.django import results
 from konik.sdk.django.execution import execute, shared_client
 from konik.sdk.django.framework import (
@@ -37,6 +36,7 @@ from konik.sdk.language import tasks
 from konik.sdk.language.limits import DEFAULT_QUEUE, Limit
 from konik.sdk.language.retries import Retries
 from konik.sdk.names import TASK_PREFIX
+from konik.sdk.resources.inspection import main_variables
 
 __all__ = ["TaskBackend"]
 

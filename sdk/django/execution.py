@@ -18,9 +18,9 @@ from konik.sdk.django.framework import base, declared, signals, task_backends
 from konik.sdk.django.results import Call, Status
 from konik.sdk.errors import TaskException, ValueConversionError, WorkerError
 from konik.sdk.language import reports
+from konik.sdk.language.attempts import LOG_CHARACTERS_MAX
 from konik.sdk.language.retries import RetryAfter
 from konik.sdk.language.task_context import TaskContext, task_context
-from konik.sdk.worker.attempts import LOG_CHARACTERS_MAX
 
 HEARTBEAT_S = 1.0
 _STORED_BYTES_MAX = reports.RESULT_BYTES_MAX - 4_000  # The rest is for the TaskRun's ids, times and attempts.

@@ -15,9 +15,9 @@ from google.protobuf.message import Message
 
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.changes import Change, status_names, status_numbers
-from konik.sdk.client.searches import Status
 from konik.sdk.errors import KonikError
 from konik.sdk.logs import logger
+from konik.sdk.resources.searches import Status
 
 log = logger(__name__)
 

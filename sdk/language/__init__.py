@@ -1,4 +1,4 @@
-"""The workflow language: `@workflow`, `@task`, and the functions that a workflow calls."""
+"""The workflow language: `@task`, the functions that a workflow calls, and how both run locally."""
 
 from konik.sdk.deprecation import forwarded_to
 

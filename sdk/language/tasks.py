@@ -289,7 +289,7 @@ class Task(Generic[Function]):
         """Deprecated. Runs one attempt and returns its report. A plain function runs in `executor`."""
         import asyncio  # Importing asyncio at the top would make the SDK slow to import.
 
-        from konik.sdk.worker import attempts, executors
+        from konik.sdk.language import attempts
 
         warn_deprecated("Task.run()", "a Worker, or a plain call of the task")
         attempt = attempts.run(self, scheduled)
@@ -300,7 +300,7 @@ class Task(Generic[Function]):
             return report
         context = copy_context()
         return await asyncio.get_running_loop().run_in_executor(
-            executor, context.run, lambda: executors.run_blocking(attempt)
+            executor, context.run, lambda: attempts.run_blocking(attempt)
         )
 
     if not typing.TYPE_CHECKING:

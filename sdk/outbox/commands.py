@@ -25,21 +25,21 @@ from konik.api.pb.values_pb2 import Header, VariableValue
 from konik.sdk import tracing
 from konik.sdk.arguments import require_event, require_workflow
 from konik.sdk.client import standalone
-from konik.sdk.client.schedules import Repeated
 from konik.sdk.client.start_batches import items_of, naming_item
-from konik.sdk.client.starts import WithOptions
 from konik.sdk.errors import SettingError, ValueConversionError, WorkflowError, abridged
 from konik.sdk.ids import id_text
 from konik.sdk.language.interceptors import Interceptor, enter_start
 from konik.sdk.language.primitives import Event
 from konik.sdk.language.tasks import Task, TaskStart
-from konik.sdk.language.workflows import WorkflowFunction
 from konik.sdk.outbox.rows import LIMIT_PREFIX, NAME_CHARACTERS_MAX, Kind
+from konik.sdk.resources.schedules import Repeated
+from konik.sdk.resources.starts import WithOptions
 from konik.sdk.transport.sizes import RECEIVED_BYTES_MAX, too_large
 from konik.sdk.values import losses, transfers
 from konik.sdk.values.codec.shape import IS_PROBING
 from konik.sdk.values.conversion import from_value, to_value
 from konik.sdk.values.object_names import Owner
+from konik.sdk.workflow_function import WorkflowFunction
 
 VALUE_BYTES_MAX: Final = 1_040_000
 RUN_ID_CHARACTERS_MAX: Final = 200

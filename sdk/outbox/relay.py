@@ -31,8 +31,6 @@ from konik.api.pb.run_requests_pb2 import IF_EXISTS_FAIL, IF_EXISTS_USE, RunWfRe
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.machine_version import HEADERS, STANDALONE_TASKS, require_version
-from konik.sdk.client.starts import require_delays, serving_id
 from konik.sdk.errors import (
     AlreadyExists,
     DeadlineExceeded,
@@ -54,6 +52,8 @@ from konik.sdk.errors import (
 from konik.sdk.logs import logger
 from konik.sdk.names import TASK_PREFIX
 from konik.sdk.outbox.rows import LIMIT_PREFIX, Change, Row, Store
+from konik.sdk.resources.machine_version import HEADERS, STANDALONE_TASKS, require_version
+from konik.sdk.resources.starts import require_delays, serving_id
 from konik.sdk.values.envelopes import objects_in
 
 log = logger("konik.sdk.outbox")

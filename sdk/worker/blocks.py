@@ -16,11 +16,11 @@ from weakref import WeakKeyDictionary
 from konik.api.pb.limits_pb2 import AcquireTaskPermitRequest, ReleaseTaskPermitRequest, TaskBlockId
 from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.sdk.errors import WorkerError
+from konik.sdk.language.attempts import Cancellation
 from konik.sdk.language.limits import CallPermit, permits_of
 from konik.sdk.language.retries import RetryAfter
 from konik.sdk.language.task_context import CANCELLED, is_sealed, task_context
 from konik.sdk.worker import block_checks
-from konik.sdk.worker.attempts import Cancellation
 
 _OVER = "the attempt is over, so it gets no further permit"
 

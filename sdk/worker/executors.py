@@ -13,6 +13,8 @@ from contextvars import copy_context
 from queue import SimpleQueue
 from typing import Any, TypeVar
 
+from konik.sdk.language.attempts import run_blocking
+
 T = TypeVar("T")
 
 
@@ -103,13 +105,3 @@ def _end(done: asyncio.Future[T], result: Callable[[], T]) -> None:
         done.set_result(result())
     except BaseException as error:  # A future rejects some exceptions, but it can always be cancelled.
         done.cancel(type(error).__name__)
-
-
-def run_blocking(coroutine: Coroutine[Any, Any, T]) -> T:
-    """Runs a coroutine that never suspends, without an event loop."""
-    try:
-        coroutine.send(None)
-    except StopIteration as end:
-        result: T = end.value
-        return result
-    raise AssertionError("the coroutine of a plain function was suspended")

@@ -10,9 +10,9 @@ from konik.api.pb.ids_pb2 import CheckpointId
 from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, PutCheckpointResponse, ReportTaskRun
 from konik.api.pb.task_run_pb2 import Checkpoint
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.owners import tenant_of
 from konik.sdk.errors import FailedPrecondition, KonikError, WorkerError
 from konik.sdk.logs import logger
+from konik.sdk.resources.owners import tenant_of
 
 log = logger(__name__)
 

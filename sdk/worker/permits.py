@@ -15,11 +15,11 @@ from google.protobuf.message import Message
 from konik.api.pb.limits_pb2 import AcquireTaskPermitResponse, AwaitTaskPermitResponse, ReleaseTaskPermitRequest
 from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.machine_version import TASK_PERMITS, require_version
 from konik.sdk.errors import DeadlineExceeded, OutcomeUnknown, RequestError, Throttled, Unavailable, WorkerError
+from konik.sdk.language.attempts import Cancellation
 from konik.sdk.language.task_context import heartbeat_of
 from konik.sdk.logs import logger
-from konik.sdk.worker.attempts import Cancellation
+from konik.sdk.resources.machine_version import TASK_PERMITS, require_version
 from konik.sdk.worker.blocks import Block, Blocks, record_nesting
 from konik.sdk.worker.leases import Lease
 

@@ -19,12 +19,12 @@ from konik.api.pb.worker_pb2 import HeldAttempt, HeldAttempts
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import InternalError, InvalidArgument, KonikError, ResourceExhausted, Throttled, Unavailable
 from konik.sdk.ids import task_run_id_text
+from konik.sdk.language import attempts
+from konik.sdk.language.attempts import Cancellation
 from konik.sdk.language.interceptors import Interceptor
 from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
 from konik.sdk.transport.channels import address_of
-from konik.sdk.worker import attempts
-from konik.sdk.worker.attempts import Cancellation
 from konik.sdk.worker.executors import Loop, Threads
 from konik.sdk.worker.leases import Lease
 from konik.sdk.worker.monitoring import TaskMetrics

@@ -21,10 +21,6 @@ from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.api.pb.version_pb2 import LittleHorseVersion
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.deployment import standalone
-from konik.sdk.client.deployment.registration import register_served
-from konik.sdk.client.deployment.tasks import is_stub
-from konik.sdk.client.machine_version import PERMITS, require_version
 from konik.sdk.clock import seconds
 from konik.sdk.errors import DeadlineExceeded, Unavailable, WorkerError
 from konik.sdk.language.interceptors import Interceptor, checked_interceptors
@@ -32,6 +28,10 @@ from konik.sdk.language.limits import DEFAULT_QUEUE, checked_queue
 from konik.sdk.language.retries import InvalidOption
 from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
+from konik.sdk.registration import standalone
+from konik.sdk.registration.tasks import is_stub
+from konik.sdk.registration.workflows import register_served
+from konik.sdk.resources.machine_version import PERMITS, require_version
 from konik.sdk.worker.monitoring import task_metrics
 from konik.sdk.worker.outages import PATIENCE_S, Outages
 from konik.sdk.worker.poller import LAST_REPORTS_S, Poller

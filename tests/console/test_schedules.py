@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 import pytest
 from playwright.sync_api import expect
 
-from konik.sdk.client import time_zones
+from konik.sdk.resources import time_zones
 from tests.console.browsing import answer, serious, take
 
 HOSTILE = "<img src=x onerror=alert(1)>/nightly"

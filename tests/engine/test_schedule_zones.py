@@ -12,7 +12,7 @@ from konik.api.pb.run_requests_pb2 import ScheduleWfRequest
 from konik.api.pb.schedule_control_pb2 import RefreshTimeZoneRequest
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.schedules_pb2 import ScheduleOptions, TimeZone
-from konik.sdk.client import time_zones
+from konik.sdk.resources import time_zones
 from konik.statemachine.rejection import Code
 from konik.statemachine.timing import cron, timers, zones
 

@@ -12,7 +12,7 @@ from konik.api.pb.limits_pb2 import GetLimitKeyRequest, LimitKeyDetails
 from konik.api.pb.permits_pb2 import LimitId
 from konik.api.pb.run_requests_pb2 import ResumeWfRunRequest
 from konik.api.pb.task_requests_pb2 import PollTaskResponse
-from konik.sdk.client.deployment.registration import register_workflows
+from konik.sdk.registration.workflows import register_workflows
 from konik.statemachine import budget, limits
 from konik.statemachine.registry import METHODS, Kind
 from konik.statemachine.storage import keys

@@ -9,7 +9,7 @@ from copy import copy
 from functools import cached_property
 from itertools import count
 
-from konik.sdk.language.workflows import with_children
+from konik.sdk.workflow_function import with_children
 from tests.explorer.constructs import (
     Child,
     Deadline,

@@ -28,7 +28,7 @@ from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import task, workflow
 from konik.sdk.client import standalone
-from konik.sdk.client.deployment.registration import register_served
+from konik.sdk.registration.workflows import register_served
 from konik.statemachine.storage.keys import TICKET
 from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Refused

@@ -32,8 +32,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import RetryAfter, task_context
 from konik.sdk.client import completion
-from konik.sdk.language import reports
-from konik.sdk.worker import attempts
+from konik.sdk.language import attempts, reports
 from konik.testing.engine import Refused
 from konik.testing.worker import _Checkpoints
 from tests.explorer import library

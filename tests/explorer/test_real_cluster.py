@@ -14,8 +14,8 @@ import pytest
 from konik.api.pb.incidents_pb2 import IncidentList, ListIncidentsRequest
 from konik.api.pb.task_requests_pb2 import PollTaskRequest, PollTaskResponse
 from konik.sdk import RequestError, SyncClient, WorkflowSyntaxError
-from konik.sdk.client.deployment.registration import register_served, register_workflows
 from konik.sdk.ids import wf_run_id_text
+from konik.sdk.registration.workflows import register_served, register_workflows
 from konik.statemachine import limits
 from konik.statemachine.entry import refused
 from konik.statemachine.rejection import Code

@@ -8,9 +8,9 @@ import pytest
 
 from konik.sdk.cli.overview import EVERYDAY, GROUPS
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.runs import Run
-from konik.sdk.client.schedules import Schedule
 from konik.sdk.client.sync_client import SyncClient, SyncRun, SyncSchedule
+from konik.sdk.resources.runs import Run
+from konik.sdk.resources.schedules import Schedule
 from tests.unit.sdk.cli.terminal import konik
 from tests.unit.sdk.cli.test_errors import COMMANDS, KONIK
 

@@ -36,11 +36,11 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.user_task_pb2 import ASSIGNED, UNASSIGNED, CompleteUserTaskRunRequest, UserTaskDef
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import WorkflowError, from_value, to_value
-from konik.sdk.client.deployment import registration
-from konik.sdk.client.machine_version import STRICT_RATES
-from konik.sdk.language.workflows import with_children
-from konik.sdk.worker import attempts
-from konik.sdk.worker.executors import run_blocking
+from konik.sdk.language import attempts
+from konik.sdk.language.attempts import run_blocking
+from konik.sdk.registration import workflows as registration
+from konik.sdk.resources.machine_version import STRICT_RATES
+from konik.sdk.workflow_function import with_children
 from konik.statemachine import limits
 from konik.statemachine.engines.python.live import restarts
 from konik.statemachine.runs import ids

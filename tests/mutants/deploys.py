@@ -7,21 +7,21 @@ RANDOM = "workflows/test_random_deploys.py::test_an_accepted_deploy_keeps_the_me
 MUTANTS = (
     Mutant(
         "a deploy keeps the name behind each value of an enum",
-        "konik.sdk.client.deployment.compatibility",
+        "konik.sdk.registration.compatibility",
         """if any(written["names"].get(other) == text for other in found) and read["names"].get(name, text) == text:""",
         "if found:",
         RANDOM + "[parameter_type]",
     ),
     Mutant(
         "a deploy keeps the events of new senders readable for live runs",
-        "konik.sdk.client.deployment.meanings",
+        "konik.sdk.registration.meanings",
         """case "event":\n                    found = _both_ways(old, new, place)""",
         """case "event":\n                    found = forward(old, new, place)""",
         RANDOM + "[event]",
     ),
     Mutant(
         "a deploy compares a waiting event with the version that it was sent to",
-        "konik.sdk.client.deployment.meanings",
+        "konik.sdk.registration.meanings",
         "replaced_at = spec.created_at",
         "return",
         "workflows/test_changed_types.py::test_an_event_that_has_waited_through_two_deploys_keeps_its_meaning",

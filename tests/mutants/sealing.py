@@ -2,7 +2,7 @@
 
 from tests.mutants.mutant import Mutant
 
-CODEC, LANGUAGE, ATTEMPTS = "konik.sdk.values.codec", "konik.sdk.language", "konik.sdk.worker.attempts"
+CODEC, LANGUAGE, ATTEMPTS = "konik.sdk.values.codec", "konik.sdk.language", "konik.sdk.language.attempts"
 LIBRARIES, STAND_INS = f"{CODEC}.libraries", f"{LANGUAGE}.stand_ins"
 SHAPES, ERRORS = (f"workflows/sealing/test_{each}.py::test_" for each in ("shapes", "errors"))
 LAYERS = SHAPES + "each_layer_seals_or_refuses"

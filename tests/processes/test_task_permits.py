@@ -8,7 +8,7 @@ import pytest
 import pytest_asyncio
 
 from konik.sdk import Client, Limit, RunFailed, Worker, task, workflow
-from konik.sdk.client import machine_version
+from konik.sdk.resources import machine_version
 from konik.sdk.worker import permits
 from konik.sdk.worker.leases import Lease
 from tests.processes.partitioned import PartitionedCluster

@@ -6,8 +6,8 @@ import sys
 import pytest
 
 from konik.sdk import InvalidArgument, SyncClient, WorkflowError, workflow
-from konik.sdk.client.deployment.specs import latest_version
-from konik.sdk.client.machine_version import language_of
+from konik.sdk.registration.specs import latest_version
+from konik.sdk.resources.machine_version import language_of
 from konik.statemachine.version import KNOWN
 from tests.processes.callers import assert_states_agree
 from tests.processes.server_processes import SERVER, eventually

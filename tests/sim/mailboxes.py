@@ -12,7 +12,7 @@ from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
 from konik.api.pb.ids_pb2 import ExternalEventDefId, WfRunId
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import Event, from_value, sleep, to_value, workflow
-from konik.sdk.client.searches import search_request
+from konik.sdk.resources.searches import search_request
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS

@@ -12,7 +12,7 @@ from konik.api.pb.queries_pb2 import ListTaskRunsRequest, ListUserTaskRunRequest
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest, RescueThreadRunRequest
 from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest
 from konik.sdk import ask, parallel, sleep, task, task_context, to_value, workflow
-from konik.sdk.client import machine_version
+from konik.sdk.resources import machine_version
 from konik.statemachine import version
 from konik.statemachine.storage import keys
 from konik.testing import Cluster

@@ -11,7 +11,7 @@ from konik.sdk import DeployError
 from konik.sdk.cli.commands import worker
 from konik.sdk.cli.main import app
 from konik.sdk.language import primitives
-from konik.sdk.worker.executors import run_blocking
+from konik.sdk.language.attempts import run_blocking
 from konik.testing.client import EngineClient
 from tests.samples import sample
 from tests.workflows.switches.test_periods import act_with

@@ -11,9 +11,9 @@ from konik.api.pb.external_event_pb2 import ExternalEventDef
 from konik.api.pb.ids_pb2 import ExternalEventDefId, TaskDefId
 from konik.api.pb.task_def_pb2 import TaskDef
 from konik.sdk import AlreadyExists, DeployError, FailedPrecondition
-from konik.sdk.client.deployment.registration import register_served
-from konik.sdk.client.deployment.signatures import Signature
-from konik.sdk.worker.executors import run_blocking
+from konik.sdk.language.attempts import run_blocking
+from konik.sdk.registration.signatures import Signature
+from konik.sdk.registration.workflows import register_served
 from konik.testing import Cluster
 from konik.testing.client import EngineClient
 from tests.workflows.deploys.pairs import cluster_of_0_2

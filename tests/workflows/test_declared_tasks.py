@@ -7,7 +7,7 @@ import pytest
 from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.task_def_pb2 import TaskDef
 from konik.sdk import AlreadyExists, DeployError, Var, Worker, from_value, task, to_value, workflow
-from konik.sdk.client.deployment.tasks import register_task
+from konik.sdk.registration.tasks import register_task
 from konik.testing import Cluster
 from konik.testing.client import finish
 

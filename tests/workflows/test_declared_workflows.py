@@ -10,7 +10,9 @@ import pytest
 from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk import DeployError, Failure, NotFound, Var, Workflow, task, workflow
-from konik.sdk.client.deployment import declarations, plans, registration
+from konik.sdk.client.deployment import plans
+from konik.sdk.registration import declarations
+from konik.sdk.registration import workflows as registration
 from konik.testing import Cluster
 from konik.testing.client import finish
 from tests.samples import sample

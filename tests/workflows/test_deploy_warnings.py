@@ -3,7 +3,7 @@
 import pytest
 
 from konik.sdk import workflow
-from konik.sdk.worker.executors import run_blocking
+from konik.sdk.language.attempts import run_blocking
 from konik.testing import Cluster
 from konik.testing.client import EngineClient
 from tests.workflows.shop import edited, release

@@ -16,8 +16,8 @@ from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk import AlreadyExists, DeployError, FailedPrecondition, Workflow
 from konik.sdk.cli.differences import workflow_difference
-from konik.sdk.client.deployment.registration import register_served
-from konik.sdk.worker.executors import run_blocking
+from konik.sdk.language.attempts import run_blocking
+from konik.sdk.registration.workflows import register_served
 from konik.statemachine import limits
 from konik.testing import Cluster
 from konik.testing.client import EngineClient

@@ -5,7 +5,7 @@ from datetime import timedelta
 import pytest
 
 from konik.sdk import Event
-from konik.sdk.client.deployment.tasks import is_stub
+from konik.sdk.registration.tasks import is_stub
 from konik.testing import Cluster, Run
 from tests.workflows.gallery import BUILT, Built, Case, cases, load
 

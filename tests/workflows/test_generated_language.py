@@ -5,9 +5,9 @@ import json
 
 import pytest
 
-from konik.sdk.client.machine_version import LANGUAGE
 from konik.sdk.compiler import catalog, effects, translator
 from konik.sdk.compiler.constructs import blocks, calls, operators
+from konik.sdk.resources.machine_version import LANGUAGE
 from konik.statemachine.programs.library.attributes import TYPES
 from konik.statemachine.programs.library.tables import LIBRARIES
 from konik.statemachine.programs.linker import linking

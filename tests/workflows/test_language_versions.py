@@ -10,11 +10,11 @@ import pytest
 from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest, MigrateWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk import InvalidArgument, WorkflowError, sleep, task, workflow
-from konik.sdk.client import machine_version
-from konik.sdk.client.deployment.registration import fingerprints
-from konik.sdk.client.machine_version import language_of, with_language
-from konik.sdk.language.workflows import with_children
-from konik.sdk.worker.executors import run_blocking
+from konik.sdk.language.attempts import run_blocking
+from konik.sdk.registration.workflows import fingerprints
+from konik.sdk.resources import machine_version
+from konik.sdk.resources.machine_version import language_of, with_language
+from konik.sdk.workflow_function import with_children
 from konik.statemachine import version
 from konik.statemachine.programs.language import LANGUAGES
 from konik.statemachine.storage import keys

@@ -19,9 +19,9 @@ from konik.sdk import (
     wait_until,
     workflow,
 )
-from konik.sdk.client.deployment.registration import fingerprints
 from konik.sdk.language import reports
 from konik.sdk.language.class_paths import RAISED_BY_CLUSTER
+from konik.sdk.registration.workflows import fingerprints
 from konik.statemachine.programs.errors import BUILT_IN_ERRORS
 from konik.testing import Cluster
 from tests.samples import sample

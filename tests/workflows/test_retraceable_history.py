@@ -7,7 +7,7 @@ from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.sdk import Var, from_value, parallel, sleep, task, workflow
-from konik.sdk.client import machine_version
+from konik.sdk.resources import machine_version
 from konik.statemachine import limits, version
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import KEPT_VALUES

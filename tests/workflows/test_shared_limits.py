@@ -8,7 +8,7 @@ import pytest
 from konik.api.pb.internal_pb2 import LoseNode, ReturnAttempts
 from konik.api.pb.limits_pb2 import ClaimList, LimitRate, ListClaimsRequest, RateWindow
 from konik.sdk import DeployError, Limit, Rate, RunFailed, WorkflowError, parallel, sleep, workflow
-from konik.sdk.client import machine_version
+from konik.sdk.resources import machine_version
 from konik.statemachine.limits import TASK_DEF_REVISIONS_MAX
 from konik.statemachine.runs.permits import windows
 from tests.engine import permits

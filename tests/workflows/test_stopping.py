@@ -23,7 +23,7 @@ from konik.sdk import (
     undo,
     workflow,
 )
-from konik.sdk.client.deployment.registration import fingerprints, nodes_of
+from konik.sdk.registration.workflows import fingerprints, nodes_of
 from konik.statemachine import limits
 from konik.testing import Cluster
 from tests.workflows.test_language_versions import activate, cluster_of_version

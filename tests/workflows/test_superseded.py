@@ -6,8 +6,8 @@ from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk import Workflow, task, workflow
 from konik.sdk.client.deployment.plans import _request_of
-from konik.sdk.client.deployment.registration import register_served
-from konik.sdk.worker.executors import run_blocking
+from konik.sdk.language.attempts import run_blocking
+from konik.sdk.registration.workflows import register_served
 from konik.statemachine import limits, version
 from konik.testing.client import EngineClient
 from konik.testing.engine import Engine

@@ -9,11 +9,11 @@ import pytest
 import tzdata
 
 from konik.sdk import sleep, workflow
-from konik.sdk.client import time_zones
-from konik.sdk.client.deployment.registration import fingerprints
-from konik.sdk.client.deployment.zone_rules import Zones
 from konik.sdk.compiler import zones
-from konik.sdk.worker.executors import run_blocking
+from konik.sdk.language.attempts import run_blocking
+from konik.sdk.registration.workflows import fingerprints
+from konik.sdk.registration.zone_rules import Zones
+from konik.sdk.resources import time_zones
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.programs.values.zones import link_zones
 from konik.testing import Cluster

@@ -252,7 +252,7 @@ def test_a_filter_that_would_select_nothing_is_refused(sold, settings, message):
 
 
 def test_before_version_4_no_filter_and_no_workflow_is_stored(monkeypatch):
-    monkeypatch.setattr("konik.sdk.client.machine_version._ACTIVATION_WAIT_S", 0)
+    monkeypatch.setattr("konik.sdk.resources.machine_version._ACTIVATION_WAIT_S", 0)
     engine = Engine(active_version=3)
     request = PutSubscriptionRequest(name="feed", workflows=["a"], statuses=[ERROR])
     stored = engine.call("PutSubscription", request, Subscription)

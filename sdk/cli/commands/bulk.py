@@ -11,7 +11,7 @@ from rich.text import Text
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.output import Format, Output, print_all
 from konik.sdk.cli.values import moment
-from konik.sdk.client.jobs import BulkJob
+from konik.sdk.resources.jobs import BulkJob
 
 app = typer.Typer(
     no_args_is_help=True, add_completion=False, help="Manage bulk jobs: migrations, deletions and actions on incidents."

@@ -22,9 +22,9 @@ from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.requests import id_of, method_for
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.runs import Run
 from konik.sdk.errors import NotFound
 from konik.sdk.ids import wf_run_id
+from konik.sdk.resources.runs import Run
 
 Id = Annotated[str, typer.Argument(metavar="RUN", help="The run's id.")]
 Thread = Annotated[int, typer.Option(min=0, max=2**31 - 1, help="The thread number. 0 is the main thread.")]

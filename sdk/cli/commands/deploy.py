@@ -27,18 +27,19 @@ from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.loader import workflows_in
 from konik.sdk.cli.outline import outline
 from konik.sdk.cli.output import Format, Output, printable
-from konik.sdk.client import migrations
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.deployment import crossings, plans, rollouts, specs
+from konik.sdk.client.deployment import plans, rollouts
 from konik.sdk.client.deployment.plans import DeployPlan, WorkflowChange
-from konik.sdk.client.deployment.specs import nodes_of, task_calls, version_text
-from konik.sdk.client.deployment.tasks import TaskChange
-from konik.sdk.client.deployment.zone_rules import changed_zones
-from konik.sdk.client.machine_version import language_of, require_version
-from konik.sdk.client.migration_reports import MigrationReport
-from konik.sdk.client.migrations import Destination
 from konik.sdk.drawing import drawing
 from konik.sdk.errors import PermissionDenied, abridged
+from konik.sdk.registration import crossings, specs
+from konik.sdk.registration.specs import nodes_of, task_calls, version_text
+from konik.sdk.registration.tasks import TaskChange
+from konik.sdk.registration.zone_rules import changed_zones
+from konik.sdk.resources import migrations
+from konik.sdk.resources.machine_version import language_of, require_version
+from konik.sdk.resources.migration_reports import MigrationReport
+from konik.sdk.resources.migrations import Destination
 
 Where = Annotated[
     str, typer.Argument(metavar="MODULE[:WORKFLOW]", help="A module, file or folder: `orders:buy`, `orders.py` or `.`.")

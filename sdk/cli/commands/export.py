@@ -16,9 +16,9 @@ from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import log_to_stderr
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.searches import Status
 from konik.sdk.errors import KonikError
 from konik.sdk.export import kafka_settings, relay, webhook_messages
+from konik.sdk.resources.searches import Status
 from konik.sdk.worker.signals import SIGNALS
 
 app = typer.Typer(no_args_is_help=True, add_completion=False, help="Copy the change feed to Kafka or to a webhook.")

@@ -21,10 +21,10 @@ from konik.sdk.cli.inputs import inputs_of, typed
 from konik.sdk.cli.markers import places_in, require_markers
 from konik.sdk.client import open_forms
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.deployment.specs import readable
 from konik.sdk.client.open_forms import FormId
 from konik.sdk.errors import PermissionDenied
 from konik.sdk.ids import wf_run_id
+from konik.sdk.registration.specs import readable
 
 Form = Annotated[
     str,

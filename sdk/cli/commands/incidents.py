@@ -26,11 +26,12 @@ from konik.sdk.cli.inputs import inputs_of
 from konik.sdk.cli.output import LINE_EVERY_S, Format, Output, Watch, as_dict, print_all, printable, watch
 from konik.sdk.cli.parameters import spec_name
 from konik.sdk.cli.values import moment
-from konik.sdk.client import incidents, migrations, repairs
+from konik.sdk.client import incidents
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.deployment.specs import version_text
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
 from konik.sdk.ids import wf_run_id_text
+from konik.sdk.registration.specs import version_text
+from konik.sdk.resources import migrations, repairs
 
 
 class _ListsByDefault(TyperGroup):

@@ -19,11 +19,11 @@ from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import Format, Output, as_dict, print_all, print_one, printable
 from konik.sdk.cli.values import duration, moment, upcoming
-from konik.sdk.client import limits
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.searches import pages
 from konik.sdk.errors import NotFound, PermissionDenied, WorkflowError
 from konik.sdk.language.limits import Rate
+from konik.sdk.resources import limits
+from konik.sdk.resources.searches import pages
 
 app = typer.Typer(no_args_is_help=True, add_completion=False, help="Show and change limits on concurrency and rate.")
 

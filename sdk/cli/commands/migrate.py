@@ -17,13 +17,13 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import RUNS_STAY, UsageError
 from konik.sdk.cli.output import LINE_EVERY_S, Format, Output, print_one, printable
-from konik.sdk.client import migrations
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.deployment.specs import latest_version, versions
-from konik.sdk.client.migration_reports import MigrationGroup, MigrationReport, table
-from konik.sdk.client.migrations import Destination
-from konik.sdk.client.searches import pages
 from konik.sdk.errors import InvalidArgument, NotFound, PermissionDenied, WorkflowError
+from konik.sdk.registration.specs import latest_version, versions
+from konik.sdk.resources import migrations
+from konik.sdk.resources.migration_reports import MigrationGroup, MigrationReport, table
+from konik.sdk.resources.migrations import Destination
+from konik.sdk.resources.searches import pages
 
 Accept = Annotated[
     list[str] | None,

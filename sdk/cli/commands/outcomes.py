@@ -20,14 +20,14 @@ from konik.sdk.cli.inputs import event_content
 from konik.sdk.cli.output import is_terminal, printable
 from konik.sdk.cli.values import as_json, in_full, upcoming
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.failures import cause_of
-from konik.sdk.client.inspection import main_variables
-from konik.sdk.client.long_polls import put_request, send_request
-from konik.sdk.client.runs import Run
 from konik.sdk.errors import KonikError
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.primitives import Request, WorkflowEvent
 from konik.sdk.names import TASK_OPTIONS
+from konik.sdk.resources.failures import cause_of
+from konik.sdk.resources.inspection import main_variables
+from konik.sdk.resources.long_polls import put_request, send_request
+from konik.sdk.resources.runs import Run
 from konik.sdk.values.conversion import from_value, to_value
 from konik.sdk.values.envelopes import envelopes_in, opened
 from konik.sdk.values.narrowing import is_dict, is_list

@@ -15,9 +15,9 @@ from konik.sdk.cli.envelopes import sending_to
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import inputs_of, typed
 from konik.sdk.cli.markers import places_in, require_markers
-from konik.sdk.client import repairs
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.input_types import variable_types
+from konik.sdk.resources import repairs
+from konik.sdk.resources.input_types import variable_types
 
 Values = Annotated[
     list[str],

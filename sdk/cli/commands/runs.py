@@ -22,15 +22,15 @@ from konik.sdk.cli.output import REFRESH_S, Format, Output, Watch, as_dict, colo
 from konik.sdk.cli.parameters import current_spec, spec_name
 from konik.sdk.cli.values import moment, shortened, took
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.deployment.contracts import Contract
 from konik.sdk.client.deployment.plans import stored_versions
-from konik.sdk.client.machine_version import require_version
 from konik.sdk.client.marked_places import unsearchable
 from konik.sdk.client.recordings import changed_variables
-from konik.sdk.client.searches import every_page, search_request
 from konik.sdk.errors import FailedPrecondition, InvalidArgument, NotFound
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.names import TASK_PREFIX
+from konik.sdk.registration.contracts import Contract
+from konik.sdk.resources.machine_version import require_version
+from konik.sdk.resources.searches import every_page, search_request
 
 PAGE = 1_000
 ENDED = (COMPLETED, ERROR, EXCEPTION)

@@ -18,11 +18,11 @@ from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import Format, Output, as_dict, print_all, print_one, printable
 from konik.sdk.cli.parameters import spec_name
-from konik.sdk.client import schedule_ids, time_zones
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.machine_version import require_version
-from konik.sdk.client.schedules import Schedule, Timing, list_schedules, put_schedule, schedule_owner
 from konik.sdk.errors import NotFound, PermissionDenied, WorkflowError
+from konik.sdk.resources import schedule_ids, time_zones
+from konik.sdk.resources.machine_version import require_version
+from konik.sdk.resources.schedules import Schedule, Timing, list_schedules, put_schedule, schedule_owner
 from konik.sdk.values.transfers import owned_by
 
 T = TypeVar("T")

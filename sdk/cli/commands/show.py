@@ -23,11 +23,11 @@ from konik.sdk.cli.run_page.page import STEPS_MAX, Page, read_page
 from konik.sdk.cli.run_page.sections import sections
 from konik.sdk.cli.run_page.table import steps_view
 from konik.sdk.cli.values import moment, shown, took
-from konik.sdk.client import repairs
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.failures import cause_of
 from konik.sdk.client.recordings import Recording, record
 from konik.sdk.errors import WorkflowError
+from konik.sdk.resources import repairs
+from konik.sdk.resources.failures import cause_of
 
 REFRESH_S = 0.5
 """The interval at which a watched run is read."""

@@ -24,11 +24,11 @@ from konik.sdk.cli.markers import require_markers
 from konik.sdk.cli.output import printable
 from konik.sdk.cli.parameters import current_spec, parameters_of
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.owners import tenant_of
 from konik.sdk.client.recordings import assigned_variables, changed_variables
-from konik.sdk.client.starts import set_delay, set_id, start_run
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.names import TASK_OPTIONS
+from konik.sdk.resources.owners import tenant_of
+from konik.sdk.resources.starts import set_delay, set_id, start_run
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.object_names import Owner
 from konik.sdk.values.transfers import owned_by

@@ -14,8 +14,8 @@ from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import Format, Output, as_dict, print_all
 from konik.sdk.cli.values import moment
 from konik.sdk.client import changes
-from konik.sdk.client.searches import Status
 from konik.sdk.errors import WorkflowError
+from konik.sdk.resources.searches import Status
 
 app = typer.Typer(no_args_is_help=True, add_completion=False, help="Manage subscriptions to the change feed.")
 

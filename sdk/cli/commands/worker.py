@@ -20,15 +20,15 @@ from konik.sdk.cli.output import log_to_stderr
 from konik.sdk.client import environment
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.deployment import families
-from konik.sdk.client.deployment.registration import register_workflows
-from konik.sdk.client.deployment.tasks import is_stub
 from konik.sdk.language.interceptors import Interceptor
 from konik.sdk.language.tasks import Task
-from konik.sdk.language.workflows import WorkflowFunction, with_children
 from konik.sdk.outbox.base import BaseOutbox
+from konik.sdk.registration.tasks import is_stub
+from konik.sdk.registration.workflows import register_workflows
 from konik.sdk.worker.poller import LAST_REPORTS_S
 from konik.sdk.worker.signals import SIGNALS
 from konik.sdk.worker.worker import CLOSING_S, Worker
+from konik.sdk.workflow_function import WorkflowFunction, with_children
 
 
 class Level(StrEnum):

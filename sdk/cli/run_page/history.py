@@ -12,13 +12,13 @@ from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
 from konik.api.pb.runs_pb2 import ListThreadRunsRequest, ThreadRunList
 from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.inspection import log_lines
 from konik.sdk.client.recordings import dropped_steps
-from konik.sdk.client.searches import every_page
 from konik.sdk.errors import NotFound, PermissionDenied
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.primitives import BLOCK_TIMED_OUT
 from konik.sdk.names import step_label
+from konik.sdk.resources.inspection import log_lines
+from konik.sdk.resources.searches import every_page
 
 UNDONE = "undone"
 """The failure with which a workflow that release 0.1 compiled ends after its compensations."""

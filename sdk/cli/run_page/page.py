@@ -34,12 +34,12 @@ from konik.sdk.cli.run_page.history import (
     rescue_command,
 )
 from konik.sdk.cli.values import shortened
-from konik.sdk.client import repairs
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.failures import read_sealed_compensations
-from konik.sdk.client.searches import every_page
 from konik.sdk.errors import FailedPrecondition, NotFound, PermissionDenied
 from konik.sdk.names import TASK_OPTIONS, is_generated_variable, step_label
+from konik.sdk.resources import repairs
+from konik.sdk.resources.failures import read_sealed_compensations
+from konik.sdk.resources.searches import every_page
 
 M = TypeVar("M", bound=Message)
 

@@ -14,10 +14,10 @@ from konik.sdk.cli.run_page.page import Page
 from konik.sdk.cli.run_page.switches import past_switches, pending_switch
 from konik.sdk.cli.run_page.waits import explanation
 from konik.sdk.cli.values import moment, shown, upcoming
-from konik.sdk.client.failures import cause_of, message_of
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.sealed_errors import opened_log
 from konik.sdk.names import TASK_PREFIX, step_label
+from konik.sdk.resources.failures import cause_of, message_of
 
 LOG_LINES_MAX = 100
 EVENTS_MAX = 20

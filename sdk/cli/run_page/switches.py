@@ -8,7 +8,7 @@ from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.repairs_pb2 import Finding, StepVariables
 from konik.sdk.cli.run_page.page import Page
 from konik.sdk.cli.values import moment, shown
-from konik.sdk.client.deployment.specs import version_text
+from konik.sdk.registration.specs import version_text
 
 
 def past_switches(page: Page) -> list[str]:

@@ -14,10 +14,10 @@ from konik.sdk.cli.run_page.history import as_written, is_held
 from konik.sdk.cli.run_page.page import Page, Step
 from konik.sdk.cli.run_page.waits import attempt_of, last_error
 from konik.sdk.cli.values import duration, moment, shortened, shown, took
-from konik.sdk.client.deployment.specs import version_text
-from konik.sdk.client.failures import cause_of
-from konik.sdk.client.inspection import attempt_count
 from konik.sdk.ids import wf_run_id_text
+from konik.sdk.registration.specs import version_text
+from konik.sdk.resources.failures import cause_of
+from konik.sdk.resources.inspection import attempt_count
 
 TABLE_WIDTH_MIN = 140
 """A narrower terminal would fold most cells, so it gets a list."""

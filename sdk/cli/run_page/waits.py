@@ -12,10 +12,10 @@ from konik.api.pb.task_run_pb2 import TaskAttempt, TaskRun
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.cli.run_page.page import MASK, Step
 from konik.sdk.cli.values import duration, moment, shortened, upcoming
-from konik.sdk.client.inspection import attempt_count, dropped_attempts
 from konik.sdk.client.open_forms import FormId
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.sealed_errors import opened
+from konik.sdk.resources.inspection import attempt_count, dropped_attempts
 
 AHEAD_MAX = 10_000
 """The cluster counts no further waiters."""

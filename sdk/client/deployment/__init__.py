@@ -1,1 +1,1 @@
-"""Registers workflows and tasks while runs are in flight: compatibility, revisions, deploys and rollbacks."""
+"""Deploys of several workflows at once: the plan of what would change, and its rollout."""

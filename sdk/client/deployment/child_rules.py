@@ -5,9 +5,9 @@ from contextlib import suppress
 from konik.api.pb.bulk_migration_pb2 import MigrationPreview, PreviewMigrationRequest
 from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk.client.deployment.specs import nodes_of, pinned_children, readable, version_text
-from konik.sdk.client.machine_version import SWITCHES, active_language
 from konik.sdk.errors import NotFound, PermissionDenied
+from konik.sdk.registration.specs import nodes_of, pinned_children, readable, version_text
+from konik.sdk.resources.machine_version import SWITCHES, active_language
 from konik.sdk.transport.interfaces import ApiClient
 
 

@@ -3,10 +3,10 @@
 from collections.abc import Iterable
 from typing import Any
 
-from konik.sdk.client.deployment import declarations
-from konik.sdk.client.deployment.contracts import Contract
 from konik.sdk.errors import DeployError, WorkflowError
-from konik.sdk.language.workflows import WorkflowFunction, with_children
+from konik.sdk.registration import declarations
+from konik.sdk.registration.contracts import Contract
+from konik.sdk.workflow_function import WorkflowFunction, with_children
 
 Function = WorkflowFunction[..., Any]
 

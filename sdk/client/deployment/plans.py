@@ -16,26 +16,13 @@ from konik.api.pb.limits_pb2 import PutLimitRequest
 from konik.api.pb.metadata_requests_pb2 import DeleteTaskDefRequest, DeleteWfSpecRequest, PutWfSpecRequest
 from konik.api.pb.overview_pb2 import MachineVersion
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk.client.deployment import (
-    child_rules,
-    declarations,
-    families,
-    limit_settings,
-    meanings,
-    schedule_inputs,
-    shared_types,
-)
-from konik.sdk.client.deployment.contracts import Contract
-from konik.sdk.client.deployment.registration import (
-    candidate,
-    fingerprints_in,
-    for_cluster,
-    limits_of,
-    register_workflows,
-    require_sound_limits,
-    stored_module,
-)
-from konik.sdk.client.deployment.specs import (
+from konik.sdk.client.deployment import child_rules, families, shared_types
+from konik.sdk.errors import DeployError, FailedPrecondition, PermissionDenied, abridged
+from konik.sdk.logs import logger
+from konik.sdk.names import TASK_PREFIX
+from konik.sdk.registration import declarations, limit_settings, meanings, schedule_inputs
+from konik.sdk.registration.contracts import Contract
+from konik.sdk.registration.specs import (
     latest_version,
     nodes_of,
     pinned_children,
@@ -45,16 +32,22 @@ from konik.sdk.client.deployment.specs import (
     version_text,
     versions,
 )
-from konik.sdk.client.deployment.tasks import TaskChange, task_change
-from konik.sdk.client.deployment.zone_rules import Zones, with_latest
-from konik.sdk.client.machine_version import FACTORIES, MASKS, language_of, require_version
-from konik.sdk.client.migrations import Destination
-from konik.sdk.client.schedules import list_schedules
-from konik.sdk.errors import DeployError, FailedPrecondition, PermissionDenied, abridged
-from konik.sdk.language.workflows import WorkflowFunction, with_children
-from konik.sdk.logs import logger
-from konik.sdk.names import TASK_PREFIX
+from konik.sdk.registration.tasks import TaskChange, task_change
+from konik.sdk.registration.workflows import (
+    candidate,
+    fingerprints_in,
+    for_cluster,
+    limits_of,
+    register_workflows,
+    require_sound_limits,
+    stored_module,
+)
+from konik.sdk.registration.zone_rules import Zones, with_latest
+from konik.sdk.resources.machine_version import FACTORIES, MASKS, language_of, require_version
+from konik.sdk.resources.migrations import Destination
+from konik.sdk.resources.schedules import list_schedules
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
+from konik.sdk.workflow_function import WorkflowFunction, with_children
 
 _PROTECTS_DEPLOYS_VERSION = 3
 

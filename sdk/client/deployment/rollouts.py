@@ -5,14 +5,15 @@ from dataclasses import dataclass
 from typing import Any
 
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk.client import migrations
-from konik.sdk.client.deployment import crossings, plans
-from konik.sdk.client.migration_reports import MigrationReport, stays
-from konik.sdk.client.migrations import Destination, OnProgress
+from konik.sdk.client.deployment import plans
 from konik.sdk.errors import PermissionDenied, WorkflowError
-from konik.sdk.language.workflows import WorkflowFunction, with_children
 from konik.sdk.logs import logger
+from konik.sdk.registration import crossings
+from konik.sdk.resources import migrations
+from konik.sdk.resources.migration_reports import MigrationReport, stays
+from konik.sdk.resources.migrations import Destination, OnProgress
 from konik.sdk.transport.interfaces import MetadataClient
+from konik.sdk.workflow_function import WorkflowFunction, with_children
 
 log = logger(__name__)
 

@@ -11,7 +11,6 @@ from functools import cache
 from typing import Any
 from uuid import UUID
 
-from konik.sdk.client import time_zones
 from konik.sdk.compiler import catalog, effects, ir, zones
 from konik.sdk.compiler.constructs import comprehensions, tables
 from konik.sdk.compiler.constructs.arguments import arguments_of, keywords_of, saved
@@ -26,6 +25,7 @@ from konik.sdk.compiler.translator import MemberUse, Translator, expression
 from konik.sdk.compiler.types import Annotation, class_of, element_of, generic, item_of
 from konik.sdk.compiler.uses import Operation
 from konik.sdk.errors import WorkflowError
+from konik.sdk.resources import time_zones
 
 _CONVERSIONS = frozenset({"decimal.Decimal", "float", "int", "len", "str"})
 _STAYS_LAZY = frozenset({"enumerate", "filter", "iter", "map", "zip"})

@@ -11,7 +11,7 @@ from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest, ResumeWfRunRequest
 from konik.api.pb.runs_pb2 import AbortWfRunRequest, TerminateWfRunRequest
 from konik.api.pb.task_requests_pb2 import PollTaskResponse
 from konik.sdk import Limit, Rate, parallel, sleep, task, timeout, workflow
-from konik.sdk.client.deployment.registration import register_workflows
+from konik.sdk.registration.workflows import register_workflows
 from konik.statemachine import limits
 from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Refused

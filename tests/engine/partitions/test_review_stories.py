@@ -9,7 +9,7 @@ import pytest
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import ResumeWfRunRequest, RunWfRequest, StopWfRunRequest
 from konik.sdk import Event, from_value, sleep, workflow
-from konik.sdk.client.deployment.registration import register_workflows
+from konik.sdk.registration.workflows import register_workflows
 from konik.statemachine import limits
 from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Refused

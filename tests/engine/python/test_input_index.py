@@ -17,7 +17,7 @@ from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest, RunWfRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import Event, Failure, Var, WorkflowError, sleep, struct, task, to_value, workflow
-from konik.sdk.client.searches import search_request
+from konik.sdk.resources.searches import search_request
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
 from konik.testing import Cluster

@@ -14,7 +14,7 @@ from konik.api.pb.security_pb2 import (
     ServerACLs,
 )
 from konik.sdk import Event, WorkflowError, WorkflowEvent, interrupt, to_value, wait_until, workflow
-from konik.sdk.client.long_polls import events_request
+from konik.sdk.resources.long_polls import events_request
 from konik.statemachine import limits
 from konik.statemachine.entry import KeyChanged
 from konik.statemachine.rejection import Code

@@ -11,8 +11,8 @@ from konik.api.pb.run_requests_pb2 import RescueThreadRunRequest, RunWfRequest
 from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import AlreadyExists, Var, Workflow, from_value, task, workflow
-from konik.sdk.client.deployment.tasks import register_task
-from konik.sdk.worker.executors import run_blocking
+from konik.sdk.language.attempts import run_blocking
+from konik.sdk.registration.tasks import register_task
 from konik.statemachine import limits
 from konik.statemachine.rejection import Code
 from konik.testing.client import EngineClient

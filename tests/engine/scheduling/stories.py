@@ -10,9 +10,9 @@ from konik.api.pb.limits_pb2 import OverrideLimitRequest
 from konik.api.pb.runs_pb2 import AbortWfRunRequest
 from konik.api.pb.task_requests_pb2 import PollTaskResponse, RetryDelay
 from konik.sdk import Limit, Rate, task, workflow
-from konik.sdk.client.deployment.registration import register_workflows
-from konik.sdk.client.limits import run_of
 from konik.sdk.language.limits import settings
+from konik.sdk.registration.workflows import register_workflows
+from konik.sdk.resources.limits import run_of
 from konik.statemachine.limits import TASK_DEF_REVISIONS_MAX
 from konik.testing.client import EngineClient, finish
 from tests.engine import permits

@@ -6,7 +6,7 @@ import pytest
 
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.sdk import Client
-from konik.sdk.client.starts import serving_id
+from konik.sdk.resources.starts import serving_id
 from konik.statemachine.topology import routing, slots
 from tests.integrations.outbox.flows import ORDER, bill
 from tests.processes.partitioned import PartitionedCluster, children_of

@@ -18,7 +18,7 @@ from konik.sdk import (
     workflow,
 )
 from konik.sdk.cli.main import app
-from konik.sdk.client import time_zones
+from konik.sdk.resources import time_zones
 from tests.processes.server_processes import eventually
 
 NEVER_SOON = "0 0 29 2 *"

@@ -16,11 +16,13 @@ def test_every_module_that_logs_uses_the_escaping_logger():
     assert plain == [ROOT / "logs.py"]
 
 
-@pytest.mark.parametrize("module", ["worker.attempts", "worker.poller", "client.feed_reader"])
-def test_a_record_shows_control_characters_as_escapes(module, caplog):
+@pytest.mark.parametrize(
+    ("module", "name"), [("language.attempts", "worker.attempts"), ("worker.poller",) * 2, ("client.feed_reader",) * 2]
+)
+def test_a_record_shows_control_characters_as_escapes(module, name, caplog):
     log = importlib.import_module(f"konik.sdk.{module}").log
     log.warning("%s failed: %s", "charge", ValueError("100%\x1b[2J\nnext"))
     log.warning("%s failed", "charge")
     escaped, plain = caplog.records
     assert escaped.getMessage() == "charge failed: 100%\\x1b[2J\nnext"
-    assert (plain.name, plain.levelno, plain.msg) == (f"konik.sdk.{module}", logging.WARNING, "%s failed")
+    assert (plain.name, plain.levelno, plain.msg) == (f"konik.sdk.{name}", logging.WARNING, "%s failed")

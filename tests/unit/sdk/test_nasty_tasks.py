@@ -13,7 +13,7 @@ import pytest
 from konik.api.pb.enums_pb2 import TaskStatus
 from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.sdk import Client, TaskException, Worker, task
-from konik.sdk.worker import attempts
+from konik.sdk.language import attempts
 from tests.unit.sdk.conftest import Node, Serve
 
 pytestmark = pytest.mark.asyncio

@@ -14,7 +14,7 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import task, tracing, workflow
-from konik.sdk.worker import attempts
+from konik.sdk.language import attempts
 from konik.testing import Cluster
 
 EXPORTER = InMemorySpanExporter()

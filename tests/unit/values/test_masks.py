@@ -8,7 +8,7 @@ import pytest
 
 from konik.api.pb.task_def_pb2 import TaskDef
 from konik.sdk import Task, Var, struct
-from konik.sdk.client.definitions import missing_masks, task_def_differences
+from konik.sdk.resources.definitions import missing_masks, task_def_differences
 from konik.sdk.values.schema import is_masked
 from konik.sdk.values.typedefs import struct_definition, type_definition
 

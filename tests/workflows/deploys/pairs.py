@@ -12,8 +12,8 @@ from unittest.mock import patch
 from pydantic import PydanticUserError
 
 from konik.sdk import AlreadyExists, DeployError, KonikError, from_value, to_value
-from konik.sdk.client.deployment.contracts import Contract
-from konik.sdk.client.deployment.signatures import Signature
+from konik.sdk.registration.contracts import Contract
+from konik.sdk.registration.signatures import Signature
 from konik.sdk.values.schema import round_trip_problem
 from konik.sdk.values.typedefs import struct_definition, type_definition
 from konik.testing import Cluster

@@ -16,11 +16,11 @@ from unittest.mock import patch
 from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest, MigrateWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk import DeployError, InvalidArgument, KonikError, from_value, to_value
-from konik.sdk.client.deployment import tasks
-from konik.sdk.client.deployment.compatibility import problems
-from konik.sdk.client.deployment.registration import register_served
-from konik.sdk.client.deployment.signatures import Signature
-from konik.sdk.worker.executors import run_blocking
+from konik.sdk.language.attempts import run_blocking
+from konik.sdk.registration import tasks
+from konik.sdk.registration.compatibility import problems
+from konik.sdk.registration.signatures import Signature
+from konik.sdk.registration.workflows import register_served
 from konik.testing.client import EngineClient
 from konik.testing.engine import Refused
 from tests.workflows.deploys.edits import BACKWARD, BOTH, FORWARD

@@ -20,8 +20,8 @@ from konik.sdk import (
     wait_until,
     workflow,
 )
+from konik.sdk.language import attempts
 from konik.sdk.values.object_stores import Directory
-from konik.sdk.worker import attempts
 from konik.testing import Cluster
 from tests.workflows.envelopes.clinic import (
     SECRET,

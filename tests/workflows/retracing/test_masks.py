@@ -280,7 +280,7 @@ def test_a_helpers_variable_keeps_its_mask(old, new):
 )
 def test_a_version_of_an_earlier_release_keeps_the_masks_that_it_may_have(monkeypatch, old, new):
     with monkeypatch.context() as patch:
-        patch.setattr("konik.sdk.client.machine_version.LANGUAGE", 3)
+        patch.setattr("konik.sdk.resources.machine_version.LANGUAGE", 3)
         cluster, run = started(*old)
     deploy(cluster, new)
     assert "masked" in str(report := run.migrate()) and not report.moved

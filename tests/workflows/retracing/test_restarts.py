@@ -168,7 +168,7 @@ def test_an_argument_depends_on_those_of_the_previous_restart():
 )
 def test_a_version_of_an_earlier_release_must_have_the_same_programs(monkeypatch, edit, moves):
     with monkeypatch.context() as patch:
-        patch.setattr("konik.sdk.client.machine_version.LANGUAGE", 3)
+        patch.setattr("konik.sdk.resources.machine_version.LANGUAGE", 3)
         cluster, run = restarted(meter(), "key", [], is_interrupted=True)
     deploy(cluster, meter(**edit), retention=DAY)
     assert run.migrate().moved == moves
@@ -250,7 +250,7 @@ def test_other_waits_or_loops_before_a_past_restart_need_a_consent(monkeypatch, 
         return flow
 
     with monkeypatch.context() as patch:
-        patch.setattr("konik.sdk.client.machine_version.LANGUAGE", language)
+        patch.setattr("konik.sdk.resources.machine_version.LANGUAGE", language)
         cluster, run = restarted(polling())
     cluster.skip(DAY)
     deploy(cluster, polling(**edit), retention=DAY)
@@ -277,7 +277,7 @@ def test_new_names_and_edits_after_the_restart_need_no_consent(monkeypatch, lang
 
     for new, name in ((renamed, "balance"), (edited, "total")):
         with monkeypatch.context() as patch:
-            patch.setattr("konik.sdk.client.machine_version.LANGUAGE", language)
+            patch.setattr("konik.sdk.resources.machine_version.LANGUAGE", language)
             cluster, run = restarted(old, 4)
         deploy(cluster, new)
         assert run.migrate().moved and run.variables[name] == 5

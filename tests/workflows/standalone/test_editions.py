@@ -11,8 +11,8 @@ from functools import cached_property
 import pytest
 
 from konik.sdk import AlreadyExists, InvalidArgument, NotFound, task
-from konik.sdk.client.deployment.registration import register_served
-from konik.sdk.client.deployment.tasks import register_task
+from konik.sdk.registration.tasks import register_task
+from konik.sdk.registration.workflows import register_served
 from konik.testing import Cluster
 from konik.testing.client import EngineClient, finish
 from tests.samples import sample

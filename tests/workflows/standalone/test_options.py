@@ -10,8 +10,8 @@ from konik.api.pb.queries_pb2 import ListTaskRunsRequest, TaskRunList
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.standalone_pb2 import TaskOptions
 from konik.sdk import Limit, Rate, TaskSignatureError, WorkflowSyntaxError, task, undo, workflow
-from konik.sdk.client.deployment.registration import register_served
 from konik.sdk.language.tasks import StepOptions
+from konik.sdk.registration.workflows import register_served
 from konik.statemachine.rejection import Code
 from konik.testing import Cluster
 from konik.testing.client import EngineClient, finish

@@ -35,8 +35,8 @@ from konik.sdk import (
     task,
     workflow,
 )
-from konik.sdk.client.deployment.registration import register_served
 from konik.sdk.client.standalone import startable
+from konik.sdk.registration.workflows import register_served
 from konik.statemachine import version
 from konik.statemachine.rejection import Code
 from konik.testing.client import EngineClient, finish

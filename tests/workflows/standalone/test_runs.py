@@ -34,7 +34,7 @@ from konik.sdk import (
     task_context,
     workflow,
 )
-from konik.sdk.client.deployment.registration import register_served
+from konik.sdk.registration.workflows import register_served
 from konik.statemachine import limits
 from konik.statemachine.storage import keys
 from konik.testing import Cluster

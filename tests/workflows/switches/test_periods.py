@@ -9,8 +9,8 @@ from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.security_pb2 import PutPrincipalRequest
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import restart, sleep, task, workflow
-from konik.sdk.client.switches import CHANGED_CHILDREN_MAX
 from konik.sdk.errors import DeployError, PermissionDenied
+from konik.sdk.resources.switches import CHANGED_CHILDREN_MAX
 from konik.statemachine import admission
 from konik.testing import Cluster
 from konik.testing.engine import Refused

@@ -10,7 +10,7 @@ from konik.api.inputs.cron_steps import step_warnings
 from konik.api.inputs.times import parse_time
 from konik.sdk import WorkflowError, workflow
 from konik.sdk.cli.commands import audit
-from konik.sdk.client import time_zones
+from konik.sdk.resources import time_zones
 from konik.testing import Cluster
 from tests.unit.sdk.cli.terminal import connect, konik
 

@@ -13,7 +13,7 @@ import pytest
 
 from konik.sdk import Event, Request, interrupt, struct, workflow
 from konik.sdk.cli import envelopes
-from konik.sdk.client.input_types import Enclosed
+from konik.sdk.resources.input_types import Enclosed
 from konik.sdk.values.markers import Marking
 from konik.testing import Cluster
 from tests.unit.sdk.cli.terminal import connect, konik

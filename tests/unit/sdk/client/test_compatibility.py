@@ -10,8 +10,8 @@ from pydantic import AwareDatetime, BaseModel, Field, create_model
 from pydantic.dataclasses import dataclass as validated
 
 from konik.sdk import TaskContext, task
-from konik.sdk.client.deployment.compatibility import problems
-from konik.sdk.client.deployment.signatures import Signature
+from konik.sdk.registration.compatibility import problems
+from konik.sdk.registration.signatures import Signature
 
 
 def signature(parameter=int, result=None):

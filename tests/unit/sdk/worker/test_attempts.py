@@ -15,7 +15,7 @@ from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.api.pb.task_run_pb2 import TaskNodeReference, TaskRunSource, VarNameAndVal
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk import NotFound, Task, TaskContext, TaskException, from_value, task, to_value
-from konik.sdk.worker import attempts
+from konik.sdk.language import attempts
 from konik.sdk.worker.executors import Loop, Threads
 
 

@@ -8,9 +8,9 @@ import pytest
 
 from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_SUCCESS
 from konik.sdk import Client, Worker, task, task_context
+from konik.sdk.language import attempts
+from konik.sdk.language.attempts import Cancellation
 from konik.sdk.language.task_context import CANCELLED
-from konik.sdk.worker import attempts
-from konik.sdk.worker.attempts import Cancellation
 from tests.unit.sdk.conftest import PATIENCE_S, scheduled
 
 pytestmark = pytest.mark.asyncio

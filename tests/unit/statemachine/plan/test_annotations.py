@@ -1,4 +1,4 @@
-from konik.sdk.client.deployment import specs
+from konik.sdk.registration import specs
 from konik.statemachine.plan import annotations
 
 

@@ -10,8 +10,8 @@ import json
 import uuid
 import warnings
 
-from konik.sdk.client.machine_version import LANGUAGE, with_language
 from konik.sdk.compiler.zones import with_zones
+from konik.sdk.resources.machine_version import LANGUAGE, with_language
 from konik.statemachine.programs.errors import Error
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.module import link_module

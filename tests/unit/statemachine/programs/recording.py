@@ -17,7 +17,7 @@ from random import Random
 from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk import to_value
-from konik.sdk.client.machine_version import LANGUAGE, with_language
+from konik.sdk.resources.machine_version import LANGUAGE, with_language
 from konik.statemachine import programs
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.programs.library.attributes import TYPES, TYPES_SINCE

@@ -3,8 +3,8 @@
 import re
 from pathlib import Path
 
-from konik.sdk.client.machine_version import LANGUAGE
 from konik.sdk.compiler import catalog
+from konik.sdk.resources.machine_version import LANGUAGE
 from konik.statemachine.programs import meter
 from konik.statemachine.programs.language import LANGUAGES
 from konik.statemachine.programs.library.attributes import TYPES

@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from konik.sdk.client.machine_version import language_of, with_language
+from konik.sdk.resources.machine_version import language_of, with_language
 from konik.statemachine import version
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.programs.language import LANGUAGES

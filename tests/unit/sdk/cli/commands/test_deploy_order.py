@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from konik.sdk.client.deployment.registration import register_served
+from konik.sdk.registration.workflows import register_served
 from konik.testing import Cluster
 from tests.unit.sdk.cli.commands.test_repairs import konik
 from tests.workflows.shop import NEW, OLD, edited, release

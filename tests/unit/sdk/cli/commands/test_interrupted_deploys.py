@@ -7,7 +7,7 @@ import signal
 import pytest
 
 from konik.sdk import WorkflowError, workflow
-from konik.sdk.client import jobs
+from konik.sdk.resources import jobs
 from konik.testing import Cluster
 from tests.unit.sdk.cli.commands.test_repairs import konik
 from tests.workflows.test_bulk_jobs import bad, go, good

@@ -1,0 +1,267 @@
+"""Runs one task attempt, from its input to its report.
+
+Every attempt produces a report, because every exception is caught here. An exception that escaped could do more than
+fail the attempt: StopIteration prevents a future from completing, SystemExit ends the event loop, and CancelledError
+would be mistaken for the worker abandoning the attempt.
+"""
+
+import asyncio
+import inspect
+import time
+import traceback
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from contextlib import AsyncExitStack
+from functools import partial
+from types import TracebackType
+from typing import Any, Protocol, TypeVar
+
+from konik.api.pb.enums_pb2 import TaskStatus
+from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
+from konik.api.pb.values_pb2 import VariableValue
+from konik.sdk import tracing
+from konik.sdk.errors import TaskException, ValueAccessError, ValueConversionError, WorkerError
+from konik.sdk.language import reports, sealed_errors, stand_ins
+from konik.sdk.language.checkpoints import Checkpoints, converted_in
+from konik.sdk.language.completion import CompleteLater
+from konik.sdk.language.interceptors import Interceptor, enter_task
+from konik.sdk.language.pieces import Sink
+from konik.sdk.language.rehearsal import running_task
+from konik.sdk.language.reports import FUNCTION, INPUT, RESULT, Stage
+from konik.sdk.language.retries import RetryAfter
+from konik.sdk.language.task_context import CANCELLED, TaskBlocks, TaskContext, activate, is_sealed
+from konik.sdk.logs import logger
+from konik.sdk.values import losses
+from konik.sdk.values.codec.secrecy import declares_sealed
+from konik.sdk.values.sealing import has_secret, note_secret, watching_secrets
+
+T = TypeVar("T")
+
+log = logger("konik.sdk.worker.attempts")  # Applications find the failures of their tasks under the worker's logger.
+
+LOG_CHARACTERS_MAX = 30_000
+"""A TaskRun keeps the logs of all its attempts."""
+
+
+class Cancellation:
+    """A request to stop one attempt.
+
+    Cancellation is cooperative: the function decides how it ends, and the workflow waits for it. A compensation
+    therefore never runs concurrently with the task, and a result that is returned anyway is delivered.
+    """
+
+    def __init__(self) -> None:
+        self._is_requested = False
+        self._task: asyncio.Task[Any] | None = None
+        """The asyncio task that runs an `async def` function, while the function runs."""
+
+    def is_requested(self) -> bool:
+        return self._is_requested
+
+    def request(self) -> None:
+        """Asks the attempt to stop. Any thread may call this, and only the first call has an effect."""
+        if not self._is_requested:
+            self._is_requested = True
+            self._cancel_soon()
+
+    async def guard(self, function: Awaitable[T]) -> T:
+        """Awaits an `async def` task function. A request raises CancelledError where it is suspended."""
+        self._task = asyncio.current_task()
+        if self._is_requested:
+            self._cancel_soon()
+        try:
+            return await function
+        finally:
+            self._task = None
+
+    def _cancel_soon(self) -> None:
+        # Cancelling at once would discard the result of a function that returns without being suspended again.
+        if (task := self._task) is not None:
+            task.get_loop().call_soon_threadsafe(self._cancel)
+
+    def _cancel(self) -> None:
+        if self._task is not None:
+            self._task.cancel(CANCELLED)
+
+
+class Runnable(Protocol):
+    """The parts of a `Task` that an attempt uses. The deprecated `Task.run` imports this module."""
+
+    name: str
+    function: Any
+    is_async: bool
+    returns: Any
+
+    @property
+    def types(self) -> list[Any]: ...
+
+    def arguments(self, scheduled: ScheduledTask, context: TaskContext) -> list[Any]: ...
+
+    def invoke(self, arguments: list[Any]) -> Any: ...
+
+
+async def run(
+    task: Runnable,
+    scheduled: ScheduledTask,
+    checkpoints: Checkpoints | None = None,
+    cancellation: Cancellation | None = None,
+    interceptors: Sequence[Interceptor] = (),
+    sink: Sink | None = None,
+    blocks: TaskBlocks | None = None,
+) -> ReportTaskRun:
+    """Runs one attempt and returns its report. It never raises.
+
+    The coroutine suspends only for an `async def` function, so for a plain function it can run in a thread.
+    """
+    cancellation, stage = cancellation or Cancellation(), FUNCTION
+    context = TaskContext(
+        scheduled,
+        checkpoints,
+        is_async=task.is_async,
+        is_cancelled=cancellation.is_requested,
+        sink=sink,
+        returns=task.returns,
+        types=task.types,
+    )
+
+    def converted(convert: Callable[[], T]) -> Awaitable[T]:
+        return converted_in(scheduled, checkpoints, convert)
+
+    async def call() -> ReportTaskRun | BaseException:
+        """Only this frame has the plain values. It returns an error, because a coroutine cannot raise StopIteration."""
+        nonlocal stage
+        try:
+            stage = INPUT
+            arguments = await converted(partial(task.arguments, scheduled, context))
+            stage = FUNCTION
+            try:
+                result = task.invoke(arguments)
+                if task.is_async:
+                    result = await cancellation.guard(result)
+            except CompleteLater as later:  # It is no error, so no interceptor and no span sees it.
+                return reports.raised(later)
+            stage = RESULT
+            report = await converted(partial(_success, task, result))
+            stage = FUNCTION
+            return report
+        except BaseException as error:
+            return stand_ins.stand_in(error) if _is_secret(task, context, error) else error
+
+    with watching_secrets():
+        try:
+            with activate(context), running_task(blocks):
+                async with AsyncExitStack() as stack:
+                    await enter_task(stack, interceptors, context)
+                    with tracing.attempt_span(scheduled):
+                        if isinstance(outcome := await call(), BaseException):
+                            raise outcome
+        except BaseException as error:
+            outcome = await _failure(task, context, stage, stand_ins.original(error), converted)
+        if text := reports.storable(context.log_output, LOG_CHARACTERS_MAX):
+            outcome.log_output.CopyFrom(
+                sealed_errors.sealed_log(text) if _is_secret(task, context) else VariableValue(str=text)
+            )
+    return _with_attempt_id(outcome, scheduled)
+
+
+def _is_secret(task: Runnable, context: TaskContext, error: BaseException | None = None) -> bool:
+    """A task also meets sealed values that its signature lacks: in checkpoints, streams, errors and clients."""
+    if error is not None and reports.has_sealed_part(error):
+        note_secret()  # The log gets its traceback.
+    return has_secret() or is_sealed(context) or any(map(declares_sealed, task.types))
+
+
+def unfinished(attempt: ScheduledTask | ReportTaskRun, why: str) -> ReportTaskRun:
+    """Returns a failure report for an attempt that has no reportable result."""
+    return _with_attempt_id(reports.failure(FUNCTION, why), attempt)
+
+
+def not_started(scheduled: ScheduledTask) -> ReportTaskRun:
+    """Returns a report that hands an unstarted attempt back, so that another worker gets the task immediately."""
+    return _with_attempt_id(ReportTaskRun(status=TaskStatus.TASK_PENDING), scheduled)
+
+
+def _with_attempt_id(report: ReportTaskRun, attempt: ScheduledTask | ReportTaskRun) -> ReportTaskRun:
+    report.task_run_id.CopyFrom(attempt.task_run_id)
+    report.attempt_number = attempt.attempt_number
+    report.time.FromNanoseconds(time.time_ns())
+    return report
+
+
+def _success(task: Runnable, result: object) -> ReportTaskRun:
+    if inspect.iscoroutine(result):
+        result.close()
+        raise ValueConversionError(f"{task.name} returned a coroutine that is never awaited; write `async def`")
+    report = reports.success(result, task.returns)
+    losses.report(result, task.returns, f"the result of the task {task.name}")
+    return report
+
+
+async def _failure(
+    task: Runnable,
+    context: TaskContext,
+    stage: Stage,
+    error: BaseException,
+    converted: Callable[[Callable[[], ReportTaskRun]], Awaitable[ReportTaskRun]],
+) -> ReportTaskRun:
+    """Returns the report for an attempt that raised `error`, which may be any BaseException."""
+    __tracebackhide__ = True  # Sentry can attach the stack to a log record, and this frame has the real error.
+    try:
+        if context.is_cancelled and isinstance(error, asyncio.CancelledError | WorkerError):
+            log.info("%s (%s) was cancelled by its workflow", task.name, context.idempotency_key)
+            return reports.failure(stage, CANCELLED)
+        is_hidden = _is_secret(task, context, error)
+        if isinstance(error, RetryAfter) and stage is FUNCTION:
+            text = sealed_errors.public_text(error) if is_hidden else error
+            log.info("%s (%s) has backed off: %s", task.name, context.idempotency_key, text)
+            return reports.raised(error, is_sealed=is_hidden)
+        if isinstance(error, TaskException):
+            try:
+                return await converted(partial(reports.raised, error, is_sealed=is_hidden))
+            except Exception as unusable:  # The task may have given it any name, message and content.
+                stage, error, is_hidden = RESULT, unusable, _is_secret(task, context, unusable)
+        if isinstance(error, ValueAccessError):  # A later attempt, or another worker, may succeed.
+            stage = FUNCTION
+        if stage is not FUNCTION and isinstance(error, ValueConversionError):
+            message = explanation = str(error)
+        else:
+            BaseException.with_traceback(error, _task_traceback(error, stage))
+            message, explanation = reports.summary(error), "".join(traceback.format_exception(error))
+            context.log(explanation)
+        if is_hidden:
+            explanation = "".join(traceback.format_exception(stand_ins.stand_in(error)))
+            explanation += f"The text is sealed. With the key, `konik show {context.wf_run_id}` prints it."
+        explanation = reports.storable(explanation, LOG_CHARACTERS_MAX)
+        log.warning("%s (%s) failed: %s", task.name, context.idempotency_key, explanation)
+        if stage is FUNCTION:
+            return reports.raised(error, is_sealed=is_hidden)
+        return _unconvertible(task, stage, message) if is_hidden else reports.failure(stage, message)
+    except BaseException:  # Formatting an exception calls its own methods, which may raise anything.
+        return reports.failure(stage, f"{task.name} failed with an exception that cannot be converted to a string")
+
+
+def _unconvertible(task: Runnable, stage: Stage, message: str) -> ReportTaskRun:
+    """The report for a task with `Sealed` values. A validator's own message may quote them."""
+    what = "an input" if stage is INPUT else "the result"
+    report = reports.failure(stage, f"{what} of {task.name} does not fit its type: {sealed_errors.HIDDEN_TEXT}")
+    report.error.attributes = sealed_errors.attributes_with(message)
+    return report
+
+
+def _task_traceback(error: BaseException, stage: Stage) -> TracebackType | None:
+    """Returns the traceback without its first frames, which are the call in this module and `Task.invoke`."""
+    trace = error.__traceback__
+    while stage is FUNCTION and trace is not None and trace.tb_next is not None:
+        if trace.tb_frame.f_globals.get("__name__") not in (__name__, "konik.sdk.language.tasks"):
+            break
+        trace = trace.tb_next
+    return trace
+
+
+def run_blocking(coroutine: Coroutine[Any, Any, T]) -> T:
+    """Runs a coroutine that never suspends, without an event loop."""
+    try:
+        coroutine.send(None)
+    except StopIteration as end:
+        result: T = end.value
+        return result
+    raise AssertionError("the coroutine of a plain function was suspended")

@@ -1,0 +1,1 @@
+"""Registers workflows and tasks while runs are in flight: compatibility, revisions and declarations."""

@@ -1,0 +1,533 @@
+"""Decides whether the values that one release of a program writes keep their meaning when another release reads them.
+
+A value travels without names: an enum member as its value, a named tuple and a call's arguments by position, a field
+under its key, and a member of a union without a tag. It keeps its meaning if the reader can read it, and finds the same
+name behind it.
+
+A new worker must read every argument that an old run can send, and an old run must read every result that it can
+return. The opposite is not needed, because the cluster gives the calls of a new signature only to new workers.
+"""
+
+import copy
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, Final, NamedTuple
+
+from konik.sdk.registration.descriptions import (
+    UNKNOWN,
+    UTF8_BYTES,
+    Classes,
+    Described,
+    Member,
+    Members,
+    Record,
+    is_marking,
+    type_text,
+)
+from konik.sdk.registration.overlaps import ARRAYS, TEXT, Overlaps
+from konik.sdk.registration.signatures import Signature, comparable
+from konik.sdk.values.codec.shape import TypeJson
+
+_LOWER_BOUNDS: Final = ("gt", "ge", "min_length")
+_UPPER_BOUNDS: Final = ("lt", "le", "max_length", "max_digits", "decimal_places")
+
+_PLAIN: Final = ("none", "bool", "int", "float", "str", "any", UNKNOWN)
+"""The types whose values arrive unchanged as `Any`."""
+_ENCODED: Final = ("timedelta", "bytes", UTF8_BYTES)
+"""The types whose documents say something else to a reader that expects another type."""
+
+_TYPED_DICT: Final = "the dict"
+
+
+class Problem(NamedTuple):
+    """A reason why values cannot pass from one release to the other."""
+
+    text: str
+    is_silent: bool = False
+    """The reader would get another value without an error."""
+    is_guess: bool = False
+    """The change would be compatible as two changes, but it looks like one that is not."""
+
+
+class _Wording(NamedTuple):
+    """The texts of the problems that name a side. The old side is a declaration, if there is one."""
+
+    retyped: str = "{place} has changed from {old} to {new}, which {effect}"
+    refused: str = "does not take all values of older runs"
+    unreadable: str = "older runs cannot read"
+    replaced: str = "{old} was replaced by {new}, so its values would be lost"
+    not_passed: str = "{} has no default, and older runs do not pass it"
+    not_returned: str = "{} was removed, and older runs need it"
+    old_subclass: str = "the subclass {} was removed or renamed, or is not imported"
+    new_subclass: str = "older runs do not know the subclass {}"
+    constrained: str = "{} has {} constraints than before"
+
+
+_OF_CHANGE: Final = _Wording()
+_OF_DECLARATION: Final = _Wording(
+    retyped="{place} is {old} here and {new} there, which {effect}",
+    refused="does not take all declared values",
+    unreadable="the declared type cannot hold",
+    replaced="{old} here is {new} there, so its values would be lost",
+    not_passed="{} has no default there, and is missing here",
+    not_returned="{} has no default here, and is missing there",
+    old_subclass="the subclass {} exists only here",
+    new_subclass="the subclass {} is missing here, or is not imported",
+    constrained="{} has {} constraints there",
+)
+
+# The types themselves do not fit. The nearest enclosing field or parameter gives these their texts.
+_MISFIT: Final = Problem("")
+_SILENT_MISFIT: Final = Problem("", is_silent=True)
+
+
+def problems(old: Signature, new: Signature, *, is_previous: bool = True) -> list[Problem]:
+    """Returns each reason why `new` cannot replace `old`. If not `is_previous`, it may be several changes apart."""
+    old, new = comparable(old, new)
+    found = [*_parameter_problems(old, new), *_result_problems(old, new)]
+    return [each for each in found if is_previous or not each.is_guess]
+
+
+def fits(old: Signature, new: Signature) -> bool:
+    """Whether the documents of each side are valid for the other, whatever they mean there."""
+    found = [*_parameter_problems(old, new, by_meaning=False), *_result_problems(old, new, by_meaning=False)]
+    return all(each.is_guess for each in found)
+
+
+def _parameter_problems(old: Signature, new: Signature, by_meaning: bool = True) -> list[Problem]:
+    before, after = [each["name"] for each in old.parameters], [each["name"] for each in new.parameters]
+    if len(before) > len(after):
+        return [Problem(f"the parameter {name!r} was removed") for name in before if name not in after]
+    comparison = _Comparison(old.classes, new.classes, is_reader_new=True)
+    moves = comparison.moves(old.parameters, new.parameters, "the parameter {!r}")
+    if any(not each.is_guess for each in moves):
+        return moves
+    added = [each["name"] for each in new.parameters[len(before) :] if not each["has_default"]]
+    return [
+        *moves,
+        *_argument_problems(old, new, by_meaning),
+        *(Problem(f"the parameter {name!r} has no default, and older runs do not pass it") for name in added),
+    ]
+
+
+def call_problems(called: Signature, new: Signature) -> list[Problem]:
+    """Compares a signature with the types that a version's calls have, which say nothing about names and defaults."""
+    return [*_argument_problems(called, new), *_result_problems(called, new)]
+
+
+def _argument_problems(old: Signature, new: Signature, by_meaning: bool = True) -> Iterator[Problem]:
+    comparison = _Comparison(old.classes, new.classes, is_reader_new=True, by_meaning=by_meaning)
+    for written, read in zip(old.parameters, new.parameters, strict=False):
+        yield from comparison.problems(written["type"], read["type"], f"the parameter {read['name']!r}")
+
+
+def _result_problems(old: Signature, new: Signature, by_meaning: bool = True) -> list[Problem]:
+    if old.result == "none":  # A run ignores such a result.
+        return []
+    comparison = _Comparison(new.classes, old.classes, is_reader_new=False, by_meaning=by_meaning)
+    return comparison.problems(new.result, old.result, "the result")
+
+
+def forward(old: Described, new: Described, place: str) -> list[Problem]:
+    """Returns the reasons why new code cannot read the values of old code."""
+    return _Comparison(old.classes, new.classes, is_reader_new=True).problems(old.type, new.type, place)
+
+
+def backward(old: Described, new: Described, place: str) -> list[Problem]:
+    """Returns the reasons why old code cannot read the values of new code."""
+    return _Comparison(new.classes, old.classes, is_reader_new=False).problems(new.type, old.type, place)
+
+
+def declared_input(declared: Described, deployed: Described, place: str) -> list[Problem]:
+    """Returns the reasons why the deployed code cannot read the values of a declaration."""
+    comparison = _Comparison(declared.classes, deployed.classes, is_reader_new=True, wording=_OF_DECLARATION)
+    return comparison.problems(declared.type, deployed.type, place)
+
+
+def declared_result(declared: Described, deployed: Described, place: str) -> list[Problem]:
+    """Returns the reasons why the caller of a declaration cannot read the values of the deployed code."""
+    comparison = _Comparison(deployed.classes, declared.classes, is_reader_new=False, wording=_OF_DECLARATION)
+    return comparison.problems(deployed.type, declared.type, place)
+
+
+class _Comparison:
+    """Checks that the values which one side writes keep their meaning for the other."""
+
+    def __init__(
+        self,
+        writer: Classes,
+        reader: Classes,
+        *,
+        is_reader_new: bool,
+        by_meaning: bool = True,
+        wording: _Wording = _OF_CHANGE,
+    ) -> None:
+        """Without `by_meaning`, it suffices that the reader accepts the documents."""
+        self._writer, self._reader, self._is_reader_new, self._by_meaning = writer, reader, is_reader_new, by_meaning
+        self._overlaps, self._wording = Overlaps(writer, reader), wording
+        self._classes: dict[tuple[str, str | None], list[Problem]] = {}
+
+    def _in_order(self, written: Any, read: Any) -> tuple[Any, Any]:
+        """Returns the old one and the new one."""
+        return (written, read) if self._is_reader_new else (read, written)
+
+    def problems(self, written: TypeJson, read: TypeJson, place: str) -> list[Problem]:
+        """A problem inside a class names its field. Any other one shows both types."""
+        found = self._compare(written, read)
+        named = [each for each in found if each.text]
+        if len(named) == len(found):
+            return found
+        old, new = self._in_order(type_text(written), type_text(read))
+        effect = self._wording.refused if self._is_reader_new else self._wording.unreadable
+        effect = "reads the same data as other values" if _SILENT_MISFIT in found else effect
+        text = self._wording.retyped.format(place=place, old=old, new=new, effect=effect)
+        return [*named, Problem(text, _SILENT_MISFIT in found)]
+
+    def _compare(self, written: TypeJson, read: TypeJson) -> list[Problem]:
+        match written, read:
+            case _ if UNKNOWN in (written, read):
+                return []
+            case ["checked", inner, given], ["checked", other, wanted]:
+                return self._compare(inner, other) + _unless(_is_within(_bounds(given), _bounds(wanted)))
+            case ["checked", inner, _], ["union", *members] if any(_kind(each) == "checked" for each in members):
+                return self._alternatives([written], members)
+            case ["checked", inner, _], _:
+                return self._compare(inner, read)
+            case (["union", *_], _) | (_, ["union", *_]):
+                return self._alternatives(_members(written), _members(read))
+            case _, ["checked", other, _]:
+                return [*self._compare(written, other), _MISFIT]
+            case _ if _marking(written) != _marking(read):  # A reader of dicts would take an envelope for its content.
+                return [_SILENT_MISFIT if self._overlaps.exists(written, read) else _MISFIT]
+            case _, "any":  # An old reader has always got plain JSON.
+                return self._as_json(written) if self._is_reader_new and self._by_meaning else []
+            case ["choice", name, _, given], ["choice", _, _, wanted]:
+                return list(self._member_problems(name, given, wanted))
+            case ["record", one], ["record", other]:
+                return self._class_problems(one, other)
+            case ["opaque", name, carrier], ["opaque", other, wanted]:
+                return self._compare(carrier, wanted) + _unless(name == other)
+            case (["opaque", _, carrier], wanted) | (carrier, ["opaque", _, wanted]):
+                return [*self._compare(carrier, wanted), _MISFIT]
+            case _:
+                found = self._compare_collections(written, read)
+                return self._compare_scalars(written, read) if found is None else found
+
+    def _compare_scalars(self, written: TypeJson, read: TypeJson) -> list[Problem]:
+        is_encoded = _is_encoded(written) or _is_encoded(read)
+        match written, read:
+            case ["choice", _, values, *_], ["choice", _, allowed, *_] if not is_encoded:
+                return _unless(set(map(repr, values)) <= set(map(repr, allowed)))
+            case ["choice", _, values, *_], "str" | "int" | "bool" if not is_encoded:
+                return _unless(all(type(value).__name__ == read for value in values))
+            case _ if written == read or (written, read) == ("int", "float"):
+                return []
+            case _:
+                is_silent = is_encoded and (read == "decimal" or self._overlaps.exists(written, read))
+                return [_SILENT_MISFIT if is_silent or (written, read) == ("date", "datetime") else _MISFIT]
+
+    def _compare_collections(self, written: TypeJson, read: TypeJson) -> list[Problem] | None:
+        """Returns None unless both are arrays or objects. Items are compared even if the collections do not fit."""
+        match written, read:
+            case ["record", id], ["dict", key, item] if self._writer[id]["form"] not in ("array", "root"):
+                is_open = key in ("str", "any") and item == "any" and self._writer[id]["form"] == "object"
+                return self._each([each["type"] for each in self._writer[id]["fields"]], item) + _unless(is_open)
+            case ["typeddict", given, _], ["dict", key, item]:
+                return self._each(list(given.values()), item) + _unless(key in ("str", "any") and item == "any")
+            case ["typeddict" | "record", *_], ["typeddict" | "record", *_]:
+                one, other = _record(written, self._writer), _record(read, self._reader)
+                return [*self._field_problems(_TYPED_DICT, one, other), *_unless(written[0] == read[0])]
+            case ["dict", key, item], ["dict", wanted_key, wanted]:
+                return self._key_problems(key, wanted_key) + self._compare(item, wanted)
+            case ["counter", key], ["counter", wanted_key]:
+                return self._key_problems(key, wanted_key)
+            case ["tuple", *items], ["tuple", *wanted]:
+                found = [each for pair in zip(items, wanted, strict=False) for each in self._compare(*pair)]
+                return found + _unless(len(items) == len(wanted))
+            case [kind, *items], [other, wanted] if kind in (*ARRAYS, "tuple") and other in ARRAYS:
+                return self._each(items, wanted) + _unless(other in (kind, "list", "vartuple"))
+            case _:
+                return None
+
+    def _each(self, items: Sequence[TypeJson], wanted: TypeJson) -> list[Problem]:
+        return [problem for item in items for problem in self._compare(item, wanted)]
+
+    def _as_json(self, written: TypeJson) -> list[Problem]:
+        """`Any` reads plain JSON, in which a Decimal is a string."""
+        match written:
+            case ["record", id]:
+                if (id, None) not in self._classes:
+                    self._classes[id, None] = []  # A class may contain itself.
+                    self._classes[id, None] = self._each([each["type"] for each in self._writer[id]["fields"]], "any")
+                return self._classes[id, None]
+            case ["typeddict", fields, _]:
+                return self._each(list(fields.values()), "any")
+            case ["dict" | "counter", key, *items]:
+                return self._key_problems(key, "any") + self._each(items, "any")
+            case ["opaque", _, carrier]:
+                return [*self._compare(carrier, "any"), _MISFIT]
+            case [kind, *items] if kind in (*ARRAYS, "tuple", "back"):
+                return self._each(items, "any")
+            case _ if _is_encoded(written):
+                return [_SILENT_MISFIT]
+            case _:
+                return _unless(written in _PLAIN or _kind(written) == "choice")
+
+    def _key_problems(self, written: TypeJson, read: TypeJson) -> list[Problem]:
+        """A key that is not a string travels as its JSON text, which a reader of strings takes for one."""
+        given = _members(written)
+        gains_text = any(_is_text(each) and each not in given for each in _members(read))
+        found = self._compare(written, read)
+        is_taken = gains_text and not any(map(_is_text, given)) and len(_members(read)) + (read == "any") > 1
+        return [*found, _SILENT_MISFIT] if is_taken and self._by_meaning else found
+
+    # Unions
+
+    def _alternatives(self, given: Sequence[TypeJson], wanted: Sequence[TypeJson]) -> list[Problem]:
+        return [
+            problem
+            for index, member in enumerate(given)
+            for part in (_single_values(member) if len(wanted) > 1 else [member])
+            for problem in self._alternative(part, index, given, wanted)
+        ]
+
+    def _alternative(
+        self, written: TypeJson, index: int, given: Sequence[TypeJson], wanted: Sequence[TypeJson]
+    ) -> list[Problem]:
+        """Finds the member that is meant to read one member of the writer, and then those that could take its place."""
+        if written == UNKNOWN:
+            return []
+        if not self._by_meaning:
+            return min((self._compare(written, each) for each in wanted), key=len)
+        name = _class_name(written, self._writer)
+        old_names = {_class_name(each, self._writer) for each in given}
+        names = [_class_name(each, self._reader) for each in wanted]
+        gone = [each for each in given if _class_name(each, self._writer) not in (None, name, *names)]
+
+        def is_other_class(at: int) -> bool:
+            """A class was renamed only if each side lacks the other's name, and no further class could be meant."""
+            if not name or names[at] in (None, name):
+                return False
+            is_contested = any(not self._compare(each, wanted[at]) for each in gone)
+            return name in names or names[at] in old_names or is_contested
+
+        def badness(at: int) -> tuple[bool, ...]:
+            is_unrelated = not self._overlaps.exists(written, wanted[at])
+            is_misfit = any(not each.text for each in found[at])
+            return names[at] != name or not name, is_misfit, bool(found[at]), is_unrelated, written != wanted[at]
+
+        found = {at: self._compare(written, each) for at, each in enumerate(wanted) if not is_other_class(at)}
+        meant = min(found, key=badness, default=None)
+        if meant is None or _MISFIT in found[meant]:
+            own = [_MISFIT] if meant is None else found[meant]
+            own = own + [_SILENT_MISFIT for each in found.values() if _SILENT_MISFIT in each]
+            others = (each for at, each in enumerate(wanted) if at not in found)
+            return own + [_taken(written, each) for each in others if self._overlaps.exists(written, each)]
+        is_same = _are_same(Described.within(written, self._writer), Described.within(wanted[meant], self._reader))
+        rivals = self._overlaps.rivals(written, wanted, meant, is_same or _kind(written) == "choice")
+        # A union that was ambiguous before has caused a warning, and is no worse now.
+        known = Overlaps(self._writer, self._writer).rivals(written, given, index, is_exact=True)
+        # A program's types describe no marked or converted member. The task's own signature is judged for those.
+        return found[meant] + [_taken(written, each) for each in rivals if each not in (*known, UNKNOWN)]
+
+    # Enums
+
+    def _member_problems(self, enum: str, written: Members, read: Members) -> Iterator[Problem]:
+        for name, text in written["names"].items():
+            found = [other for other, each in read["names"].items() if each == text]
+            if any(written["names"].get(other) == text for other in found) and read["names"].get(name, text) == text:
+                continue
+            is_renamed = name not in read["names"] and not any(other in written["names"] for other in found)
+            if not found:
+                yield from _unless(read["has_hook"] and name not in read["names"])
+            elif not is_renamed:
+                yield Problem(f"{enum}.{name} would arrive as {enum}.{found[0]}; keep each member's value", True)
+            elif not (written["is_textual"] and read["is_textual"]):
+                advice = "give a new member a new value, and keep an old name as an alias"
+                yield Problem(f"{enum}.{name} would arrive as {enum}.{found[0]}; {advice}", is_silent=True)
+        if written["is_flag"] and not read["is_flag"]:  # Its combinations have the values of other members, or of none.
+            yield _SILENT_MISFIT
+        elif read["is_flag"] and not set(written["names"].values()) <= set(read["names"].values()):
+            yield _MISFIT if written["is_flag"] else _SILENT_MISFIT
+        yield from _unless(read["has_hook"] or not written["has_hook"])
+
+    # Classes
+
+    def _class_problems(self, written: str, read: str) -> list[Problem]:
+        if (written, read) not in self._classes:
+            one, other = self._writer[written], self._reader[read]
+            self._classes[written, read] = []  # A class may contain itself.
+            self._classes[written, read] = [
+                *self._field_problems(self._in_order(written, read)[1], one, other),
+                *self._subclass_problems(one, other),
+                *_unless((one["form"], one["tag"]) == (other["form"], other["tag"])),
+            ]
+        return self._classes[written, read]
+
+    def _subclass_problems(self, written: Record, read: Record) -> Iterator[Problem]:
+        if "subclasses" not in read:
+            return
+        for tag, id in written.get("subclasses", {}).items():
+            if tag in read["subclasses"]:
+                yield from self.problems(["record", id], ["record", read["subclasses"][tag]], tag)
+            elif self._is_reader_new:
+                yield Problem(self._wording.old_subclass.format(tag))
+            else:
+                yield Problem(self._wording.new_subclass.format(tag))
+
+    def _field_problems(self, name: str, written: Record, read: Record) -> Iterator[Problem]:
+        is_positional = written["form"] == read["form"] == "array"
+        given, wanted = _by_key(written, is_positional), _by_key(read, is_positional)
+        for key in (key for key in wanted if key in given):
+            place = f"{name}.{wanted[key]['name']}"
+            yield from self.problems(given[key]["type"], wanted[key]["type"], place)
+            constraints = wanted[key].get("constraints", {})
+            if not _is_within(given[key].get("constraints", constraints), constraints):
+                yield Problem(self._wording.constrained.format(place, "tighter" if self._is_reader_new else "looser"))
+        if is_positional and self._by_meaning:
+            yield from self.moves(written["fields"], read["fields"], f"{name}.{{}}")
+        else:
+            yield from _exchanged_keys(name, written, read)
+        dropped = [given[key]["name"] for key in given if key not in wanted]
+        absent = [wanted[key] for key in wanted if key not in given]
+        if dropped and absent and (self._by_meaning or name != _TYPED_DICT):
+            old, new = self._in_order(dropped[0], absent[0]["name"])
+            # Only the keys of a TypedDict have `is_optional`, and no reader checks that the required ones are present.
+            is_silent = all(each["has_default"] or "is_optional" in each for each in absent)
+            yield Problem(self._wording.replaced.format(old=f"{name}.{old}", new=f"{name}.{new}"), is_silent)
+            return
+        optional = [wanted[key] for key in wanted if key in given and given[key].get("is_optional")]
+        for field in (each for each in (*absent, *optional) if not each["has_default"]):
+            text = self._wording.not_passed if self._is_reader_new else self._wording.not_returned
+            yield Problem(text.format(f"{name}.{field['name']}"))
+
+    def moves(self, written: Sequence[Member], read: Sequence[Member], place: str) -> list[Problem]:
+        """Values that travel by position may be renamed, but not moved. `place` formats a name."""
+        old, new = self._in_order(written, read)
+        before, after = [each["name"] for each in old], [each["name"] for each in new]
+        for index, name in enumerate(after):
+            if name in before and before.index(name) != index:
+                text = f"{place.format(name)} has moved from position {before.index(name) + 1} to {index + 1}"
+                return [Problem(text, is_silent=True)]
+        for index in (at for at, names in enumerate(zip(before, after, strict=False)) if names[0] != names[1]):
+            # With one more or one fewer, the renamed one may just as well have moved.
+            later = [(written[index], each) for each in read[len(written) :]]
+            later += [(each, read[index]) for each in written[len(read) :]]
+            overlaps = any(self._overlaps.exists(one["type"], other["type"]) for one, other in later)
+            if overlaps or (later and old[index]["has_default"] != new[index]["has_default"]):
+                text = (
+                    f"{place.format(before[index])} was renamed or removed, and the number of positions has changed "
+                    f"too, so its values could arrive as {after[index]!r}; if it was renamed, deploy that by itself "
+                    "first"
+                )
+                return [Problem(text, is_silent=True, is_guess=True)]
+        return []
+
+
+def _unless(is_fitting: bool) -> list[Problem]:
+    return [] if is_fitting else [_MISFIT]
+
+
+def _are_same(one: Described, other: Described) -> bool:
+    """A module does not describe constraints, so they count only if both sides have them."""
+    one, other = copy.deepcopy(one), copy.deepcopy(other)
+    for id in one.classes.keys() & other.classes.keys():
+        for pair in zip(one.classes[id]["fields"], other.classes[id]["fields"], strict=False):
+            for field in () if all("constraints" in each for each in pair) else pair:
+                field.pop("constraints", None)
+    return one == other
+
+
+def _taken(written: TypeJson, rival: TypeJson) -> Problem:
+    one, other = type_text(written), type_text(rival)
+    return Problem(f"{one} and {other} are written alike, so a {one} could arrive as a {other}", is_silent=True)
+
+
+def _kind(described: TypeJson) -> str:
+    return described if isinstance(described, str) else str(described[0])
+
+
+def _members(described: TypeJson) -> list[TypeJson]:
+    return list(described[1:]) if _kind(described) == "union" else [described]
+
+
+def _single_values(described: TypeJson) -> list[TypeJson]:
+    """The values of a Literal may each be read by another member of a union."""
+    match described:
+        case ["choice", name, values]:
+            return [["choice", name, [value]] for value in values]
+        case _:
+            return [described]
+
+
+def _class_name(described: TypeJson, classes: Classes) -> str | None:
+    match described:
+        case ["record", id]:
+            return classes[id].get("name", id)
+        case ["choice", str(name), _, _] if not name.startswith("Literal["):
+            return name
+        case _:
+            return None
+
+
+def _is_encoded(described: TypeJson) -> bool:
+    match described:
+        case ["choice", _, _, members]:
+            return not members["is_plain"]
+        case _:
+            return described in _ENCODED
+
+
+def _is_text(described: TypeJson) -> bool:
+    match described:
+        case ["choice", _, values, *_]:
+            return all(isinstance(each, str) for each in values)
+        case _:
+            return described in (*TEXT, "any") and described != "timedelta"
+
+
+def _record(described: TypeJson, classes: Classes) -> Record:
+    """A TypedDict counts as a class whose optional keys have defaults."""
+    if described[0] == "record":
+        return classes[described[1]]
+    _, types, required = described
+    fields = [
+        Member(name=key, type=each, has_default=key not in required, is_optional=key not in required)
+        for key, each in types.items()
+    ]
+    return Record(form="object", tag={}, fields=fields)
+
+
+def _by_key(record: Record, is_positional: bool) -> dict[str | int, Member]:
+    return {index if is_positional else field["name"]: field for index, field in enumerate(record["fields"])}
+
+
+def _exchanged_keys(name: str, written: Record, read: Record) -> Iterator[Problem]:
+    """A field may be renamed behind its alias, but not take over the key of another field."""
+    given, wanted = (
+        {field["name"]: field.get("attribute", field["name"]) for field in each["fields"]} for each in (written, read)
+    )
+    for key, attribute in given.items():
+        other = wanted.get(key, attribute)
+        if other != attribute and (attribute in wanted.values() or other in given.values()):
+            yield Problem(f"{name}.{attribute} would arrive as {name}.{other}, which has its key {key!r}", True)
+
+
+def _bounds(checks: Mapping[str, TypeJson]) -> dict[str, Any]:
+    return {name: bound for name, (_, bound) in checks.items()}
+
+
+def _is_within(given: Mapping[str, Any], wanted: Mapping[str, Any]) -> bool:
+    """Whether a value that meets the `given` constraints also meets the `wanted` ones."""
+
+    def is_met(name: str) -> bool:
+        has, needs = given[name], wanted[name]
+        if isinstance(has, int | float) and isinstance(needs, int | float) and name in _LOWER_BOUNDS + _UPPER_BOUNDS:
+            return has >= needs if name in _LOWER_BOUNDS else has <= needs
+        return bool(has == needs)
+
+    return all(name in given and is_met(name) for name in wanted)
+
+
+def _marking(described: TypeJson) -> str | None:
+    """The markers of a `Stored` or `Sealed` type."""
+    return str(described[1]) if _kind(described) == "opaque" and is_marking(described[1]) else None

@@ -1,0 +1,85 @@
+"""Checks that a schedule's stored inputs fit the version that it would start, and mean there what they meant."""
+
+import json
+import typing
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any, Final
+
+from konik.api.pb.enums_pb2 import VariableType
+from konik.api.pb.expressions_pb2 import VariableDef
+from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
+from konik.api.pb.values_pb2 import VariableValue
+from konik.sdk.errors import ValueConversionError
+from konik.sdk.registration.compatibility import forward
+from konik.sdk.registration.contracts import Contract
+from konik.sdk.registration.descriptions import restricted
+from konik.sdk.registration.specs import Spec, latest_version, readable
+from konik.sdk.resources.schedule_ids import is_hidden
+from konik.sdk.transport.interfaces import ApiClient
+from konik.sdk.values.conversion import from_value
+from konik.sdk.values.envelopes import envelopes_in
+
+_TYPE_NAMES: Final = {"utc_timestamp": "TIMESTAMP"}
+
+
+async def misfits(
+    client: ApiClient, schedule: ScheduledWfRun, spec: Spec, function: Callable[..., Any] | None = None
+) -> list[str]:
+    """Returns the reasons why the schedule could not start this version. Its `function` can read the values itself."""
+    hints = {} if function is None else typing.get_type_hints(function, include_extras=True)
+    if found := list(_unreadable(schedule, spec, hints)):
+        return found
+    writer = await readable(client, schedule.wf_spec_id) or await latest_version(client, schedule.wf_spec_id.name)
+    return [] if writer is None else list(_misread(schedule, Contract.of(writer), Contract.of(spec), hints))
+
+
+def refusal(schedule: str, workflow: str, reason: str) -> str:
+    return (
+        f"the schedule {schedule} could no longer start {workflow}: {reason}. Keep the old inputs until the schedule "
+        "is updated, delete the schedule, or force the change and update the schedule afterwards"
+    )
+
+
+def _unreadable(schedule: ScheduledWfRun, spec: Spec, hints: Mapping[str, Any]) -> Iterator[str]:
+    declared = {each.var_def.name: each for each in spec.thread_specs[spec.entrypoint_thread_name].variable_defs}
+    inputs = set(json.loads(spec.module).get("inputs", ())) if spec.module else set(declared)
+    given = dict(schedule.variables)
+    if schedule.options.time_variable:
+        given[schedule.options.time_variable] = VariableValue(utc_timestamp=schedule.created_at)
+    for name, variable in declared.items():
+        if variable.required and name not in given:
+            yield f"it does not give the required input {name!r}"
+    for name, value in sorted(given.items()):
+        if name not in inputs:
+            yield f"it gives {name!r}, which is no longer an input"
+        elif not _is_closed(value) and (problem := _misfit(value, declared[name].var_def, hints)):
+            yield f"its value for {name!r} does not fit: {problem}"
+
+
+def _misfit(value: VariableValue, declared: VariableDef, hints: Mapping[str, Any]) -> str | None:
+    if declared.name in hints:
+        try:
+            from_value(value, hints[declared.name])
+        except ValueConversionError as error:
+            return str(error)
+    case = value.WhichOneof("value")
+    if case is None or not declared.type_def.HasField("primitive_type"):
+        return None
+    given, wanted = _TYPE_NAMES.get(case, case.upper()), VariableType.Name(declared.type_def.primitive_type)
+    return None if given == wanted or (given, wanted) == ("INT", "DOUBLE") else f"it is {given}, not {wanted}"
+
+
+def _misread(schedule: ScheduledWfRun, writer: Contract, reader: Contract, hints: Mapping[str, Any]) -> Iterator[str]:
+    """A value that was not read, because it is masked or its classes are unknown, must fit by its type."""
+    for name, value in sorted(schedule.variables.items()):
+        if (key := ("input", name)) in writer.types and key in reader.types:
+            written = writer.types[key] if _is_closed(value) else restricted(writer.types[key], from_value(value))
+            was_read = name in hints and not _is_closed(value)
+            for problem in forward(written, reader.types[key], "its type"):
+                if problem.is_silent or not was_read:
+                    yield f"its value for {name!r} may be misread: {problem.text}"
+
+
+def _is_closed(value: VariableValue) -> bool:
+    """Whether only its type shows what the value may be. A deploy needs neither the keys nor the object store."""
+    return is_hidden(value) or any(envelopes_in(value))

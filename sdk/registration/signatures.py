@@ -1,0 +1,83 @@
+"""A task's Python signature as JSON, which each revision of its TaskDef stores."""
+
+import hashlib
+import json
+from dataclasses import asdict, dataclass, replace
+from typing import Any, Self
+
+from konik.sdk.language.tasks import Task
+from konik.sdk.registration.descriptions import Classes, Describer, DetailedDescriber, Member, type_text
+from konik.sdk.values.codec.shape import TypeJson
+
+
+@dataclass(frozen=True)
+class Signature:
+    """The types of a task's parameters and result, and the classes that they contain."""
+
+    parameters: list[Member]
+    result: TypeJson
+    classes: Classes
+    is_forced: bool = False
+    """It was deployed although it is incompatible. Later signatures are not compared with those before it.
+
+    The server looks for this field in `text`, to refuse the jobs of earlier signatures.
+    """
+    detailed: "Signature | None" = None
+    """The same signature by a `DetailedDescriber`. None if release 0.2.0 has stored it."""
+
+    @classmethod
+    def of(cls, task: Task[Any]) -> Self:
+        detailed = cls.by(task, DetailedDescriber(with_subclasses=False))
+        return cls.parse(replace(cls.by(task, Describer()), detailed=detailed).text())
+
+    @classmethod
+    def by(cls, task: Task[Any], describer: Describer) -> Self:
+        parameters = [
+            Member(name=each.name, type=describer.annotation(each.annotation), has_default=each.has_default)
+            for each in task.parameters
+            if not each.is_context
+        ]
+        return cls(parameters, describer.annotation(task.returns), describer.classes)
+
+    @classmethod
+    def parse(cls, text: str) -> Self:
+        return cls._from_json(json.loads(text))
+
+    @classmethod
+    def _from_json(cls, parts: dict[str, Any]) -> Self:
+        detailed = cls._from_json(parts["detailed"]) if parts.get("detailed") else None
+        return cls(parts["parameters"], parts["result"], parts["classes"], parts["is_forced"], detailed)
+
+    def text(self) -> str:
+        return json.dumps(asdict(self), separators=(",", ":"), default=repr)
+
+    @property
+    def fingerprint(self) -> str:
+        """It leaves out the details, so that unchanged code finds the revision that release 0.2.0 gave it."""
+        return digest(json.dumps([self.parameters, self.result, self.classes]).encode())
+
+    @property
+    def detailed_fingerprint(self) -> str:
+        """For a signature whose `fingerprint` is taken by one with other details."""
+        return digest(self.fingerprint.encode(), (self.detailed or self).fingerprint.encode())
+
+    def source(self, name: str) -> list[str]:
+        """The signature and its classes as lines of Python."""
+        parameters = ", ".join(map(_member_text, self.parameters))
+        lines = [f"def {name.replace('-', '_')}({parameters}) -> {type_text(self.result)}"]
+        for id, record in self.classes.items():
+            lines += [f"class {id}:", *(f"    {_member_text(field)}" for field in record["fields"])]
+        return lines
+
+
+def comparable(old: Signature, new: Signature) -> tuple[Signature, Signature]:
+    """Returns both signatures with as much detail as both have."""
+    return (old.detailed, new.detailed) if old.detailed and new.detailed else (old, new)
+
+
+def digest(*parts: bytes) -> str:
+    return hashlib.sha256(b"".join(hashlib.sha256(part).digest() for part in parts)).hexdigest()[:32]
+
+
+def _member_text(member: Member) -> str:
+    return f"{member['name']}: {type_text(member['type'])}{' = ...' if member['has_default'] else ''}"

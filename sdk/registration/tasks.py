@@ -1,0 +1,284 @@
+"""Registers a task, and adds a revision to its TaskDef if its signature has changed compatibly."""
+
+import copy
+import inspect
+from collections.abc import Collection, Iterable
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from types import NoneType
+from typing import Any
+
+import grpc
+
+from konik.api.pb.enums_pb2 import DOUBLE, INT
+from konik.api.pb.ids_pb2 import TaskDefId
+from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
+from konik.api.pb.task_def_pb2 import TaskDef, TaskDefRevision
+from konik.api.pb.values_pb2 import TypeDefinition
+from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.sdk.errors import AlreadyExists, NotFound, PermissionDenied
+from konik.sdk.language import source_files
+from konik.sdk.language.tasks import Task
+from konik.sdk.logs import logger
+from konik.sdk.names import TASK_PREFIX
+from konik.sdk.registration import compatibility
+from konik.sdk.registration.compatibility import Problem
+from konik.sdk.registration.contracts import called_signatures
+from konik.sdk.registration.descriptions import DetailedDescriber
+from konik.sdk.registration.signatures import Signature, comparable
+from konik.sdk.registration.specs import has_runs, in_use, latest_version, nodes_of, task_calls
+from konik.sdk.resources.definitions import task_def_differences
+from konik.sdk.resources.schedules import list_schedules
+from konik.sdk.transport.interfaces import ApiClient, MetadataClient
+
+log = logger(__name__)
+
+WAY_OUT = (
+    "Keep the old task for the runs that call it, and give the new one another name: @task(name='{name}-2'). "
+    "If no live run calls it, `konik deploy --force` replaces it"
+)
+
+
+@dataclass(frozen=True)
+class TaskChange:
+    """A task whose signature the cluster does not have yet, or its workflows do not call yet."""
+
+    name: str
+    old: list[str]
+    """The latest registered signature and its classes, as lines of Python. Empty if its Python types are unknown."""
+    new: list[str]
+    problems: list[str]
+    """The reasons why the change is incompatible. Empty if it is compatible."""
+    fits: bool
+    """Whether old and new code accept each other's documents, whatever they mean."""
+    is_silent: bool
+    """Whether a value would arrive as another one without an error."""
+    is_registered: bool = False
+    """Whether the cluster has the signature already, as after the start of a new worker."""
+    is_stub: bool = False
+    """Whether it only declares a task that another program has registered with other types."""
+
+    @property
+    def is_refused(self) -> bool:
+        return bool(self.problems) and not self.is_registered
+
+    @property
+    def refusal(self) -> str:
+        reasons = "; ".join(self.problems)
+        if self.is_stub:
+            return (
+                f"the declaration of the task {self.name} differs from the registered task, so no worker would serve "
+                f"its calls: {reasons}. Correct the declaration, or first start a worker that has this signature"
+            )
+        return f"the task {self.name} has changed incompatibly: {reasons}. {WAY_OUT.format(name=self.name)}"
+
+
+async def register_task(
+    client: MetadataClient, task: Task[Any], *, force: bool = False, replaced: Collection[str] = ()
+) -> int:
+    """Returns the revision of the TaskDef that has this signature, or 0 on a cluster without revisions.
+
+    Unless `force`, it raises AlreadyExists if the signature does not fit, or would misread the values of live or
+    scheduled runs. Any other incompatible change causes a warning. `replaced` are the workflows that get new versions.
+    """
+    signature, request = Signature.of(task), task.definition()
+    request.fingerprint, request.signature = signature.fingerprint, signature.text()
+    while True:
+        with suppress(AlreadyExists):
+            stored = await client.call("PutTaskDef", request, TaskDef)
+            if (revision := _revision_of(stored, signature)) or not stored.revisions:
+                return revision
+            request.fingerprint = signature.detailed_fingerprint  # Only its details differ from a stored signature.
+            continue
+        stored = await client.call("GetTaskDef", TaskDefId(name=task.name), TaskDef)
+        latest = max(1, len(stored.revisions))
+        if request.follows_revision == latest:  # The cluster has ignored the field, so it has no revisions yet.
+            await client.put_task_def(task.definition())
+            return 0
+        change = await _change(client, task, signature, stored)
+        if change.problems and not force:
+            if not change.fits or (change.is_silent and await _has_callers(client, task.name, replaced)):
+                raise AlreadyExists("PutTaskDef", grpc.StatusCode.ALREADY_EXISTS, change.refusal)
+            log.warning("`konik deploy` would refuse this code: %s", change.refusal)
+        request.follows_revision = latest
+        request.signature = replace(signature, is_forced=bool(change.problems)).text()
+
+
+async def _has_callers(client: ApiClient, name: str, replaced: Collection[str]) -> bool:
+    with suppress(PermissionDenied):
+        if await latest_version(client, own := TASK_PREFIX + name) is not None:
+            # No deploy checks the callers of jobs, so a finished job counts too. A failed one may also be rescued.
+            if await has_runs(client, own) or await list_schedules(client, own):
+                return True
+    specs = (each.spec for each in await in_use(client, replaced, f"callers of {name}") if not each.is_idle)
+    return any(call.task_def_id.name == name for spec in specs for node in nodes_of(spec) for call in task_calls(node))
+
+
+async def register_call(client: MetadataClient, task: Task[Any], *, force: bool, replaced: Collection[str]) -> int:
+    """Registers a task that a workflow calls. Returns the revision to call, or 0 for the first that fits.
+
+    A stub declares a task that another program serves, perhaps with other classes or in another language. It calls a
+    revision that fits. If none does, it is registered like any task, for a Python worker that is to follow.
+    """
+    if not is_stub(task):
+        return await register_task(client, task, force=force, replaced=replaced)
+    stored = await _stored(client, task)
+    if stored is None or not stored.revisions and not task_def_differences(task.definition(), stored):
+        await client.put_task_def(task.definition())  # It also adds masks.
+        return 0
+    if (revision := _served_revision(task, stored)) is not None:
+        return revision
+    if not _has_python_worker(stored):
+        # It cannot always be refused: an earlier declaration registers a task exactly as another language does.
+        refusal = _unserved(task, stored).refusal
+        if not force and not (await _change(client, task, Signature.of(task), stored)).fits:
+            raise AlreadyExists("PutTaskDef", grpc.StatusCode.ALREADY_EXISTS, refusal)
+        log.warning("Unless a Python worker follows, %s", refusal)
+    return await register_task(client, task, force=force, replaced=replaced)
+
+
+async def task_change(client: ApiClient, task: Task[Any], replaced: Iterable[WfSpec] = ()) -> TaskChange | None:
+    """Returns how `register_call` would change an existing TaskDef, or the calls of the `replaced` versions."""
+    stored, signature = await _stored(client, task), Signature.of(task)
+    calls = (call for spec in replaced for node in nodes_of(spec) for call in task_calls(node))
+    called = min((call.task_def_revision for call in calls if call.task_def_id.name == task.name), default=0)
+    if stored is not None and is_stub(task) and not _revision_of(stored, signature):
+        if _served_revision(task, stored) is not None:
+            return None
+        if not _has_python_worker(stored) and not (await _change(client, task, signature, stored)).fits:
+            return _unserved(task, stored)
+    if stored is not None and 0 < called < _revision_of(stored, signature):
+        earlier = TaskDef(revisions=stored.revisions[:called])
+        return replace(await _change(client, task, signature, earlier), is_registered=True)
+    if stored is None or _revision_of(stored, signature):
+        return None
+    first = _revisions(stored)[0]
+    if not first.fingerprint and not _type_differences(task.definition(), first):
+        return None
+    return await _change(client, task, signature, stored)
+
+
+async def stored_revision(client: ApiClient, task: Task[Any]) -> int:
+    """Returns the revision that already has the task's signature, or 0."""
+    stored = await _stored(client, task)
+    return 0 if stored is None else _revision_of(stored, Signature.of(task))
+
+
+async def _stored(client: ApiClient, task: Task[Any]) -> TaskDef | None:
+    """A caller may be allowed to register tasks but not to read them. PutTaskDef then decides alone."""
+    with suppress(NotFound, PermissionDenied):
+        return await client.call("GetTaskDef", TaskDefId(name=task.name), TaskDef)
+    return None
+
+
+def _revision_of(stored: TaskDef, signature: Signature) -> int:
+    for number, revision in enumerate(stored.revisions, start=1):
+        if revision.fingerprint == signature.detailed_fingerprint:
+            return number
+        if revision.fingerprint == signature.fingerprint:
+            if Signature.parse(revision.signature).detailed in (None, signature.detailed):
+                return number
+    return 0
+
+
+def _revisions(stored: TaskDef) -> list[TaskDefRevision]:
+    return list(stored.revisions) or [TaskDefRevision(input_vars=stored.input_vars, return_type=stored.return_type)]
+
+
+async def _change(client: ApiClient, task: Task[Any], signature: Signature, stored: TaskDef) -> TaskChange:
+    """Compares with every revision, because compatibility with the latest one does not imply it with the others."""
+    revisions, problems, fits = _revisions(stored), list[Problem](), True
+    for revision in reversed(revisions):
+        old = Signature.parse(revision.signature) if revision.signature else None
+        found = compatibility.problems(old, signature, is_previous=revision is revisions[-1]) if old else []
+        on_the_wire = list(map(Problem, _type_problems(task, signature, revision)))
+        fits = not on_the_wire and not (old and found and not compatibility.fits(old, signature))
+        problems = found or on_the_wire if not problems or not fits else problems
+        if not fits or (old and old.is_forced):
+            break
+    before, after = list[str](), signature.source(task.name)
+    if revisions[-1].signature:
+        latest = Signature.parse(revisions[-1].signature)
+        if latest.detailed is None and fits:
+            problems += await _misread_calls(client, task)
+        before, after = (each.source(task.name) for each in comparable(latest, signature))
+    texts = list(dict.fromkeys(each.text for each in problems))
+    return TaskChange(task.name, before, after, texts, fits, any(each.is_silent for each in problems))
+
+
+async def _misread_calls(client: ApiClient, task: Task[Any]) -> list[Problem]:
+    """A signature of release 0.2.0 lacks the names of enum members, but the workflows that call the task have them."""
+    signature = Signature.by(task, DetailedDescriber(with_subclasses=False))
+    versions = await in_use(client, (), f"changed enums in calls of {task.name}")
+    calls = (called_signatures(version.spec).get(task.name) for version in versions)
+    found = (problem for called in calls if called for problem in compatibility.call_problems(called, signature))
+    return [each for each in found if each.is_silent]
+
+
+def _type_problems(task: Task[Any], signature: Signature, revision: TaskDefRevision) -> list[str]:
+    """Compares the VariableTypes, apart from the compatible changes: new optional inputs, and INT for DOUBLE."""
+    local, count = task.definition(), len(revision.input_vars)
+    if all(each["has_default"] for each in signature.parameters[count:]):
+        del local.input_vars[count:]
+    for mine, theirs in zip(local.input_vars, revision.input_vars, strict=False):
+        if (mine.type_def.primitive_type, theirs.type_def.primitive_type) == (DOUBLE, INT):
+            mine.type_def.primitive_type = INT
+    results = (local.return_type.return_type.primitive_type, revision.return_type.return_type.primitive_type)
+    if results == (INT, DOUBLE) or not revision.return_type.HasField("return_type"):
+        local.return_type.CopyFrom(revision.return_type)
+    return _type_differences(local, revision)
+
+
+def _type_differences(local: PutTaskDefRequest, revision: TaskDefRevision) -> list[str]:
+    ignoring_masks = copy.deepcopy(local)
+    ignoring_masks.merge_masks = True
+    return task_def_differences(
+        ignoring_masks, TaskDef(input_vars=revision.input_vars, return_type=revision.return_type)
+    )
+
+
+def _has_python_worker(stored: TaskDef) -> bool:
+    return any(each.fingerprint for each in stored.revisions)
+
+
+def _served_revision(task: Task[Any], stored: TaskDef) -> int | None:
+    """Returns the revision for a stub's calls, as `register_call` does, or None if none fits."""
+    fitting = [number for number, each in enumerate(_revisions(stored), start=1) if not _misfits(task, each)]
+    exact = _revision_of(stored, Signature.of(task))
+    # Release 0.3.0 gave a stub a revision beside that of a worker in another language, which serves only the first.
+    if exact > 1 and 1 in fitting and not stored.revisions[0].fingerprint:
+        return exact if Signature.parse(stored.revisions[exact - 1].signature).is_forced else 1
+    return exact or next((0 if number == 1 else number for number in fitting), None)
+
+
+def _misfits(task: Task[Any], revision: TaskDefRevision) -> list[str]:
+    """Returns the differences with which a stub's arguments or its result would not arrive as they are declared."""
+    local, served = task.definition(), revision.return_type.return_type
+    for mine, theirs in zip(local.input_vars, revision.input_vars, strict=False):
+        if _takes(theirs.type_def, mine.type_def):
+            mine.type_def.CopyFrom(theirs.type_def)
+    result, is_ignored = local.return_type.return_type, not local.return_type.HasField("return_type")
+    # The run masks its own arguments. A result is masked by the TaskDef in the task, and by the stub in the run.
+    is_mergeable = revision.fingerprint or (local.merge_masks and not _type_differences(task.definition(), revision))
+    if result.masked != served.masked and not is_mergeable and task.returns not in (None, NoneType):
+        return [f"the result is masked only {'here' if result.masked else 'in the cluster'}"]
+    # A run checks the type of each result, so the TaskDef need not have one.
+    if is_ignored or _takes(result, served) or served.WhichOneof("defined_type") is None:
+        local.return_type.CopyFrom(revision.return_type)
+    return _type_differences(local, revision)
+
+
+def _takes(receiver: TypeDefinition, sender: TypeDefinition) -> bool:
+    """Whether the receiver gets every value of the sender's type, although the types differ."""
+    is_widened = (receiver.primitive_type, sender.primitive_type) == (DOUBLE, INT)
+    return is_widened or receiver.WhichOneof("defined_type") is None
+
+
+def _unserved(task: Task[Any], stored: TaskDef) -> TaskChange:
+    problems, new = _misfits(task, _revisions(stored)[-1]), Signature.of(task).source(task.name)
+    return TaskChange(task.name, [], new, problems, fits=False, is_silent=False, is_stub=True)
+
+
+def is_stub(task: Task[Any]) -> bool:
+    """Whether the function's body is only a docstring, `...` or `raise NotImplementedError`."""
+    return source_files.is_stub(inspect.unwrap(getattr(task.function, "__func__", task.function)))

@@ -1,0 +1,406 @@
+"""Registers compiled workflows with the definitions that they need.
+
+Each version of a workflow has a fingerprint of its code. A process that registers its workflows at every start thereby
+finds its own version again, and does not make it the current one a second time.
+
+A new version gets the newest language version that the cluster has. The fingerprint leaves that out, so an upgrade of
+the cluster or of the SDK changes no workflow. Only a deploy moves unchanged code to a newer language version.
+"""
+
+import copy
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
+from typing import Any, Protocol
+
+from google.protobuf.message import Message
+
+from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkflowEventDefRequest
+from konik.api.pb.ids_pb2 import WfSpecId
+from konik.api.pb.limits_pb2 import LimitDef, PutLimitRequest
+from konik.api.pb.metadata_requests_pb2 import NO_UPDATES, GetLatestWfSpecRequest, PutWfSpecRequest
+from konik.api.pb.user_task_pb2 import UserTaskDef
+from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
+from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.sdk.errors import DeployError, PermissionDenied, WorkflowError, abridged
+from konik.sdk.language.named_limits import named_limits
+from konik.sdk.language.tasks import Task
+from konik.sdk.logs import logger
+from konik.sdk.registration import (
+    crossings,
+    declarations,
+    event_retention,
+    limit_order,
+    limit_settings,
+    meanings,
+    schedule_inputs,
+    standalone,
+)
+from konik.sdk.registration.contracts import Contract, retention_of
+from konik.sdk.registration.signatures import Signature, digest
+from konik.sdk.registration.specs import (
+    ANNOTATIONS,
+    latest_version,
+    nodes_of,
+    pinned_children,
+    required_inputs,
+    skipped_if_denied,
+    task_calls,
+    version_text,
+)
+from konik.sdk.registration.tasks import is_stub, register_call, register_task
+from konik.sdk.registration.zone_rules import Zones, changed_zones, with_latest
+from konik.sdk.resources.machine_version import (
+    PROGRAMS,
+    REPAIRS,
+    STRICT_RATES,
+    TASK_PERMITS,
+    active_language,
+    language_of,
+    require_version,
+    with_language,
+)
+from konik.sdk.resources.migrations import Destination
+from konik.sdk.resources.schedules import list_schedules
+from konik.sdk.transport.interfaces import ApiClient, MetadataClient
+from konik.sdk.values.typedefs import struct_definition, structs_in
+
+log = logger(__name__)
+
+
+class CompiledWorkflow(declarations.Workflow, Protocol):
+    """The request that registers a workflow, and the definitions that it needs. The compiler makes it."""
+
+    @property
+    def needs(self) -> Mapping[str, int]: ...
+    @property
+    def structs(self) -> Sequence[type]: ...
+    @property
+    def tasks(self) -> Sequence[Task[Any]]: ...
+    @property
+    def events(self) -> Sequence[PutExternalEventDefRequest]: ...
+    @property
+    def thrown(self) -> Sequence[PutWorkflowEventDefRequest]: ...
+    @property
+    def forms(self) -> Sequence[PutUserTaskDefRequest]: ...
+    @property
+    def limits(self) -> Sequence[PutLimitRequest]: ...
+    @property
+    def uncorrected(self) -> "CompiledWorkflow | None": ...
+
+
+async def register_workflows(
+    client: MetadataClient, workflows: Sequence[CompiledWorkflow], *, is_deploy: bool = False, force: bool = False
+) -> list[WfSpec]:
+    """Registers workflows, given with children before their parents. Returns the version that has each one's code.
+
+    Code that the cluster already has becomes the current version again only if `is_deploy`. `force` allows
+    incompatible changes. A deploy has checked the meanings of values in its plan. A declaration gets the version
+    that its owner has deployed.
+    """
+    declared, names = await declarations.look_up(client, workflows), [each.request.name for each in workflows]
+    workflows = [each for each in workflows if each.request.name not in declared.skipped]
+    language, workflows = await for_cluster(client, workflows)
+    marks, specs = await fingerprints_in(client, workflows), dict(declared.deployed)
+    versions = {} if is_deploy else {name: await _readable_version(client, name, marks[name]) for name in marks}
+    for child, refusal in declared.refusals.items():
+        parents = (each.request.name for each in workflows if child in each.declared_children)
+        # Code that the cluster has must still start, whatever the owner has forced since.
+        if not force and any(versions.get(name) is None for name in parents):
+            raise DeployError(refusal)
+        log.warning("%s", refusal)
+    if None in versions.values():
+        await require_sound_limits(client, workflows)
+    if not is_deploy and not force:
+        new = limits_of(each for each in workflows if versions[each.request.name] is None)
+        if conflicts := await limit_settings.refusals(client, new, marks):
+            raise DeployError("\n".join(f"{each} with `konik deploy --force`" for each in conflicts))
+        await _require_same_meanings(client, workflows, [name for name in marks if versions[name] is None])
+        await _warn_of_effects(client, [each for each in workflows if each.request.name in new], language, marks)
+    for workflow in workflows:
+        name = workflow.request.name
+        known = versions.get(name)
+        current = await _readable_version(client, name)
+        if workflow.is_declaration and current is not None and declarations.has_code(current):
+            raise DeployError(f"{name} is only declared here, and its code was deployed at the same time. Try again")
+        if known is not None and current is not None and known.id != current.id:
+            log.warning(
+                "this process has the code of %s %s, and the current version stays %s. `konik deploy` changes it",
+                *(name, version_text(known.id), version_text(current.id)),
+            )
+            specs[name] = known
+            continue
+        if known is not None and language_of(known.module) < language:
+            log.warning(
+                "%s %s keeps language version %d. `konik deploy` moves its new runs to language version %d",
+                *(name, version_text(known.id), language_of(known.module), language),
+            )
+        revisions = await _register_definitions(client, workflow, marks, is_known=known is not None, force=force)
+        await _register_events(client, workflow, workflows)
+        request = _pinned(workflow.request, revisions, await _children(client, workflow, specs, known))
+        if workflow.is_declaration and current is None:
+            request.allowed_updates = NO_UPDATES  # Its owner may deploy it at this moment.
+        request.module = await _with_zones(client, name, stored_module(workflow, language), known)
+        request.fingerprint, request.unless_known = marks[name], not is_deploy
+        specs[name] = await client.put_wf_spec(request)
+        if workflow.is_declaration:
+            log.warning(
+                "%s is only declared, and its runs execute the empty body until its code is deployed. "
+                "If it is meant to do nothing, write `pass`",
+                name,
+            )
+        if current is not None and current.id != specs[name].id:
+            _log_replacement(current, specs[name], is_deploy=is_deploy)
+        client._on_tasks_registered(workflow.tasks, by_worker=False)  # pyright: ignore[reportPrivateUsage]
+    return [specs[name] for name in dict.fromkeys(names) if name in specs]
+
+
+def _log_replacement(old: WfSpec, new: WfSpec, *, is_deploy: bool) -> None:
+    versions = (new.id.name, version_text(new.id), version_text(old.id))
+    if is_deploy:
+        log.info("deployed %s %s, which replaces %s for new runs", *versions)
+    else:
+        log.warning(
+            "this process has made %s %s the current version instead of %s. Live runs keep their code: `konik deploy` "
+            "shows the difference, and how to reach them. To review a change first, start workers with "
+            "`konik worker --no-register`, or without register()",
+            *versions,
+        )
+
+
+async def _with_zones(client: ApiClient, name: str, module: str, known: WfSpec | None) -> str:
+    """Keeps later rules of time zones. `known` is the version that has this code and stays as it is, if any."""
+    if not Zones.of(module).rules:
+        return module
+    module = with_latest(module, known or await _readable_version(client, name))
+    if known is not None and (changed := changed_zones(known.module, module)):
+        log.warning(
+            "%s %s keeps its rules for %s. `konik deploy` gives its new runs those of tzdata %s",
+            *(name, version_text(known.id), abridged(", ".join(changed)), Zones.of(module).tzdata),
+        )
+    return module
+
+
+async def require_sound_limits(client: ApiClient, workflows: Sequence[CompiledWorkflow]) -> None:
+    """Raises DeployError if two workflows declare one limit differently, or if limits are nested in a cycle."""
+    if declared := limit_settings.agreed(limits_of(workflows)):
+        requests = [each.request for each in workflows]
+        await limit_order.require_no_cycle(client, requests)
+        for warning in limit_order.warnings(requests, {name: each for name, (_, each) in declared.items()}):
+            log.warning("%s", warning)
+
+
+def limits_of(workflows: Iterable[CompiledWorkflow]) -> limit_settings.Declarations:
+    return {each.request.name: each.limits for each in workflows}
+
+
+def stored_module(workflow: CompiledWorkflow, language: int) -> str:
+    """In the first language version it has no contract, so that it equals the module that release 0.2.0 stored."""
+    module = with_language(limit_settings.added_to(workflow.request.module, workflow.limits), language)
+    return module if language == PROGRAMS else Contract.declared(workflow.exchanged, workflow.events).added_to(module)
+
+
+def candidate(
+    workflow: CompiledWorkflow, current: WfSpec | None, every: Sequence[CompiledWorkflow], refused: Collection[str] = ()
+) -> meanings.Candidate:
+    """Describes one of the workflows that are registered together. The tasks `refused` need no further check."""
+    name = workflow.request.name
+    served = [task for task in workflow.tasks if not is_stub(task) and task.name not in refused]
+    is_child = any(node.run_child_wf.wf_spec_name == name for each in every for node in nodes_of(each.request))
+    contract = Contract.declared(workflow.exchanged)
+    return meanings.Candidate(name, contract, current, required_inputs(workflow.request), served, is_child)
+
+
+async def _require_same_meanings(client: ApiClient, every: Sequence[CompiledWorkflow], new: Collection[str]) -> None:
+    """Raises DeployError if a stored value would be misread. Anything else that a deploy refuses causes a warning."""
+    by_name = {each.request.name: each for each in every}
+    candidates = [candidate(by_name[name], await _readable_version(client, name), every) for name in new]
+    refusals = await meanings.refusals(client, candidates, by_name)
+    if misread := [each.text for each in refusals if each.misreads_runs]:
+        raise DeployError("\n".join(f"{each} with `konik deploy --force`" for each in misread))
+    for refusal in refusals:
+        log.warning("`konik deploy` would refuse this code: %s", refusal.text)
+
+
+async def _warn_of_effects(
+    client: ApiClient, new: Sequence[CompiledWorkflow], language: int, marks: Mapping[str, str]
+) -> None:
+    """Warns of schedules that do not fit the new code, and of steps that live runs would repeat or skip."""
+    families, destinations = dict[str, dict[str, PutWfSpecRequest]](), list[Destination]()
+    for workflow in new:
+        name, request = workflow.request.name, copy.deepcopy(workflow.request)
+        request.module, request.fingerprint = stored_module(workflow, language), marks[name]
+        children: dict[str, PutWfSpecRequest] = {}
+        for node in nodes_of(request):
+            children |= families.get(node.run_child_wf.wf_spec_name, {})
+        families[name] = children | {name: request}
+        with skipped_if_denied(f"changes from the current version of {name}"):
+            if (current := await latest_version(client, name)) is not None:
+                destinations.append(Destination(current.id, request, tuple(children.values())))
+                await _warn_of_schedules(client, request)
+    for warning in await crossings.warnings(client, destinations):
+        log.warning("%s", warning)
+
+
+async def _warn_of_schedules(client: ApiClient, request: PutWfSpecRequest) -> None:
+    for schedule in await list_schedules(client, request.name):
+        is_pinned = schedule.state.HasField("major_version")
+        if not is_pinned and (reasons := await schedule_inputs.misfits(client, schedule, request)):
+            log.warning("%s", schedule_inputs.refusal(schedule.id.id, request.name, "; ".join(reasons)))
+
+
+async def _register_events(
+    client: MetadataClient, workflow: CompiledWorkflow, every: Sequence[CompiledWorkflow]
+) -> None:
+    names = [each.request.name for each in every]
+    for event in workflow.events:
+        declared = [retention_of(other) for each in every for other in each.events if other.name == event.name]
+        await client.put_external_event_def(await event_retention.sufficient(client, event, declared, names))
+
+
+async def for_cluster(client: ApiClient, workflows: Sequence[CompiledWorkflow]) -> tuple[int, list[CompiledWorkflow]]:
+    """Returns the language version to register with, and the workflows in the form that this version can run.
+
+    Raises WorkflowError if a workflow needs a newer one.
+    """
+    for workflow in reversed(workflows):  # The last one is the one that the caller has named.
+        subject = f"the workflow {workflow.request.name}"
+        await require_version(client, subject, ", or write the workflow with the builder")
+        for feature, needed in workflow.needs.items() if workflow.uncorrected is None else ():
+            await require_version(client, f"{feature} in {subject}", needed=needed)
+        if workflow.request.retention_policy.seconds_holding_failures:
+            await require_version(client, f"hold_failures in {subject}", ", or remove the option", needed=REPAIRS)
+        if any(each.settings.rate.strict for each in workflow.limits):
+            await require_version(client, f"a strict Rate in {subject}", needed=STRICT_RATES)
+    language, fitting = await active_language(client), list(workflows)
+    for index, workflow in enumerate(workflows):
+        if language == PROGRAMS and workflow.uncorrected is not None:
+            fitting[index] = workflow.uncorrected
+            log.warning(
+                "the workflow %s can differ from Python, because the cluster is too old for %s. "
+                "Upgrade every node to Konik 0.3.0, and then run `konik deploy`",
+                *(workflow.request.name, " and ".join(workflow.needs)),
+            )
+    return language, fitting
+
+
+async def register_served(client: MetadataClient, tasks: Sequence[Task[Any]]) -> list[int]:
+    """Registers a worker's tasks, without reverting a later deploy. Returns the revision of each."""
+    await _register_structs(client, structs_in(each for task in tasks for each in task.types), unless_known=True)
+    revisions = [await register_task(client, task) for task in tasks]
+    for limit in dict.fromkeys(each for task in tasks for each in named_limits(task.function)):
+        request = PutLimitRequest(name=limit.name, settings=limit.definition().settings, unless_known=True)
+        with suppress(PermissionDenied, WorkflowError):  # A block that lacks its limit fails, and gives the reason.
+            await require_version(client, "a Limit in the body of a task", needed=TASK_PERMITS)
+            await client.call("PutLimit", request, LimitDef)
+    await standalone.register_for_worker(client, tasks, revisions)
+    client._on_tasks_registered(tasks, by_worker=True)  # pyright: ignore[reportPrivateUsage]
+    return revisions
+
+
+async def _register_structs(client: MetadataClient, kinds: Sequence[type], *, unless_known: bool) -> None:
+    for kind in kinds:
+        request = struct_definition(kind)
+        request.unless_known = unless_known
+        await client.put_struct_def(request)
+
+
+async def _register_definitions(
+    client: MetadataClient, workflow: CompiledWorkflow, replaced: Collection[str], *, is_known: bool, force: bool
+) -> dict[str, int]:
+    """Returns the revision of each task."""
+    await _register_structs(client, workflow.structs, unless_known=is_known)
+    revisions = {
+        task.name: await register_call(client, task, force=force, replaced=replaced) for task in workflow.tasks
+    }
+    for thrown in workflow.thrown:
+        await client.put_workflow_event_def(thrown)
+    for form in workflow.forms:
+        await client.call("PutUserTaskDef", form, UserTaskDef)
+    for limit in workflow.limits:
+        request = PutLimitRequest(name=limit.name, settings=limit.settings, unless_known=is_known)
+        await client.call("PutLimit", request, LimitDef)
+    return revisions
+
+
+async def _children(
+    client: ApiClient, workflow: CompiledWorkflow, registered: Mapping[str, WfSpec], known: WfSpec | None
+) -> dict[str, WfSpecId]:
+    """Returns the version of each child. Code that the cluster has keeps those of its declared children."""
+    ids = {name: each.id for name, each in registered.items()}
+    ids |= {id.name: id for id in pinned_children(known or WfSpec()) if id.name in workflow.declared_children}
+    for name in workflow.declared_children - ids.keys():  # A deploy's plan has left the declaration out.
+        ids[name] = (await client.call("GetLatestWfSpec", GetLatestWfSpecRequest(name=name), WfSpec)).id
+    return ids
+
+
+def _pinned(
+    compiled: PutWfSpecRequest, revisions: Mapping[str, int], children: Mapping[str, WfSpecId]
+) -> PutWfSpecRequest:
+    """Returns a copy in which each call names the revision of its task or child workflow."""
+    request = PutWfSpecRequest()
+    request.CopyFrom(compiled)
+    for node in nodes_of(request):
+        for call in task_calls(node):
+            call.task_def_revision = revisions[call.task_def_id.name]
+        if node.HasField("run_child_wf"):
+            start, child = node.run_child_wf, children[node.run_child_wf.wf_spec_name]
+            start.major_version, start.revision = child.major_version, child.revision
+    return request
+
+
+async def fingerprints_in(client: ApiClient, workflows: Sequence[CompiledWorkflow]) -> dict[str, str]:
+    """Like `fingerprints`, but it also tells `child(x)` from a call that passes the child's default.
+
+    Release 0.3.0 gave both one fingerprint, which unchanged code must keep. The first that is registered has it.
+    """
+    distinct = set[str]()
+    found = fingerprints(workflows)
+    for request in (each.request for each in workflows):
+        if defaults := _child_defaults(request):
+            known = await _readable_version(client, request.name, found[request.name])
+            if known is not None and _child_defaults(known) not in ({}, defaults):
+                distinct.add(request.name)
+                found = fingerprints(workflows, distinct)
+    return found
+
+
+def _child_defaults(spec: WfSpec | PutWfSpecRequest) -> dict[str, list[str]]:
+    starts = ((name, node.run_child_wf) for each in spec.thread_specs.values() for name, node in each.nodes.items())
+    return {name: start.defaulted[:] for name, start in starts if start.passed or start.defaulted}
+
+
+def fingerprints(workflows: Sequence[CompiledWorkflow], distinct: Collection[str] = ()) -> dict[str, str]:
+    """Returns each workflow's fingerprint by name. It covers the children with a body, which must come first."""
+    found: dict[str, str] = {}
+    for workflow in workflows:
+        request = PutWfSpecRequest()
+        request.CopyFrom(workflow.request)
+        request.module = with_language(request.module, PROGRAMS)
+        request.ClearField("sources")
+        for node in nodes_of(request):
+            for annotation in ANNOTATIONS:
+                node.ClearField(annotation)
+            node.ClearField("shielded_if")  # This and the deadline follow from the code, and release 0.2.0 had neither.
+            if node.HasField("run_child_wf") and request.name not in distinct:
+                del node.run_child_wf.passed[:], node.run_child_wf.defaulted[:]  # Release 0.3.0 had neither.
+            if node.start_multiple_threads.group.starts_all:
+                node.start_multiple_threads.group.starts_all = False  # Nor did it have this.
+        for thread in request.thread_specs.values():
+            thread.ClearField("deadline")
+        children = {node.run_child_wf.wf_spec_name for node in nodes_of(request) if node.HasField("run_child_wf")}
+        structs = map(struct_definition, workflow.structs)
+        messages: list[Message] = [request, *structs, *workflow.events, *workflow.thrown, *workflow.forms]
+        messages += workflow.limits
+        found[request.name] = digest(
+            *(each.SerializeToString(deterministic=True) for each in messages),
+            *(Signature.of(task).fingerprint.encode() for task in workflow.tasks),
+            *(found[name].encode() for name in sorted(children - workflow.declared_children)),
+        )
+    return found
+
+
+async def _readable_version(client: ApiClient, name: str, fingerprint: str = "") -> WfSpec | None:
+    """A caller may be allowed to register workflows but not to read them. PutWfSpec checks the fingerprint too."""
+    with suppress(PermissionDenied):
+        return await latest_version(client, name, fingerprint)
+    return None

@@ -1,0 +1,376 @@
+"""Checks an input, or a value for a variable, against the Python type that a `@workflow` function declares for it.
+
+A TypeDefinition says only JSON_OBJ for a dataclass, and DOUBLE for a timedelta. The Python types are in
+`WfSpec.module`, in the grammar of `statemachine/programs/codec/linker.py`. The cluster decides whether a run can read
+an input. It keeps unknown fields for the sake of newer workers, so it cannot report a misspelt one.
+
+`read` converts what a person has typed, and names the part that it cannot convert. `problems` also sees the classes of
+Python values, which the wire format loses. Both leave pydantic's constraints and validators, and the keys of dicts, to
+the cluster.
+"""
+
+import difflib
+import json
+import math
+import re
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
+from copy import copy
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
+from typing import Any, NamedTuple, cast
+from uuid import UUID
+
+from konik.api.inputs.numbers import WrittenFloat
+from konik.api.inputs.quantities import parse_seconds
+from konik.sdk.resources import spellings
+from konik.sdk.resources.machine_version import LOCALS
+from konik.sdk.values.conversion import from_value, within_json
+from konik.sdk.values.markers import MARKINGS, Marking
+from konik.sdk.values.narrowing import class_of, is_dict, is_list
+from konik.sdk.values.records import is_record, record_of
+
+_SCALARS: dict[str, tuple[str, tuple[type, ...]]] = {
+    "none": ("null", (type(None),)),
+    "bool": ("true or false", (bool,)),
+    "int": ("an integer", (int,)),
+    "float": ("a number", (int, float)),
+    "str": ("a string", (str,)),
+    "bytes": ("a string", (str,)),
+    "decimal": ("a decimal number", (str, int, float)),
+    "uuid": ("a UUID", (str,)),
+    "date": ("a date such as 2026-12-31", (str,)),
+    "time": ("a time such as 18:00", (str,)),
+    "datetime": ("a time such as 2026-12-31T18:00Z", (str,)),
+    "timedelta": ("a duration such as 1h30m", (str, int, float)),
+    "run_id": ("a run id", (str, int, float)),
+}
+"""For each scalar type, its description in messages and the JSON types that can represent it."""
+
+_SPELLINGS: dict[str, Callable[[str], str]] = {
+    "decimal": spellings.of_decimal,
+    "uuid": spellings.of_uuid,
+    "date": spellings.of_date,
+    "time": spellings.of_time,
+}
+_ESCAPES = {
+    "int": {"$int"},
+    "float": {"$int", "$float"},
+    "decimal": {"$int"},
+    "bytes": {"$bytes"},
+    "timedelta": {"$duration"},
+}
+"""A value that JSON cannot represent is an object with one of these keys."""
+
+_CLASSES: dict[str, type] = {
+    "bytes": bytes,
+    "decimal": Decimal,
+    "uuid": UUID,
+    "datetime": datetime,
+    "date": date,
+    "time": time,
+    "timedelta": timedelta,
+}
+"""The scalar types that JSON writes as a plain string or number. A subclass comes before its base class."""
+
+
+class Enclosed(NamedTuple):
+    """What a WfSpec says about a `Stored` or `Sealed` type."""
+
+    marking: Marking
+    content: str
+    """The name of the type inside."""
+
+
+class InputType:
+    """The Python type of one input of a workflow."""
+
+    def __init__(self, description: Any, classes: Mapping[str, Any], *, allows_unknown_fields: bool = False) -> None:
+        self._description, self._classes = description, classes
+        self._allows_unknown_fields = allows_unknown_fields
+
+    @property
+    def is_duration(self) -> bool:
+        """Whether the input is a timedelta, which may be optional or constrained."""
+        return _is_duration(self._description)
+
+    @property
+    def is_optional(self) -> bool:
+        """Whether None is one of its values."""
+        return is_list(self._description) and self._description[0] == "union" and "none" in self._description
+
+    @property
+    def enclosed(self) -> Enclosed | None:
+        """None unless the input is `Stored` or `Sealed` as a whole. It may be optional."""
+        members = self._description[1:] if self.is_optional else [self._description]
+        return _enclosed(next(each for each in members if each != "none")) if len(members) <= 2 else None
+
+    def part(self, fields: Sequence[str]) -> "InputType":
+        """Returns the type at a path of field names and keys. It is `any` where that is not known."""
+        return InputType(_part(self._description, fields, self._classes), self._classes)
+
+    def read(self, name: str, document: object) -> tuple[Any, list[str]]:
+        """Returns the document as the cluster reads it, such as "1h30m" in seconds, and a message for each mismatch."""
+        reader = _Reader(self._classes, self._allows_unknown_fields)
+        return reader.read(name, document, self._description), reader.problems
+
+    @property
+    def is_plain_json(self) -> bool:
+        """Whether the type names no class that a value could be read as."""
+        return {"any", "dict", "list", "none", "str", "union"}.issuperset(re.findall(r"\w+", str(self._description)))
+
+    def problems(self, name: str, value: object, declared: Any) -> list[str]:
+        """Returns a message for each mismatch of a Python value that is sent as the type `declared`."""
+        reader = _ValueReader(self._classes, self._allows_unknown_fields)
+        reader.read(name, _with_scalars(from_value(within_json(value, declared)), value), self._description)
+        return reader.problems
+
+
+def input_types(module: str) -> dict[str, InputType]:
+    """Returns the types of a WfSpec's inputs by name. A WfSpec without a module has none."""
+    parts = json.loads(module or "{}")
+    return {name: InputType(each, parts.get("classes", {})) for name, each in parts.get("variables", {}).items()}
+
+
+def variable_types(module: str) -> dict[str, InputType]:
+    """Like `input_types`, with the other variables whose types the compiler knows."""
+    parts = json.loads(module or "{}")
+    local = {name: InputType(each, parts.get("classes", {})) for name, each in parts.get(LOCALS, {}).items()}
+    return local | input_types(module)
+
+
+def _enclosed(description: Any) -> Enclosed | None:
+    match description:
+        case ["opaque", str(name), ["typeddict", _, [str(key)]]] if key in MARKINGS:
+            return Enclosed(MARKINGS[key], name.partition("[")[2].removesuffix("]"))
+        case _:
+            return None
+
+
+def _part(description: Any, fields: Sequence[str], classes: Mapping[str, Any]) -> Any:
+    if not fields:
+        return description
+    match description:
+        case ["checked", inner, _] | ["recursive", _, inner] | ["union", inner, "none"] | ["union", "none", inner]:
+            return _part(inner, fields, classes)
+        case ["dict", _, item]:
+            return _part(item, fields[1:], classes)
+        case ["typeddict", types, _]:
+            return _part(types.get(fields[0]), fields[1:], classes)
+        case ["record", class_id, *options]:
+            types = {each["name"]: each["type"] for each in classes[class_id]["fields"]}
+            types |= options[0].get("fields", {}) if options else {}
+            return _part(types.get(fields[0]), fields[1:], classes)
+        case _:
+            return "any"
+
+
+def _is_duration(description: Any) -> bool:
+    match description:
+        case ["checked", inner, _]:
+            return _is_duration(inner)
+        case ["union", *members]:
+            return all(each == "none" or _is_duration(each) for each in members)
+        case _:
+            return bool(description == "timedelta")
+
+
+class _Reader:
+    """Walks a document and its type together. `path` names the current part, as in `order.items[2].qty`."""
+
+    def __init__(self, classes: Mapping[str, Any], allows_unknown_fields: bool) -> None:
+        self._classes, self._allows_unknown_fields = classes, allows_unknown_fields
+        self._recursive: dict[int, Any] = {}
+        self._records: tuple[Mapping[str, Any], ...] = ()
+        """The classes of the records that enclose the current part."""
+        self.problems: list[str] = []
+
+    def read(self, path: str, document: Any, description: Any) -> Any:
+        match description:
+            case str() if description in _SCALARS:
+                return self._scalar(path, document, description)
+            case ["list" | "set" | "frozenset" | "vartuple", item]:
+                return self._items(path, document, [item] * len(document) if is_list(document) else [])
+            case ["tuple", *items]:
+                return self._items(path, document, items)
+            case ["dict", _, item] if is_dict(document):
+                return {key: self.read(f"{path}.{key}", each, item) for key, each in document.items()}
+            case ["dict", _, _]:
+                self._mismatch(path, document, "a JSON object")
+            case ["typeddict", fields, required]:
+                return self._fields(path, document, fields, required)
+            case ["record", class_id, *options]:
+                outer, self._records = self._records, (*self._records, self._classes[class_id])
+                document = self._record(path, document, self._classes[class_id], options[0] if options else {})
+                self._records = outer
+            case ["union", *members]:
+                return self._union(path, document, members)
+            case ["literal", "str" | "int" | "bool" | ["enum", _], values]:
+                self._choice(path, document, values)
+            case ["enum", class_id]:
+                entry = self._classes[class_id]
+                if not entry.get("flag") and not entry.get("missing_hook"):  # These have more values than members.
+                    self._choice(path, document, list(entry["members"].values()))
+            case ["checked", inner, _]:
+                return self.read(path, document, inner)
+            case ["recursive", number, inner]:
+                enclosing, self._recursive = self._recursive, {**self._recursive, number: inner}
+                document, self._recursive = self.read(path, document, inner), enclosing
+            case ["back", number]:
+                return self.read(path, document, self._recursive.get(number))
+            case _ if (enclosed := _enclosed(description)) is not None:
+                return self._content(path, document, enclosed)
+            case _:  # Includes "any", opaque types, and types that a newer SDK has added.
+                pass
+        return document
+
+    def _content(self, path: str, document: Any, enclosed: Enclosed) -> Any:
+        """Marks the content of an envelope as the command line does, unless it is marked or is an envelope."""
+        key = enclosed.marking.key
+        if is_dict(document) and list(document) == [key]:
+            return document
+        if enclosed.content == "bytes" and isinstance(document, str):
+            document = document.encode()
+        return {key: {"value": document}}
+
+    def _mismatch(self, path: str, document: object, expected: str) -> None:
+        self.problems.append(f"{path}: expected {expected}, got {json.dumps(document, ensure_ascii=False)}")
+
+    def _scalar(self, path: str, document: Any, name: str) -> Any:
+        expected, json_types = _SCALARS[name]
+        if is_dict(document) and len(document) == 1 and document.keys() & _ESCAPES.get(name, ()):
+            return document
+        if (float if isinstance(document, WrittenFloat) else type(document)) in json_types:
+            with suppress(ValueError, ArithmeticError):
+                return self._text(document, name) if isinstance(document, str) else self._number(document, name)
+        self._mismatch(path, document, expected)
+        return document
+
+    def _text(self, text: str, name: str) -> object:
+        if name == "timedelta" and not text.lstrip("+-").startswith("P"):  # The cluster reads ISO 8601.
+            return parse_seconds(text)
+        if name == "datetime":
+            is_in_model = any(each.get("library") in ("pydantic", "msgspec") for each in self._records)
+            return spellings.of_datetime(text, may_be_naive=is_in_model)
+        return _SPELLINGS.get(name, str)(text)
+
+    def _number(self, number: object, name: str) -> object:
+        """A Decimal becomes a string if a float would change its digits, and in a struct, whose field is a STR."""
+        if not isinstance(number, WrittenFloat):
+            is_in_struct = any(each.get("struct") for each in self._records)
+            return str(number) if name == "decimal" and is_in_struct else number
+        if name != "decimal" and not math.isfinite(number):
+            raise OverflowError
+        return number.text if name == "decimal" else float(number)
+
+    def _choice(self, path: str, document: object, values: list[object]) -> None:
+        if document not in values and str(document) not in map(str, values):
+            self._mismatch(path, document, f"one of {', '.join(map(str, values))}")
+
+    def _items(self, path: str, document: Any, types: list[Any]) -> Any:
+        if not is_list(document) or len(document) != len(types):
+            self._mismatch(path, document, f"a JSON array of {len(types)} items" if types else "a JSON array")
+            return document
+        return [self.read(f"{path}[{index}]", each, types[index]) for index, each in enumerate(document)]
+
+    def _union(self, path: str, document: Any, members: list[Any]) -> Any:
+        """Reads the document as the member that fits it best, and reports the problems of that member."""
+        if document is None and "none" in members:
+            return None
+        outcomes: list[tuple[Any, list[str]]] = []
+        for member in [each for each in members if each != "none"] or members:
+            reader = copy(self)
+            reader.problems = []
+            outcomes.append((reader.read(path, document, member), reader.problems))
+        # A member that takes the document unchanged wins: "5m" stays a string for `timedelta | str`.
+        best, problems = min(outcomes, key=lambda outcome: (len(outcome[1]), outcome[0] != document))
+        self.problems += problems
+        is_mistakable = isinstance(document, WrittenFloat) and isinstance(best, str) and "str" in members
+        return document if is_mistakable else best  # A Decimal in quotes could arrive as the union's string.
+
+    def _record(self, path: str, document: Any, entry: Mapping[str, Any], options: Mapping[str, Any]) -> Any:
+        given: dict[str, Any] = document if is_dict(document) else {}
+        types: dict[str, Any] = {}
+        required: list[str] = []
+        for field in entry["fields"]:
+            key = field.get("key", field["name"])
+            if key not in given and field["name"] in given:  # The cluster accepts a field's name beside its alias.
+                key = field["name"]
+            types[key] = options.get("fields", {}).get(field["name"], field["type"])
+            if "default" not in field and "factory" not in field:
+                required.append(key)
+        if entry.get("root"):
+            return self.read(path, document, *types.values())
+        if entry.get("library") == "namedtuple" and is_list(document):
+            return self._items(path, document, list(types.values())[: max(len(document), len(required))])
+        if "$class" in given:
+            subclasses = options.get("subclasses", {})
+            if str(given["$class"]) not in subclasses:
+                self._mismatch(f"{path}.$class", given["$class"], f"a subclass of {entry['name']}")
+                return document
+            rest = {key: each for key, each in given.items() if key != "$class"}
+            return given | self._record(path, rest, self._classes[subclasses[given["$class"]]], {})
+        for key, tag in entry.get("tag", {}).items():
+            self._choice(f"{path}.{key}", given.get(key, tag), [tag])
+        ignored = given if entry.get("keeps_extra") else ["$final", *entry.get("tag", ()), *entry.get("computed", ())]
+        return self._fields(path, document, types, required, ignored)
+
+    def _fields(
+        self, path: str, document: Any, types: Mapping[str, Any], required: list[str], ignored: Collection[str] = ()
+    ) -> Any:
+        if not is_dict(document):
+            self._mismatch(path, document, "a JSON object")
+            return document
+        for key in document:
+            if key not in types and key not in ignored and not self._allows_unknown_fields:
+                similar = difflib.get_close_matches(str(key), types, n=1)
+                hint = f"did you mean {similar[0]!r}?" if similar else f"it has {', '.join(types)}"
+                self.problems.append(f"{path} has no field {key!r}; {hint}")
+        self.problems += [f"{path} lacks the field {key!r}" for key in required if key not in document]
+        return {key: self.read(f"{path}.{key}", each, types.get(key)) for key, each in document.items()}
+
+
+class _ValueReader(_Reader):
+    """Reads the result of `_with_scalars`. Its messages show no value, because the variable may be masked."""
+
+    def _content(self, path: str, document: Any, enclosed: Enclosed) -> Any:
+        self.problems.append(f"{path} is {enclosed.marking.title}, and this value would be sent as plain data")
+        return document
+
+    def _mismatch(self, path: str, document: object, expected: str) -> None:
+        self.problems.append(f"the {type(document).__name__} for {path} is not {expected}")
+
+    def _scalar(self, path: str, document: Any, name: str) -> Any:
+        if _scalar_name(document) == name:
+            return document
+        if name != "datetime":
+            return super()._scalar(path, document, name)
+        if not _is_aware_time(document):  # The cluster would make a naive datetime, which no task can be given.
+            self._mismatch(path, document, "a datetime with a time zone")
+        return document
+
+
+def _scalar_name(value: object) -> str | None:
+    return next((name for name, kind in _CLASSES.items() if isinstance(value, kind)), None)
+
+
+def _is_aware_time(document: object) -> bool:
+    try:
+        return isinstance(document, str) and datetime.fromisoformat(document.partition("[")[0]).tzinfo is not None
+    except ValueError:
+        return False
+
+
+def _with_scalars(document: Any, value: Any) -> Any:
+    """Returns the value's JSON document, with the original in place of each scalar that has lost its class."""
+    if _scalar_name(value) is not None:
+        return value
+    if is_list(document) and isinstance(value, list | tuple):
+        return list(map(_with_scalars, document, cast(Collection[Any], value)))
+    if is_dict(document) and is_dict(value):
+        parts = dict(zip(document, value.values(), strict=False))
+    elif is_dict(document) and is_record(kind := class_of(value)):
+        parts = {each.written: getattr(value, each.name, None) for each in record_of(kind).fields.values()}
+    else:
+        return document
+    return {key: _with_scalars(each, parts.get(key)) for key, each in document.items()}

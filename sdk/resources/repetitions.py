@@ -1,0 +1,45 @@
+"""Warns if a call repeats an id with other values, which the cluster then ignores.
+
+It is no error, because a repeated call may well carry a later timestamp. Equal `Stored` or `Sealed` values have
+different envelopes, so they give no warning.
+"""
+
+from konik.api.pb.external_event_pb2 import ExternalEvent
+from konik.api.pb.run_requests_pb2 import RunWfRequest
+from konik.api.pb.runs_pb2 import PutRequestRequest
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.sdk.logs import logger
+from konik.sdk.resources.schedule_ids import is_hidden
+from konik.sdk.values.conversion import from_value
+from konik.sdk.values.envelopes import envelopes_in
+
+log = logger(__name__)
+
+
+def on_started(request: RunWfRequest, run: WfRun) -> None:
+    given = request.variables
+    if names := [name for name in run.differing_inputs if name not in given or not any(envelopes_in(given[name]))]:
+        log.warning(
+            "The run %s already exists with other values of %s, so the new ones are ignored. "
+            "Use another id to start another run",
+            request.id,
+            ", ".join(names),
+        )
+    if run.event_content_differs:
+        on_other_content(request.event_def_id.name, request.event_guid, request.event_content)
+
+
+def on_requested(request: PutRequestRequest, stored: ExternalEvent) -> None:
+    if request.guid and not is_hidden(stored.content) and from_value(stored.content) != from_value(request.content):
+        on_other_content(request.external_event_def_id.name, request.guid, request.content)
+
+
+def on_other_content(event: str, id: str, content: VariableValue) -> None:
+    if not any(envelopes_in(content)):
+        log.warning(
+            "%s was already sent with the id %s and with other content, so the new content is ignored. "
+            "Use another id to send it",
+            event,
+            id,
+        )

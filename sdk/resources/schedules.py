@@ -1,0 +1,426 @@
+"""Schedules that start runs of a workflow: their timing, their status, and their handle."""
+
+import inspect
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, Generic, Literal, ParamSpec, cast, get_args
+
+from google.protobuf.empty_pb2 import Empty
+from typing_extensions import TypeVar
+
+from konik.api.inputs.cron_steps import step_warnings
+from konik.api.pb import schedules_pb2
+from konik.api.pb.enums_pb2 import LHStatus
+from konik.api.pb.ids_pb2 import ScheduledWfRunId
+from konik.api.pb.overview_pb2 import ListSchedulesRequest, ScheduleList
+from konik.api.pb.run_requests_pb2 import DeleteScheduledWfRunRequest, RunWfRequest, ScheduleWfRequest
+from konik.api.pb.schedule_control_pb2 import BackfillScheduleRequest, RefreshTimeZoneRequest
+from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
+from konik.api.pb.schedules_pb2 import ScheduleOptions, ScheduleState, TimeZone
+from konik.sdk.errors import NotFound, PermissionDenied, WorkflowError, abridged
+from konik.sdk.ids import wf_run_id_text
+from konik.sdk.logs import logger
+from konik.sdk.resources import owners, schedule_ids, time_zones
+from konik.sdk.resources.machine_version import STARTS, require_version
+from konik.sdk.resources.runs import Run, TypedWorkflow
+from konik.sdk.resources.searches import every_page, pages
+from konik.sdk.values.codec.containers import INSTEAD
+from konik.sdk.values.codec.times import require_aware
+from konik.sdk.values.envelopes import envelopes_in
+from konik.sdk.values.object_names import Owner
+from konik.sdk.values.transfers import owned_by
+
+if TYPE_CHECKING:
+    from konik.sdk.transport.interfaces import ApiClient
+
+log = logger(__name__)
+
+SIBLINGS_MAX: Final = 100
+"""A workflow with more schedules has many on purpose, and listing them at each registration would be slow."""
+
+Overlap = Literal["allow", "skip", "queue", "replace"]
+Cause = Literal["cron", "trigger", "backfill"]
+Outcome = Literal["started", "skipped_overlap", "skipped_missed", "skipped_paused", "failed_to_start"]
+
+P = ParamSpec("P")
+T = TypeVar("T")
+R = TypeVar("R", covariant=True, default=Any)
+
+
+@dataclass(frozen=True)
+class Firing:
+    """One time at which a schedule was due, or several consecutive ones that it skipped for the same reason."""
+
+    time: datetime
+    """The scheduled time, in UTC."""
+    cause: Cause
+    outcome: Outcome
+    count: int
+    """The number of times that this stands for. The last of them is `last_time`."""
+    last_time: datetime
+    run_id: str | None
+    """The run that started, or the failed run that records why it could not."""
+    run_status: str | None
+    """RUNNING until that run has finished, then its final status, or DELETED if it was deleted before."""
+    error: str | None
+    """Why the run could not start."""
+
+
+@dataclass(frozen=True)
+class ScheduleStatus:
+    """A schedule's settings, its counts since it was created, and its latest firings."""
+
+    id: str
+    workflow: str
+    cron: str
+    """Empty if the schedule has an `interval`."""
+    timezone: str
+    timezone_version: str | None
+    """The release of the IANA database whose rules the schedule has, such as `2025b`."""
+    overlap: Overlap
+    catch_up: timedelta | None
+    """None if only the latest missed time starts, and `timedelta.max` if all do."""
+    paused: bool
+    next_time: datetime | None
+    """In UTC. None while the schedule is paused."""
+    started: int
+    skipped_overlap: int
+    skipped_missed: int
+    skipped_paused: int
+    failed_to_start: int
+    running: tuple[str, ...]
+    """The ids of its unfinished runs, at most the latest 100."""
+    queued: int
+    """The number of times that wait for those runs."""
+    backfill_left: int
+    """The number of times of a backfill whose runs have not started."""
+    recent: tuple[Firing, ...]
+    """The latest 20 firings, oldest first."""
+    interval: timedelta | None = None
+
+    @property
+    def skipped(self) -> int:
+        """The number of times that were skipped for any reason."""
+        return self.skipped_overlap + self.skipped_missed + self.skipped_paused
+
+
+def status_of(schedule: ScheduledWfRun) -> ScheduleStatus:
+    options, state = schedule.options, schedule.state
+    return ScheduleStatus(
+        id=schedule.id.id,
+        workflow=schedule.wf_spec_id.name,
+        cron=schedule.cron_expression,
+        timezone=options.time_zone.name or "UTC",
+        timezone_version=options.time_zone.version or None,
+        overlap=cast(Overlap, schedules_pb2.Overlap.Name(options.overlap).removeprefix("OVERLAP_").lower()),
+        catch_up=_catch_up(schedule),
+        paused=state.paused,
+        next_time=state.next_time.ToDatetime(UTC) if state.HasField("next_time") and not state.paused else None,
+        started=state.started,
+        skipped_overlap=state.skipped_overlap,
+        skipped_missed=state.skipped_missed,
+        skipped_paused=state.skipped_paused,
+        failed_to_start=state.failed_to_start,
+        running=tuple(wf_run_id_text(each.wf_run_id) for each in state.running),
+        queued=len(state.queued),
+        backfill_left=len(state.backfill),
+        recent=tuple(_firing(each) for each in state.recent),
+        interval=timedelta(seconds=schedule.interval_seconds) or None,
+    )
+
+
+def _catch_up(schedule: ScheduledWfRun) -> timedelta | None:
+    if not schedule.HasField("options") or schedule.options.catch_up_seconds >= timedelta.max // timedelta(seconds=1):
+        return timedelta.max
+    return (
+        timedelta(seconds=schedule.options.catch_up_seconds) if schedule.options.HasField("catch_up_seconds") else None
+    )
+
+
+def _firing(firing: schedules_pb2.Firing) -> Firing:
+    has_run = firing.HasField("wf_run_id")
+    return Firing(
+        time=firing.time.ToDatetime(UTC),
+        cause=cast(Cause, schedules_pb2.Firing.Cause.Name(firing.cause).lower()),
+        outcome=cast(Outcome, schedules_pb2.Firing.Outcome.Name(firing.outcome).lower()),
+        count=firing.count or 1,
+        last_time=(firing.last_time if firing.count else firing.time).ToDatetime(UTC),
+        run_id=wf_run_id_text(firing.wf_run_id) if has_run else None,
+        run_status=LHStatus.Name(firing.status).replace("HALTED", "DELETED") if has_run else None,
+        error=firing.error_message or None,
+    )
+
+
+_NEEDS_ID = (
+    "a schedule with a Stored or Sealed input needs an id, because equal inputs do not look alike to the cluster. "
+    "Write every(…, id='…'), or pass --id"
+)
+
+
+class _ScheduledTime:
+    """Not a real datetime, so that it cannot be sent as a value by mistake."""
+
+    def __repr__(self) -> str:
+        return "SCHEDULED_TIME"
+
+
+INSTEAD[_ScheduledTime] = "SCHEDULED_TIME is only for a whole argument of a schedule. For a single run, pass a datetime"
+
+SCHEDULED_TIME = cast(datetime, _ScheduledTime())
+"""An argument that stands for the time for which each run is scheduled, with the offset of the schedule's zone."""
+
+
+@dataclass(frozen=True)
+class Timing:
+    """When a schedule fires. `WorkflowFunction.every` describes the fields. Raises WorkflowError for a bad one."""
+
+    cron: str | timedelta
+    timezone: str = "UTC"
+    overlap: Overlap = "allow"
+    catch_up: timedelta | None = None
+
+    def __post_init__(self) -> None:
+        zone, when = time_zones.official_name(self.timezone), cast(object, self.cron)
+        if not isinstance(when, str | timedelta):
+            raise WorkflowError(f"a schedule takes a cron expression or a timedelta, not {abridged(repr(when))}")
+        if isinstance(when, timedelta) and (when <= timedelta() or when.microseconds):
+            raise WorkflowError(f"the interval of a schedule is a positive number of whole seconds, not {when!r}")
+        if isinstance(when, timedelta) and zone != "UTC":
+            raise WorkflowError("an interval has no time zone. For local times of day, write a cron expression")
+        if self.overlap not in get_args(Overlap):
+            raise WorkflowError(f"overlap is 'allow', 'skip', 'queue' or 'replace', not {self.overlap!r}")
+        catch_up = cast(object, self.catch_up)
+        if catch_up is not None and not (isinstance(catch_up, timedelta) and catch_up >= timedelta()):
+            raise WorkflowError(f"catch_up is None or a timedelta that is not negative, not {catch_up!r}")
+
+    def request(self, run: RunWfRequest, id: str | None, time_input: str = "") -> ScheduleWfRequest:
+        """Returns the request for a schedule of that run. `time_input` names the input for the scheduled time."""
+        if id is None and any(any(envelopes_in(each)) for each in run.variables.values()):
+            raise WorkflowError(_NEEDS_ID)
+        cron, seconds = (self.cron, 0) if isinstance(self.cron, str) else ("", self.cron // timedelta(seconds=1))
+        for warning in step_warnings(cron):
+            log.warning("The schedule of %s: %s", run.wf_spec_name, warning)
+        options = ScheduleOptions(overlap=f"OVERLAP_{self.overlap.upper()}", time_variable=time_input)
+        if (zone := time_zones.official_name(self.timezone)) != "UTC":
+            options.time_zone.CopyFrom(time_zones.rules(zone))
+        if self.catch_up is not None:
+            options.catch_up_seconds = self.catch_up // timedelta(seconds=1)
+        return ScheduleWfRequest(
+            id=id,
+            wf_spec_name=run.wf_spec_name,
+            variables=run.variables,
+            cron_expression=cron,
+            interval_seconds=seconds,
+            task_signature=run.task_signature,
+            options=options,
+        )
+
+
+class Repeated(Generic[P, R]):
+    """A workflow with the times at which it runs: `client.start(buy.every("0 8 * * *"), order)`."""
+
+    def __init__(
+        self,
+        request: Callable[P, RunWfRequest],
+        cron: str | Timing,
+        id: str | None = None,
+        workflow: TypedWorkflow | None = None,
+    ) -> None:
+        """`request` builds the request for one run from the arguments."""
+        self.workflow, self._request, self._id = workflow, request, id
+        self._timing = Timing(cron) if isinstance(cron, str) else cron
+
+    def request(self, /, *args: P.args, **kwargs: P.kwargs) -> ScheduleWfRequest:
+        """The request that creates or updates the schedule with these arguments."""
+        bound = inspect.signature(self._request if self.workflow is None else self.workflow.function).bind(
+            *args, **kwargs
+        )
+        timed = [name for name, value in bound.arguments.items() if value is SCHEDULED_TIME]
+        if len(timed) > 1:
+            raise WorkflowError(f"only one argument can be SCHEDULED_TIME, not {' and '.join(timed)}")
+        bound.arguments.update(dict.fromkeys(timed, datetime.fromtimestamp(0, UTC)))
+        run = self._request(*bound.args, **bound.kwargs)
+        for name in timed:
+            del run.variables[name]
+        return self._timing.request(run, self._id, *timed)
+
+    async def start(self, client: "ApiClient", *args: P.args, **kwargs: P.kwargs) -> "Schedule[R]":
+        """Creates or updates the schedule with these arguments, like `client.start`."""
+        return await start_schedule(client, self, *args, **kwargs)
+
+
+async def start_schedule(
+    client: "ApiClient", repeated: Repeated[P, T], /, *args: P.args, **kwargs: P.kwargs
+) -> "Schedule[T]":
+    """Like `Repeated.start`, but takes an argument of the runs that is named `client`."""
+    request = await _in_thread(schedule_request, client, repeated, *args, **kwargs)
+    await require_version(client, f"the schedule of {request.wf_spec_name}")
+    return Schedule(client, await put_schedule(client, request, repeated.workflow), repeated.workflow)
+
+
+def schedule_request(
+    client: "ApiClient", repeated: Repeated[P, Any], /, *args: P.args, **kwargs: P.kwargs
+) -> ScheduleWfRequest:
+    """Like `Repeated.request`. It also uploads the `Stored` inputs, and blocks meanwhile."""
+    id = repeated._id  # pyright: ignore[reportPrivateUsage]
+    with owned_by(partial(schedule_owner, client, id)):
+        return repeated.request(*args, **kwargs)
+
+
+def schedule_owner(client: "ApiClient", id: str | None) -> Owner:
+    """Raises WorkflowError for a schedule without an id."""
+    if id is None:
+        raise WorkflowError(_NEEDS_ID)
+    return Owner(owners.tenant_of(client), "schedules", (id,))
+
+
+async def put_schedule(
+    client: "ApiClient", request: ScheduleWfRequest, workflow: TypedWorkflow | None
+) -> ScheduledWfRun:
+    """Creates or updates a schedule. One with a derived id is also found after a class of its inputs has changed."""
+    if request.interval_seconds:
+        await require_version(client, "a schedule with an interval", ", or use a cron expression", needed=STARTS)
+    if workflow is not None and schedule_ids.may_change(request):
+        with suppress(PermissionDenied):
+            schedule_ids.keep(request, await list_schedules(client, request.wf_spec_name), workflow.function)
+    is_derived = request.HasField("options") and not request.HasField("id")
+    earlier = await _derived_ids(client, request.wf_spec_name) if is_derived else []
+    stored = await client.call("ScheduleWf", request, ScheduledWfRun)
+    if earlier and stored.id.id not in earlier:
+        log.warning(
+            "The schedule %s is new, and those with other times or inputs keep firing: %s. Delete any that it "
+            "replaces with `konik schedule delete ID`, and give schedules an id to update them",
+            stored.id.id,
+            abridged(", ".join(earlier)),
+        )
+    return stored
+
+
+async def _derived_ids(client: "ApiClient", workflow: str) -> list[str]:
+    found: list[ScheduledWfRun] = []
+    with suppress(PermissionDenied):
+        async for page in pages(client, "ListSchedules", ListSchedulesRequest(wf_spec_name=workflow), ScheduleList):
+            found += (each.schedule for each in page.results)
+            if len(found) > SIBLINGS_MAX:
+                return []
+    return [each.id.id for each in found if schedule_ids.is_derived(each)]
+
+
+async def warn_of_other_workflow(client: "ApiClient", id: str, workflow: TypedWorkflow) -> None:
+    """It is no error, because a program may end the schedule that its workflow had under an earlier name."""
+    with suppress(NotFound, PermissionDenied):
+        stored = await client.call("GetScheduledWfRun", ScheduledWfRunId(id=id), ScheduledWfRun)
+        if stored.wf_spec_id.name != workflow.name:
+            log.warning("The schedule %s starts %s, not %s. Check its id", id, stored.wf_spec_id.name, workflow.name)
+
+
+async def _in_thread(function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+    """The first table of a zone takes too long for the event loop of a web service."""
+    import asyncio  # A program that only defines workflows starts without it.
+
+    return await asyncio.to_thread(function, *args, **kwargs)
+
+
+def backfill_request(id: ScheduledWfRunId, start: datetime, end: datetime | None) -> BackfillScheduleRequest:
+    """Raises ValueConversionError for a datetime without a time zone."""
+    request = BackfillScheduleRequest(id=id)
+    request.start.FromDatetime(require_aware(start))
+    if end is not None:
+        request.end.FromDatetime(require_aware(end))
+    return request
+
+
+async def list_schedules(client: "ApiClient", workflow: str = "") -> list[ScheduledWfRun]:
+    """Returns the schedules of one workflow, or of all, in the order of their ids."""
+    found = await every_page(client, "ListSchedules", ListSchedulesRequest(wf_spec_name=workflow), ScheduleList)
+    return [each.schedule for each in found]
+
+
+class Schedule(Generic[R]):
+    """The handle of a schedule. Its methods raise NotFound once it has been deleted."""
+
+    def __init__(
+        self, client: "ApiClient", scheduled: ScheduledWfRun | str, workflow: TypedWorkflow | None = None
+    ) -> None:
+        """`scheduled` is the stored schedule or its id."""
+        self._client, self._workflow = client, workflow
+        self._id = ScheduledWfRunId(id=scheduled) if isinstance(scheduled, str) else scheduled.id
+        self._is_checked = not isinstance(scheduled, str)
+
+    @property
+    def id(self) -> str:
+        """The schedule's id."""
+        return self._id.id
+
+    async def status(self) -> ScheduleStatus:
+        """Returns the schedule's settings, its next time, its counts and its latest firings."""
+        await self._check()
+        return status_of(await self._client.call("GetScheduledWfRun", self._id, ScheduledWfRun))
+
+    async def pause(self) -> None:
+        """Skips every scheduled time until `resume()`. Runs that have started continue."""
+        await self._check()
+        await self._client.call("PauseSchedule", self._id, ScheduleState)
+
+    async def resume(self) -> None:
+        """Continues at the next scheduled time. `backfill` starts the times that the pause has skipped."""
+        await self._check()
+        await self._client.call("ResumeSchedule", self._id, ScheduleState)
+
+    async def trigger(self) -> Run[R]:
+        """Starts a run now, even while the schedule is paused.
+
+        Raises FailedPrecondition if the schedule does not allow overlap and one of its runs has not finished.
+        """
+        await self._check()
+        firing = await self._client.call("TriggerSchedule", self._id, schedules_pb2.Firing)
+        returns = object if self._workflow is None else self._workflow.returns
+        return Run(self._client, firing.wf_run_id, returns, self._workflow)
+
+    async def backfill(self, start: datetime, end: datetime | None = None) -> int:
+        """Starts a run for each scheduled time from `start` to `end` (default: now), and returns their number.
+
+        Both ends are inclusive. The runs start one after the other, and the call does not wait for them. Raises
+        InvalidArgument for a period with no times or more than 1,000, and FailedPrecondition during another backfill.
+        """
+        await self._check()
+        state = await self._client.call("BackfillSchedule", backfill_request(self._id, start, end), ScheduleState)
+        return state.backfill_total
+
+    async def cancel_backfill(self) -> None:
+        """Drops the times of a backfill whose runs have not started."""
+        await self._check()
+        await self._client.call("CancelBackfill", self._id, ScheduleState)
+
+    async def refresh_timezone(self) -> str | None:
+        """Sends the rules of the installed `tzdata` package, unless the schedule has later ones.
+
+        Returns the version of the rules that it has then, or None for a schedule in UTC.
+        """
+        if (zone := (await self.status()).timezone) == "UTC":
+            return None
+        rules = await _in_thread(time_zones.rules, time_zones.official_name(zone))
+        request = RefreshTimeZoneRequest(id=self._id, time_zone=rules)
+        request.time_zone.name = zone
+        return (await self._client.call("RefreshTimeZone", request, TimeZone)).version
+
+    async def delete(self) -> None:
+        """Deletes the schedule, if it still exists. Runs that have already started continue."""
+        await self._check_workflow()
+        await self._client.call("DeleteScheduledWfRun", DeleteScheduledWfRunRequest(id=self._id), Empty)
+
+    async def end(self) -> None:
+        """An earlier name of `delete()`."""
+        await self.delete()
+
+    async def _check(self) -> None:
+        await require_version(self._client, f"controlling the schedule {self.id}")
+        await self._check_workflow()
+
+    async def _check_workflow(self) -> None:
+        if self._workflow is not None and not self._is_checked:
+            await warn_of_other_workflow(self._client, self.id, self._workflow)
+            self._is_checked = True

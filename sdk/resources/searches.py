@@ -1,0 +1,145 @@
+"""Reads searches and lists page by page, and finds runs by their workflow, status, inputs and start time."""
+
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from datetime import datetime
+from enum import Enum
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    Final,
+    Literal,
+    TypeAlias,
+    TypedDict,
+    TypeVar,
+    get_args,
+    get_origin,
+    get_type_hints,
+)
+
+from google.protobuf.message import Message
+from typing_extensions import is_typeddict
+
+from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, HALTED, HALTING, RUNNING, STARTING, LHStatus
+from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
+from konik.sdk.errors import ValueConversionError
+from konik.sdk.resources.machine_version import require_version
+from konik.sdk.values.codec.times import require_aware
+from konik.sdk.values.conversion import to_value
+from konik.sdk.values.records import is_record, record_of
+
+if TYPE_CHECKING:
+    from konik.sdk.transport.interfaces import ApiClient, SearchClient
+
+Page = TypeVar("Page", bound=Message)
+
+_INT_BITS: Final = 64
+
+Status: TypeAlias = Literal["running", "halted", "completed", "failed", "error", "exception"]
+
+STATUSES: Final[Mapping[str, tuple[LHStatus, ...]]] = {
+    "running": (RUNNING,),
+    "halted": (HALTED,),
+    "completed": (COMPLETED,),
+    "failed": (ERROR, EXCEPTION),
+    "error": (ERROR,),
+    "exception": (EXCEPTION,),
+    "starting": (STARTING,),
+    "halting": (HALTING,),
+}
+
+
+class RunFilters(TypedDict, total=False):
+    """The filters of `Client.runs`, which describes them."""
+
+    status: Status | None
+    where: Mapping[str, object] | None
+    since: datetime | None
+    until: datetime | None
+
+
+async def pages(client: "ApiClient", method: str, request: Any, page_type: type[Page]) -> AsyncIterator[Page]:
+    """Yields each page. It starts at the first one, and overwrites `request.bookmark`."""
+    request.ClearField("bookmark")
+    while True:
+        page: Any = await client.call(method, request, page_type)
+        yield page
+        if not page.HasField("bookmark"):
+            return
+        request.bookmark = page.bookmark
+
+
+async def every_page(client: "ApiClient", method: str, request: Any, page_type: type[Any]) -> list[Any]:
+    """Returns the results of all `pages`."""
+    return [result async for page in pages(client, method, request, page_type) for result in page.results]
+
+
+def search_request(
+    workflow: str | None,
+    *,
+    status: str | None = None,
+    where: Mapping[str, object] | None = None,
+    since: datetime | None = None,
+    until: datetime | None = None,
+) -> SearchWfRunRequest:
+    """Builds the request for `Client.runs`. Raises ValueError for an unknown status, and ValueConversionError."""
+    request = SearchWfRunRequest(wf_spec_name=workflow)
+    if status is not None:
+        statuses = STATUSES.get(status.strip().lower())
+        if statuses is None:
+            raise ValueError(f"{status!r} is not a status; write one of {', '.join(STATUSES)}")
+        if len(statuses) == 1:
+            request.status = statuses[0]
+        else:
+            request.statuses.extend(statuses)
+    for path, value in (where or {}).items():
+        is_huge = isinstance(value, int) and value.bit_length() >= _INT_BITS
+        try:
+            request.input_filters.add(path=path, value=to_value(str(value) if is_huge else value))
+        except ValueConversionError as error:
+            raise ValueConversionError(f"the filter on {path}: {error}") from error
+    if since is not None:
+        request.earliest_start.FromDatetime(require_aware(since))
+    if until is not None:
+        request.latest_start.FromDatetime(require_aware(until))
+    return request
+
+
+def with_members(function: Callable[..., Any], where: Mapping[str, object]) -> dict[str, object]:
+    """Replaces the name of an enum's member with that member, unless the input can also have the name as its value."""
+    hints, found = get_type_hints(function), dict(where)
+    for path, text in where.items():
+        name, *fields = path.split(".")
+        kinds = list(_types_at(hints.get(name), fields))
+        if isinstance(text, str) and str not in kinds:
+            members = {key: each for kind in kinds if issubclass(kind, Enum) for key, each in kind.__members__.items()}
+            if all(each.value != text for each in members.values()):
+                found[path] = members.get(text, text)
+    return found
+
+
+def _types_at(hint: Any, fields: Sequence[str]) -> Iterator[Any]:
+    """Yields the alternatives for the type at a path of field names and keys."""
+    if arguments := get_args(hint):
+        if get_origin(hint) in (dict, Mapping):
+            arguments, fields = arguments[1:], fields[1:]
+        for each in arguments:
+            yield from _types_at(each, fields)
+    elif not fields:
+        yield hint if isinstance(hint, type) else type(hint)  # The arguments of a Literal are values.
+    elif is_typeddict(hint):
+        yield from _types_at(get_type_hints(hint).get(fields[0]), fields[1:])
+    elif is_record(hint) and (field := record_of(hint).fields.get(fields[0])):
+        yield from _types_at(field.type, fields[1:])
+
+
+async def matching_ids(client: "SearchClient", request: SearchWfRunRequest) -> AsyncIterator[WfRunId]:
+    """Yields the ids of the matching runs, the latest first. It asks for each page when the previous one is used up."""
+    if request.input_filters or request.statuses:
+        await require_version(client, "a search by inputs, or for failed runs,")
+    page = WfRunIdList(bookmark=b"")
+    while page.HasField("bookmark"):
+        request.bookmark = page.bookmark
+        page = await client.call("SearchWfRun", request, WfRunIdList, last_first=True)
+        for id in page.results:
+            yield id

@@ -1,0 +1,218 @@
+"""Starts runs: their options, and the call that carries the caller's trace."""
+
+from collections.abc import AsyncGenerator, Callable
+from contextlib import ExitStack, asynccontextmanager
+from datetime import UTC, datetime, timedelta
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, Generic, Literal, ParamSpec, Protocol, TypeVar, cast
+from uuid import UUID, uuid4
+
+from konik.api.pb.ids_pb2 import ExternalEventDefId
+from konik.api.pb.run_requests_pb2 import (
+    IF_EXISTS_FAIL,
+    IF_EXISTS_REPLACE,
+    IF_EXISTS_USE,
+    IF_EXISTS_USE_RUNNING,
+    RunWfRequest,
+)
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.sdk import tracing
+from konik.sdk.arguments import require_event
+from konik.sdk.errors import WorkflowError, abridged
+from konik.sdk.ids import id_text
+from konik.sdk.language.interceptors import enter_start
+from konik.sdk.names import is_a_name
+from konik.sdk.resources import owners, repetitions
+from konik.sdk.resources.machine_version import HEADERS, STARTS, require_version
+from konik.sdk.resources.runs import Run, TypedWorkflow
+from konik.sdk.values import losses
+from konik.sdk.values.codec.times import require_aware
+from konik.sdk.values.object_names import Owner
+from konik.sdk.values.transfers import NeedsTransfer, without_transfers
+
+if TYPE_CHECKING:
+    from konik.sdk.language.primitives import Event
+    from konik.sdk.transport.interfaces import ApiClient
+
+P = ParamSpec("P")
+R = TypeVar("R", covariant=True)
+T = TypeVar("T")
+
+IfExists = Literal["use", "use-running", "fail", "replace"]
+
+_POLICIES: Final = {
+    "use": IF_EXISTS_USE,
+    "use-running": IF_EXISTS_USE_RUNNING,
+    "fail": IF_EXISTS_FAIL,
+    "replace": IF_EXISTS_REPLACE,
+}
+
+_EPOCH: Final = datetime.fromtimestamp(0, UTC)
+
+
+def start_options(
+    *, id: str | UUID | None = None, if_exists: IfExists = "fail", delay: timedelta | datetime | None = None
+) -> RunWfRequest:
+    """Returns the `options` of a `WithOptions`."""
+    options = RunWfRequest()
+    set_id(options, id, if_exists)
+    if delay is not None:
+        set_delay(options, delay)
+    return options
+
+
+def set_delay(request: RunWfRequest, delay: timedelta | datetime) -> None:
+    """Raises WorkflowError, or ValueConversionError for a naive datetime."""
+    match cast(object, delay):
+        case timedelta() as duration:
+            request.delay_ms = _milliseconds(duration)
+        case datetime() as time:
+            request.delay_from.FromMilliseconds(_milliseconds(require_aware(time) - _EPOCH))
+        case other:
+            raise WorkflowError(f"delay is a timedelta, or a datetime with a time zone, not {abridged(repr(other))}")
+
+
+def _milliseconds(duration: timedelta) -> int:
+    """Rounds up, so that no run begins early."""
+    whole, rest = divmod(max(duration, timedelta()), timedelta(milliseconds=1))
+    return whole + bool(rest)
+
+
+async def require_delays(client: "ApiClient", request: RunWfRequest) -> None:
+    """Raises WorkflowError if the cluster would drop the request's delay, and begin the run at once."""
+    if request.delay_ms or request.HasField("delay_from"):
+        await require_version(client, "a delayed start", needed=STARTS)
+
+
+def set_id(request: RunWfRequest, id: str | UUID | None, if_exists: IfExists = "fail") -> None:
+    """Gives the request an id and a policy. Raises WorkflowError for an unknown policy, or one without an id.
+
+    A request that LittleHorse understands gets no extension, so it also works there and on older clusters.
+    """
+    if if_exists not in _POLICIES:
+        raise WorkflowError(f"if_exists is 'use-running', 'use', 'fail' or 'replace', not {if_exists!r}")
+    if id is None:
+        if if_exists != "fail":
+            raise WorkflowError(f"if_exists={if_exists!r} needs an id, because a generated id never exists")
+        return
+    request.id = id_text(id)
+    if if_exists != "fail" or not is_a_name(request.id):
+        request.if_exists = _POLICIES[if_exists]
+
+
+async def for_start(client: "ApiClient", id: str | None, build: Callable[[], RunWfRequest]) -> RunWfRequest:
+    """Builds the request that starts a run. If it has objects and no `id`, it gets a random one to name them."""
+    generated = RunWfRequest()
+
+    async def owner() -> Owner:
+        if id is None:
+            generated.id = await serving_id(client) or uuid4().hex
+        return await owners.owner_of(client, generated.id if id is None else id)
+
+    request = await owners.converted(client, build, owner)
+    request.MergeFrom(generated)
+    return request
+
+
+async def serving_id(client: "ApiClient") -> str | None:
+    """Returns a random run id in a partition that serves, or None if all partitions do."""
+    return await client._serving_run_id()  # pyright: ignore[reportPrivateUsage]
+
+
+async def start_run(client: "ApiClient", request: RunWfRequest) -> WfRun:
+    """Starts a run, within the client's interceptors."""
+    async with starting(client, request):
+        run = await client.call("RunWf", request, WfRun)
+    repetitions.on_started(request, run)
+    return run
+
+
+@asynccontextmanager
+async def starting(client: "ApiClient", request: RunWfRequest) -> AsyncGenerator[None]:
+    """Completes a request for the block, which runs inside the client's interceptors and an OpenTelemetry span."""
+    with ExitStack() as stack:
+        interceptors = client._interceptors  # pyright: ignore[reportPrivateUsage]
+        request.headers.extend(enter_start(stack, interceptors, request.wf_spec_name))
+        await _require_features(client, request)
+        if not (request.HasField("id") or request.HasField("parent_wf_run_id")) and (id := await serving_id(client)):
+            request.id = id
+        context = stack.enter_context(tracing.start_span(request.wf_spec_name))
+        if context is not None and request.HasField("id"):
+            request.trace_parent = f"{tracing.VERSION}{context}"
+        elif context is not None:
+            request.id = context
+        yield
+
+
+async def _require_features(client: "ApiClient", request: RunWfRequest) -> None:
+    if request.headers:
+        await require_version(client, "a start with headers", needed=HEADERS)
+    if request.if_exists != IF_EXISTS_FAIL:
+        await require_version(client, "if_exists")
+    if request.HasField("event_def_id"):
+        await require_version(client, "a start with an event")
+    await require_delays(client, request)
+
+
+class WithOptions(Generic[P, R]):
+    """A workflow with the options of one start. `buy.options(…)` returns it, and `client.start` takes it."""
+
+    def __init__(self, workflow: TypedWorkflow, request: Callable[P, RunWfRequest], options: RunWfRequest) -> None:
+        """`request` builds the request from the arguments, and `options` has the fields that are added to it."""
+        self.workflow, self._request, self._options = workflow, request, options
+        self.id = options.id if options.HasField("id") else None
+        self._stored_content: Callable[[], VariableValue] | None = None
+        """Converts an event's content that has a `Stored` part, whose name depends on the run's id."""
+        self._event: tuple[Event[Any], object] | None = None
+        """The event and its content, which the outbox checks."""
+
+    def with_event(self, event: "Event[T]", content: T, *, id: str | UUID | None = None) -> "WithOptions[P, R]":
+        """Adds an event that is sent to the run atomically with its start, or to the existing run that is used.
+
+        The run's `@interrupt` handler or its next `wait` takes the event. A run gets only one event with the same `id`.
+        Using a run that has finished raises FailedPrecondition, because the event would be lost. To start
+        a new run then, pass `if_exists="use-running"`.
+        """
+        require_event(event)
+        if self._options.HasField("event_def_id"):
+            raise WorkflowError("a run can be started with one event only; send the others afterwards")
+        options = RunWfRequest(
+            event_def_id=ExternalEventDefId(name=event.name), event_guid=None if id is None else id_text(id)
+        )
+        options.MergeFrom(self._options)
+        extended = WithOptions[P, R](self.workflow, self._request, options)
+        extended._event = event, content
+        convert = partial(losses.sent, content, event.content, f"the event {event.name}")
+        try:
+            options.event_content.CopyFrom(without_transfers(convert))
+        except NeedsTransfer:
+            extended._stored_content = convert
+        return extended
+
+    def request(self, /, *args: P.args, **kwargs: P.kwargs) -> RunWfRequest:
+        """The request that starts a run with these arguments."""
+        request = self._request(*args, **kwargs)
+        request.MergeFrom(self._options)
+        if self._stored_content is not None:
+            request.event_content.CopyFrom(self._stored_content())
+        return request
+
+    async def start(self, client: "ApiClient", *args: P.args, **kwargs: P.kwargs) -> Run[R]:
+        """Starts a run with these arguments, like `client.start`."""
+        return await start_one(client, self, *args, **kwargs)
+
+
+class _Workflow(TypedWorkflow, Protocol[P]):
+    """A `WorkflowFunction`, whose module imports this one."""
+
+    def request(self, /, *args: P.args, **kwargs: P.kwargs) -> RunWfRequest: ...
+
+
+async def start_one(
+    client: "ApiClient", given: _Workflow[P] | WithOptions[P, Any], /, *args: P.args, **kwargs: P.kwargs
+) -> Run[Any]:
+    """Starts a run. Unlike the `start` methods, it takes an argument of the run that is named `client`."""
+    workflow, id = (given.workflow, given.id) if isinstance(given, WithOptions) else (given, None)
+    started = await start_run(client, await for_start(client, id or None, lambda: given.request(*args, **kwargs)))
+    return Run(client, started.id, workflow.returns, workflow)
