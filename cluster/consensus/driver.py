@@ -246,6 +246,7 @@ class Driver:
         now = (core.role, core.term, core.leader, core.membership_since)
         if now == self._seen:
             return
+        # Snapshot transfers belong to a leader's term. The next leader probes its peers and starts its own.
         if self._seen[0] is Role.LEADER and now[0] is not Role.LEADER:
             self._transfers.stop()
         self._seen = now
@@ -307,7 +308,7 @@ class Driver:
     def _on_frame(self, peer: str, frame: Frame) -> None:
         if isinstance(frame, Message):
             if isinstance(frame, TimeoutNow):
-                self._update_handicap()
+                self._update_handicap()  # TimeoutNow starts a campaign without a timeout, so the handicap may be stale
             self.core.step(peer, frame)
         elif isinstance(frame, SnapshotFrame):
             self._transfers.on_frame(peer, frame)

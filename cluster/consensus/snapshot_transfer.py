@@ -152,6 +152,7 @@ class SnapshotTransfers:
                 self._withdraw(peer)
 
     def _on_taken(self, peer: str, transfer: TransferId, snapshot: Snapshot | None) -> None:
+        # The transfer was withdrawn or replaced while its snapshot was being made.
         if self._preparing.get(peer) != transfer:
             if snapshot is not None:
                 snapshot.close()
@@ -202,6 +203,7 @@ class SnapshotTransfers:
 
     def _on_offer(self, sender: str, offer: SnapshotOffer) -> None:
         self._abandon()
+        # A snapshot whose installation has started survives `_abandon`, and only one can be received at a time.
         if self._incoming is not None or not self._driver.accepts_snapshot(offer.last_index):
             self._driver.send(sender, SnapshotResult(offer.transfer, False))
             return
@@ -214,6 +216,7 @@ class SnapshotTransfers:
         if incoming is None or incoming.finishing:
             return
         end = chunk.offset + len(chunk.data)
+        # Frames arrive complete and in order, so a gap, an empty chunk or excess bytes mean that the sender is broken.
         if chunk.offset != incoming.received or not chunk.data or end > incoming.offer.size:
             self._refuse(incoming)
             return
@@ -225,6 +228,7 @@ class SnapshotTransfers:
     def _finish_if_complete(self, incoming: Incoming) -> None:
         if incoming.received < incoming.offer.size:
             return
+        # Ask again, because the role or the applied index may have changed while the chunks arrived.
         if self._driver.accepts_snapshot(incoming.offer.last_index):
             incoming.finishing = True
             incoming.installation.finish(lambda good: self._driver.later(partial(self._on_finished, incoming, good)))

@@ -238,6 +238,7 @@ class Core:
         hard_state: HardState | None = None
         entries: tuple[Entry, ...] = ()
         reset = writes.reset
+        # A new commit index alone causes no write. Safety does not depend on it, so it goes with the next write.
         if writes.hard_state_changed or writes.written < log.last:
             hard_state = HardState(state.term, state.vote, state.commit)
             entries = log.slice(writes.written + 1, log.last)

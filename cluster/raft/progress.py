@@ -125,6 +125,7 @@ class Progress:
         self.next = max(self.next, self.match + 1)
         while self.inflight and self.inflight[0].last <= self.match:
             self.inflight_bytes -= self.inflight.popleft().bytes
+        # A late acknowledgement ends SNAPSHOT only if the log still holds every entry that the peer lacks.
         if self.mode is Mode.PROBE or self.match >= base:
             self.mode, self.probe_sent = Mode.REPLICATE, 0
 
@@ -136,6 +137,7 @@ class Progress:
         """
         if number < self.since or self.mode is Mode.SNAPSHOT:
             return
+        # `next <= base + 1` means that the rejected probe was at the base, so there is no earlier entry to try.
         if self.mode is Mode.PROBE and self.next <= base + 1 and place <= base:
             self.probe(base + 1, since)
             self.mode = Mode.SNAPSHOT

@@ -132,6 +132,8 @@ class State:
         """All members except this replica, including learners, sorted by name."""
         self.voting_peers = tuple(name for name in membership.voters if name != self.me)
         """The peers that are voters. Quorums are counted over these and this replica."""
+        # A node that lost its data directory has forgotten its log and votes, so its name alone does not make it a
+        # voter.
         self.is_voter = me is not None and me.votes and me.directory in self._directories
         """Whether this replica may campaign: the membership has a voter with its name and data directory."""
 

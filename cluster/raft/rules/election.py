@@ -26,6 +26,7 @@ def campaign(state: State, pre: bool) -> None:
         state.enter(state.term + 1, state.me)
     deadline = state.campaign_at(state.settings.min_timeout, state.settings.max_timeout)
     state.role = candidate = Candidate(pre, deadline, {state.me: True})
+    # A pre-vote names the term that the candidate would enter, which is one above its own.
     request = RequestVote(state.term + pre, pre, state.log.last, state.log.last_term)
     for peer in state.voting_peers:
         state.outbox.send(peer, request)
@@ -53,6 +54,7 @@ def on_request_vote(state: State, sender: str, request: RequestVote) -> None:
     Grant a pre-vote if the sender's log is up to date and there is no live leader.
     """
     log = state.log
+    # Only a candidate whose log is as up to date as a majority's is sure to hold every committed entry (Raft §5.4.1).
     current = (request.last_term, request.last_index) >= (log.last_term, log.last)
     if request.pre:
         granted = current and request.term > state.term and not has_live_leader(state)
@@ -60,7 +62,9 @@ def on_request_vote(state: State, sender: str, request: RequestVote) -> None:
         term = request.term if granted else max(state.term, request.term - 1)
         state.outbox.send(sender, VoteAnswer(term, True, granted))
         return
+    # A repeated request gets the same vote again. Once the term has a leader, no other candidate can win it.
     granted = current and state.vote in (None, sender) and state.leader_of_term is None
+    # Only the first grant resets the election timeout, so that repeated requests cannot postpone a campaign.
     if granted and state.vote is None:
         state.enter(state.term, sender)
         state.follow(None)
@@ -79,8 +83,10 @@ def has_live_leader(state: State) -> bool:
 def on_vote_answer(state: State, sender: str, answer: VoteAnswer) -> None:
     """Count the answer if it comes from a voter and belongs to the current election."""
     candidate = state.role
+    # A late pre-vote must not count as a vote, because it binds its sender to nothing.
     if not isinstance(candidate, Candidate) or answer.pre is not candidate.pre or sender not in state.voting_peers:
         return
+    # A granted pre-vote carries the term that was asked for, which is one above the candidate's.
     if answer.term == state.term + (answer.pre and answer.granted):
         candidate.votes[sender] = answer.granted
         count(state, candidate)
@@ -92,6 +98,7 @@ def on_timeout_now(state: State, sender: str, order: TimeoutNow) -> None:
     With a handicap, ignore the leader's first request: it may not know. If it asks again, it has no better successor.
     """
     role = state.role
+    # The request may be late: since it was sent, this replica may have given up on that leader or lost its vote.
     if isinstance(role, Follower) and role.leader == sender and state.is_voter:
         if state.handicap and not role.has_declined:
             role.has_declined = True

@@ -28,12 +28,14 @@ def on_append(state: State, sender: str, append: Append) -> None:
     log = state.log
     # At or below the commit index the logs are equal: what is committed is in every later leader's log (Raft §5.4).
     if append.prev_index > state.commit and log.term_at(append.prev_index) != append.prev_term:
+        # After a conflict, the hint skips all uncommitted entries at once, instead of going back one per round trip.
         place = log.last + 1 if append.prev_index > log.last else state.commit + 1
         state.outbox.send(sender, AppendAnswer(state.term, append.number, False, place))
         return
     if unmatched := log.unmatched(append.entries):
         state.replace(unmatched)
     compared = append.prev_index + len(append.entries)
+    # Entries after `compared` may be left over from an earlier leader, so this Append cannot commit them.
     state.commit_to(min(append.commit, compared))
     state.outbox.send(sender, AppendAnswer(state.term, append.number, True, max(compared, state.commit)))
 
@@ -56,6 +58,7 @@ def installed(state: State, index: int, term: int, membership: Membership) -> No
     log = state.log
     entries, replaced = recover(log.slice(log.base, log.last), index, term)
     if replaced:
+        # A committed entry is in the log of every replica that knows of its commit, and in the current leader's.
         if index <= state.commit or isinstance(state.role, Leader):
             raise BrokenInvariant(f"a checkpoint at {index} of term {term} contradicts what is committed here")
         state.log = Log(entries)
@@ -65,4 +68,5 @@ def installed(state: State, index: int, term: int, membership: Membership) -> No
         state.advance_term(term)
     state.commit_to(index)
     state.applied = index
+    # The driver confirms the snapshot to its sender after the next write, so there must be one.
     state.writes.hard_state_changed = True

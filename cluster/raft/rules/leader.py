@@ -43,6 +43,7 @@ def on_membership_changed(state: State, leader: Leader, before: Membership) -> N
 def propose(state: State, data: bytes) -> int | None:
     """Append an entry; see `Core.propose`."""
     role = state.role
+    # A new entry during a leadership transfer would put the successor behind again.
     if not isinstance(role, Leader) or role.transfer or state.is_log_full:
         return None
     return state.append(data).index
@@ -104,6 +105,7 @@ def tick(state: State, leader: Leader) -> None:
 def on_connection(leader: Leader, peer: Progress, up: bool) -> None:
     """Enter PROBE, because Appends in flight are lost. While the connection is down, only heartbeats are sent."""
     if peer.mode is not Mode.SNAPSHOT:
+        # A match of 0 only means that the peer has accepted nothing in this term, so `next` is the better guess.
         peer.probe(peer.match + 1 if peer.match else peer.next, leader.number + 1)
         peer.probe_sent = 0 if up else leader.number
 
@@ -123,6 +125,7 @@ def snapshot_done(state: State, leader: Leader, peer: Progress, index: int | Non
     if peer.mode is Mode.SNAPSHOT:
         known = max(peer.match, state.log.base)
         peer.probe(max(known, index or 0) + 1, leader.number + 1)
+        # The driver's failure may repeat at once, so the heartbeats set the pace of the retries.
         peer.probe_sent = leader.number if index is None else 0
 
 

@@ -16,6 +16,7 @@ def start(state: State, target: str | None, unfit: Container[str]) -> bool:
     """Start a transfer; see `Core.transfer`."""
     leader = state.role
     targets = state.voting_peers if target is None else (target,)
+    # A transfer blocks proposals, so it does not start unless some successor is likely to answer.
     if not isinstance(leader, Leader) or leader.transfer or not _successors(state, leader, targets):
         return False
     fit = tuple(peer for peer in _successors(state, leader, targets) if peer not in unfit)

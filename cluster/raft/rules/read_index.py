@@ -27,6 +27,7 @@ def serve(state: State, leader: Leader) -> None:
     if not leader.reads:
         return
     acked = [peer.heartbeat_acked for peer in leader.voting]
+    # The leader counts as having answered its own latest heartbeat.
     acked.append(leader.number)
     reached = quorum.reached(acked)
     while leader.reads and leader.reads[0].round <= reached and leader.reads[0].commit <= state.commit:

@@ -34,6 +34,7 @@ def send_heartbeats(state: State, leader: Leader) -> None:
     leader.heartbeat_due = state.now + state.settings.heartbeat
     for peer, progress in leader.progress.items():
         state.outbox.send(peer, Heartbeat(state.term, leader.number, min(state.commit, progress.match)))
+    # A sole voter is its own majority, and gets no answer that would confirm its reads.
     read_index.serve(state, leader)
 
 
@@ -43,6 +44,7 @@ def find_base(state: State, leader: Leader, progress: Progress) -> None:
     The peer may still have the base. It needs a snapshot only if it rejects the probe.
     """
     base = state.log.base
+    # An unanswered probe is left alone, or a peer that is down would get a new one after every compaction.
     if progress.next <= base and progress.mode is not Mode.SNAPSHOT and not progress.probe_sent:
         progress.probe(base + 1, leader.number + 1)
 
