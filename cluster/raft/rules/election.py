@@ -98,7 +98,7 @@ def on_timeout_now(state: State, sender: str, order: TimeoutNow) -> None:
     With a handicap, ignore the leader's first request: it may not know. If it asks again, it has no better successor.
     """
     role = state.role
-    # The request may be late: since it was sent, this replica may have given up on that leader or lost its vote.
+    # The request may be late: this replica may have given up on that leader, or may no longer be a voter.
     if isinstance(role, Follower) and role.leader == sender and state.is_voter:
         if state.handicap and not role.has_declined:
             role.has_declined = True

@@ -125,7 +125,7 @@ def snapshot_done(state: State, leader: Leader, peer: Progress, index: int | Non
     if peer.mode is Mode.SNAPSHOT:
         known = max(peer.match, state.log.base)
         peer.probe(max(known, index or 0) + 1, leader.number + 1)
-        # The driver's failure may repeat at once, so the heartbeats set the pace of the retries.
+        # A failed transfer may fail again at once, so the heartbeats set the pace of the retries.
         peer.probe_sent = leader.number if index is None else 0
 
 
