@@ -37,12 +37,14 @@ def explain(plan: Plan, asked: NodePlan, taken: PastStep) -> Difference | None:
             return Difference.ARGUMENTS
     is_new = (label(asked.node), asked.node.source) not in taken.version.programs.statements_of_steps
     is_gone = lacks(plan, taken)
+    # A statement that only one version has is the likeliest explanation, so these two cases come first.
     if is_gone and not is_new and _can_drop(taken, is_gone=True):
         return Difference.EXTRA
     if is_new and not is_gone and _can_skip(asked, is_new=True):
         return Difference.MISSING
     if label(asked.node) == label(taken.plan.node) and taken.node_run.wf_spec_id != plan.spec.id:
         return Difference.ARGUMENTS
+    # If the run took the requested step shortly afterwards, the new code has probably only dropped the calls before it.
     if _can_drop(taken, is_gone=is_gone) and (is_gone or _follows(asked, taken)):
         return Difference.EXTRA
     return Difference.MISSING if _can_skip(asked, is_new=is_new) else None
@@ -62,6 +64,7 @@ def is_rewritten(plan: Plan, asked: NodePlan, taken: PastStep) -> bool:
 
 def _can_skip(node: NodePlan, *, is_new: bool) -> bool:
     is_spawn = node.kind == "run_child_wf" and node.node.run_child_wf.detached
+    # A wait that both versions have decides when the run continues, so only a newly added one can be skipped.
     return not node.node.compensates and (node.kind in _CALLS or is_spawn or (is_new and node.kind in WAITS))
 
 

@@ -23,6 +23,7 @@ def are_same(tracer: Tracer, step: NodePlan, new: Sequence[object], old: Sequenc
     match old, new:
         case [*had, requests.ChildStart() as before], [*has, requests.ChildStart() as after]:
             return _is_same_child(tracer, given, had, before, has, after)
+    # Only trailing arguments that the compiler has filled with their defaults may be new.
     if not 0 <= len(new) - len(old) <= step.node.defaults or new[len(given) :] != old[len(given) :]:
         return False
     return all(_reads_as(tracer, *each) for each in zip(given, old, new, strict=False))
@@ -59,6 +60,7 @@ def _is_same_child(
     after: requests.ChildStart,
 ) -> bool:
     """The child takes its new defaults when it moves, but only for the inputs that it was not passed."""
+    # An input that changes between passed and defaulted may get another value in the child.
     if before.defaulted & ({*after.inputs} - after.defaulted) or before.passed & after.defaulted:
         return False
     passed = {name: each for name, each in zip(before.inputs, old, strict=False) if name not in before.defaulted}
@@ -96,7 +98,7 @@ def _document(value: VariableValue) -> object:
 
 
 def _is_part(old: object, new: object) -> bool:
-    """Returns whether `new` has only gained fields. Reading alone would also drop fields and convert values."""
+    """Returns whether `new` has only gained fields. Decoding is no test: it also drops fields and converts."""
     if isinstance(old, dict) and isinstance(new, dict):
         return all(name in new and _is_part(each, new[name]) for name, each in old.items())
     if isinstance(old, list) and isinstance(new, list):

@@ -43,6 +43,7 @@ def assign(run: Run, request: RepairAction.Assign) -> list[str]:
         if values[name].ByteSize() > limits.VALUE_BYTES_MAX:
             limit = f"the size limit of {limits.VALUE_BYTES_MAX:,} bytes"
             raise invalid(f"the value for {name} exceeds {limit}. {limits.USE_STORED}")
+        # A client that sends back the variables it has read would otherwise overwrite the secret with the mask.
         if values[name] == MASK and _is_masked(run, name):
             raise invalid(f"the value for {name} is the mask that hides its value; leave {name} out to keep it")
         if name in request.typed and not ProbingSession(run.plan.programs.module, RunHost(run)).has_type(0, name):
@@ -84,6 +85,7 @@ def _unread(run: Run, names: list[str]) -> list[str]:
             return []  # The run has moved during its clean-up, so only retracing finds that step in the present code.
         spec, continuation = last.thread.thread_spec_name, last.node_run.continuation
         node = run.plan.threads[spec].nodes[continuation.node_name or last.plan.name]
+        # A rescue resumes the members of a group or a child workflow, so such a step computes no arguments again.
         is_retried = last.failure is not None and node.kind != "nop" and not STEPS[node.kind].has_children
         starts = is_retried or (bool(continuation.node_name) and node.kind != "nop")
         unread -= readers.needed(run.plan, spec, node.name, starts=starts)

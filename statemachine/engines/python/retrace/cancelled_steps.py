@@ -16,6 +16,7 @@ def compare(last: PastStep, new: Tracer) -> Iterator[Finding]:
     """The steps of a child workflow are not retraced, so any of them may have had a timer."""
     cursor = new.cursors[last.thread.number]
     is_cancelled = outcomes.is_cancellation(last.failure) or handler_failures.origin_of(last) is not None
+    # A step loses nothing if it never started, or if the rescue delivers the result that it already has.
     if cursor.state != AT_STEP or not is_cancelled or last.node_run.keeps_result or not outcomes.has_started(last):
         return
     step = new.node(cursor)

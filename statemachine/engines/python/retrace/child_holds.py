@@ -53,6 +53,7 @@ def compare(wait: PastStep, own: Tracer, new: Tracer) -> Iterator[Finding]:
 
 def _compare_failure(wait: PastStep, nested: _Nested, own: Tracer, new: Tracer) -> Iterator[Finding]:
     node_run, (was_caught, is_caught) = nested.step.node_run, (_is_caught(each, nested) for each in (own, new))
+    # A child holds only uncaught errors, so under the new clause this hold would never have begun.
     if node_run.hold.outcome and is_caught and not was_caught:
         is_rescued = node_run.hold.outcome in (FailureHold.RETRIED, FailureHold.SKIPPED)
         text = "the new code would have caught a failure that its child has held"
@@ -86,6 +87,7 @@ def _steps_below(first: PastStep) -> Iterator[_Nested]:
     for wait in waits:
         has_child = wait.step.node_run.wait_for_child_wf.HasField("child_wf_run_id")
         child = child_wf.child_of(wait.step) if has_child else None
+        # A deleted child matters only if its version could have held a failure, or awaited a child that could.
         if has_child and child is None and _may_lead_to_holds(_started_version(wait.step)):
             raise Incomplete("its child was deleted")
         for step in _steps(child) if child is not None and _may_lead_to_holds(child.plan) else ():
@@ -97,6 +99,7 @@ def _steps_below(first: PastStep) -> Iterator[_Nested]:
 
 
 def _started_version(wait: PastStep) -> Plan:
+    # The step that starts a child directly precedes the step that waits for it.
     start = history.record(wait.run, wait.thread, wait.position - 1).node_run
     return history.version_of(wait.run, start.run_child_wf.wf_spec_id)
 
@@ -107,7 +110,7 @@ def _may_lead_to_holds(plan: Plan) -> bool:
 
 
 def _steps(run: Run) -> Iterator[PastStep]:
-    """Also yields those before a restart or a switch, because the parent has waited during them too."""
+    """Yields all steps, even those before a restart or a switch, because the parent has waited during them too."""
     for number in range(run.wf_run.greatest_threadrun_number + 1):
         if (thread := run.active_thread(number)) is None:
             raise history.dropped()

@@ -18,7 +18,7 @@ from konik.statemachine.runs.wf_runs import Run
 
 
 def _tail(last: PastStep) -> list[PastStep]:
-    """Returns the records of clean-up with which a thread of a failed run ends, after the one that precedes them."""
+    """Returns the clean-up records that end a thread of a failed run. The record before them comes first."""
     run, thread, found = last.run, last.thread, [last]
     if run.wf_run.status != ERROR or last.plan.kind != "nop" or not history.is_present(run, thread):
         return []
@@ -40,10 +40,12 @@ def _is_cleanup(record: PastStep) -> bool:
 def failed_step(last: PastStep) -> PastStep | None:
     """Returns the step whose failure has ended the thread after `finally`, if that step can start again."""
     step, thread = next(iter(_tail(last)), last), last.thread
+    # A `finally` block marks the failure as handled, and then ends the thread with that same failure.
     if step.failure is None or not step.failure.was_properly_handled or step.failure.classes != thread.failure.classes:
         return None
     if step.plan.kind in ("nop", "exit") or STEPS[step.plan.kind].has_children or step.plan.node.compensates:
         return None
+    # A handler's failure or an operator's abort is not the step's own error, so a retry would not cure it.
     if thread.HasField("failed_handler") or thread.aborted != thread.aborted_by_parent:
         return None
     return None if flow.is_caught(step.version, step.node_run.thread_spec_name, step.plan.name, step.failure) else step

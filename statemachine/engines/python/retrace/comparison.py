@@ -37,7 +37,7 @@ from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage.encoding import milliseconds
 
 _NOTES_MAX = 8
-"""The NodeRuns of code in a row that are looked at. Each one after the first has log lines or a failure."""
+"""How many consecutive NodeRuns of code are examined. Each one after the first has log lines or a failure."""
 
 
 class VersionComparison(Pass):
@@ -52,6 +52,7 @@ class VersionComparison(Pass):
         if finding not in found:
             if len(found) < limits.FINDINGS_MAX:
                 found.append(finding)
+            # A note can be left out of a full report, but a difference that needs a consent cannot.
             elif finding.consent:
                 raise Untraceable("the new code differs from its past in too many ways")
 
@@ -66,6 +67,7 @@ class VersionComparison(Pass):
             self.compare_times(thread)
             self._compare_conditions([thread.number], record.ms)
         may_cut = thread.number not in self.progress.still_failing
+        # A cut marks the end of the history as abandoned, so that the new code can run in place of the failed code.
         begins_cut = (
             may_cut and not new.HasField("cut") and record.plan.kind == "nop" and _ends_in_error_of_code(record)
         )
@@ -76,6 +78,7 @@ class VersionComparison(Pass):
             before = matching.follow(self.own, record)
         except Untraceable as error:
             raise passes.as_own(error) from None
+        # The run's code failed here and `finally` has taken steps since. Those are abandoned, each with a consent.
         if may_cut and own.has_crashed and not had_crashed and self.own.is_faithful and not new.HasField("cut"):
             for finding in cleanups.since(record, record.position):
                 new.cut.position, new.cut.through = record.position, thread.current_node_position
@@ -105,6 +108,7 @@ class VersionComparison(Pass):
     def _catches_handler_failure(self, record: PastStep) -> bool:
         """Returns whether this record or a later one catches a handler's pending failure. A cut would lose that."""
         run, thread, unraised = self.run, record.thread, self.progress.unraised
+        # Only thread 0 raises the failures of handlers.
         if thread.number or not unraised or not version.RETRACED_FAILURES.is_active(run.context.txn):
             return False
         rest = (run.node_run(thread, each) for each in range(record.position, thread.current_node_position))
@@ -124,12 +128,14 @@ class VersionComparison(Pass):
         after = matching.follow(self.new, record, before.request, may_cut=may_cut)
         is_whole = version.WHOLE_REQUESTS.is_active(self.run.context.txn)
         is_new_crash = new.has_crashed and not had_crashed
+        # With `hold_failures`, the new code would have stopped at its error and not reached this step.
         if is_new_crash and after.request is not None and self.new.plan.hold_ms and is_whole:
             self.add(held_failures.would_be_held(record))
         if is_retried:
             cleanups.repeat(record, self.new, after)
         if after.has_clause != before.has_clause:
             raise Untraceable("the new code would have caught the failure of a handler elsewhere")
+        # The run's own version has these differences too, so an earlier move has accepted them.
         accepted = {each.consent for each in before.findings}
         for finding in after.findings:
             if finding.consent.startswith("skip:") and is_whole:
@@ -205,6 +211,7 @@ class VersionComparison(Pass):
     def _compare_handlers(self, thread: ThreadRun) -> None:
         event = thread.interrupt_trigger_id.external_event_def_id.name
         old, new = (kind_of_handler(each.plan, event) for each in self.tracers)
+        # Whether a handler is concurrent matters only if it could have delayed the workflow's body.
         if old != new and not (old and new and old.replies == new.replies and _has_held_nothing(self.own, thread)):
             raise Untraceable(f"it has handled {event}, for which the new code has another kind of handler")
 
@@ -240,6 +247,7 @@ def _has_held_nothing(own: Tracer, handler: ThreadRun) -> bool:
     run, main, body = own.run, own.run.threads[0], own.cursors.get(0)
     if handler.status != COMPLETED or not version.WHOLE_REQUESTS.is_active(run.context.txn):
         return False
+    # A handler without steps takes no time, so it cannot have delayed anything.
     if handler.current_node_position == 1 and handler.start_time == handler.end_time:
         return True
     if body is None or body.state != AT_STEP or main.aborted or main.HasField("pending_failure"):
@@ -258,7 +266,7 @@ def _keeps_its_turn(step: PastStep) -> bool:
 
 
 def _has_waited_beyond(step: PastStep, ms: int) -> bool:
-    """The end of its NodeRun does not tell, because a pause or a handler can delay that."""
+    """Returns whether the step still waited at `ms`. Its end time is no guide: a pause or a handler can delay it."""
     node_run = step.node_run
     if node_run.status != COMPLETED:
         return is_waiting(step)
@@ -281,6 +289,7 @@ def awaits_repair(last: PastStep) -> bool:
 def is_waiting(last: PastStep) -> bool:
     """Returns whether the thread stands at a wait or a call that is not over."""
     node_run = last.node_run
+    # A step with a `turn` has finished its work, and only waits for earlier threads to move first.
     is_over = node_run.status in TERMINAL or node_run.HasField("cancellation") or node_run.turn
     return (last.plan.kind in alignment.WAITS and not is_over) or open_steps.is_unfinished_call(last)
 

@@ -101,6 +101,7 @@ def _check_place(compared: VersionComparison, last: PastStep) -> None:
             raise Untraceable(f"the new code fails with {error}", cursor.failure.place)
         compared.add(findings.change(f"{repairs.STILL_FAILS} {error}", cursor.failure.place))
     if cursor.HasField("cut"):
+        # A cut abandons the step, which is safe only if it has failed or has no result yet that would be lost.
         if not comparison.awaits_repair(last) and not (comparison.is_waiting(last) and not migration.is_answered(last)):
             raise Untraceable("it has just finished a step that the new code does not have; try again")
     elif last.plan.kind == "nop":
@@ -128,6 +129,7 @@ def _catch(compared: VersionComparison, lasts: list[PastStep]) -> None:
     """Finds the innermost thread whose error the new code catches. Its `except` clause is to run now."""
     for last in reversed(lasts):
         cursor = compared.new.cursors[last.thread.number]
+        # A cut that starts after the last record abandons nothing. The thread only continues in the clause.
         if cursor.state == AT_STEP and last.thread.status == ERROR and compared.new.raise_if_caught(last, cursor):
             cursor.cut.position = cursor.cut.through = last.position + 1
             return
@@ -163,6 +165,7 @@ def _continue(compared: VersionComparison, last: PastStep) -> bool:
 
 
 def _may_keep_failure(compared: VersionComparison, last: PastStep, raised: Failure) -> bool:
+    # The thread can keep its failure only if the new code raises the same error before any step has started.
     is_alike = last.failure is not None and last.failure.classes == raised.classes and not outcomes.has_started(last)
     is_first_pass = not compared.progress.still_failing
     return is_alike and is_first_pass and version.WHOLE_REQUESTS.is_active(compared.run.context.txn)
@@ -173,6 +176,7 @@ def _check_revival(compared: VersionComparison, lasts: list[PastStep]) -> None:
     run, cursors, waiting = compared.run, compared.new.cursors, set[int]()
     for last in reversed(lasts):
         thread = last.thread
+        # The ancestors of a continuing thread wait for it again. Children are visited first, so `waiting` is complete.
         if cursors[thread.number].HasField("cut") or (thread.number in waiting and last.plan.kind != "nop"):
             waiting.add(thread.parent_thread_id)
             _require_time_left(last, cursors[thread.number])
@@ -234,6 +238,7 @@ def _check_pending_errors(compared: VersionComparison, lasts: list[PastStep]) ->
         if last.failure is None or new.HasField("cut") or not (own.HasField("failure") and new.HasField("failure")):
             continue
         is_same = _is_same_failure(own.failure, new.failure) and own.failure.content == new.failure.content
+        # The error of a thread that the run leaves behind reaches no clause, unless thread 0 has yet to raise it.
         if not is_same and (last.thread.is_unraised or not _is_left_behind(compared, last.thread)):
             raise Untraceable("it has raised an error that the new code raises differently", new.failure.place)
 

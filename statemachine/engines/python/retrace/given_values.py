@@ -53,6 +53,7 @@ def _of_inputs(run: Run, plan: Plan, renamed: dict[str, str]) -> Iterator[Findin
     for name in (each for each in (*started_with, *carried) if each not in renamed):
         if (given := outcomes.stored_input(run, name)) is None or run.wf_run.passed_inputs.get(name) is False:
             continue
+        # The run still stores an input from an earlier rename, and the new parameter might read it by accident.
         if carried and name in new and name not in old:
             text = f"it has a value for `{name}` from an earlier version"
             yield Finding(kind=Verdict.STAYS, text=f"{text}; use another name, or deploy the rename by itself")
@@ -65,6 +66,7 @@ def _of_inputs(run: Run, plan: Plan, renamed: dict[str, str]) -> Iterator[Findin
             yield from fields.findings(first, partial(getattr, given, "value"))
             first_names = [each for each in started_with if each not in old] if name in carried else [name]
             unrecorded = (each for each in first_names if each not in run.wf_run.passed_inputs)
+            # Older runs did not record which inputs were passed, so a value equal to the default is ambiguous.
             is_unknown = any(given.value == _default(first, each) for each in unrecorded)
             if is_unknown and _default(plan, new_name) not in (None, given.value, _default(run.plan, name)):
                 yield _finding(
@@ -178,6 +180,7 @@ def _displaced(name: str, before: Plan, after: Plan) -> str | None:
 
     is_reordered = list(filter(pair, old)) != list(filter(pair, new))
     is_alike = before.entrypoint.types[name] == before.entrypoint.types[other]
+    # Parameters of one type that change places may have swapped names, unless the code still uses them alike.
     return other if is_reordered and is_alike and uses(before) != uses(after) else None
 
 

@@ -55,8 +55,9 @@ def other_hold(record: PastStep, text: str) -> Finding:
 
 
 def _has_lost_clause(record: PastStep, own: Tracer, new: Tracer) -> bool:
-    """Returns whether the step's error has gone without a hold for a clause that the new code lacks."""
+    """Returns whether the step's error escaped a hold only because of an `except` that the new code lacks."""
     cursor, failure = new.cursors[record.thread.number], record.failure
+    # Only errors are held, and only by a version with `hold_failures`.
     if not new.plan.hold_ms or failure is None or failures.status_of(failure) != ERROR:
         return False
     is_raised = not record.is_last or record.thread.status in TERMINAL
@@ -218,6 +219,7 @@ def compare_run_deadlines(own: Tracer, new: Tracer, earlier: Sequence[Finding]) 
         text = "its deadline has passed since it failed, so it would time out at once"
         yield Finding(kind=Verdict.DIFFERS, text=text, consent="timing:deadline")
         return
+    # The change is harmless if neither deadline was reached, and a `timing:` finding already asks for a consent.
     if len(times) == 1 or min(times) > end_ms or any(each.consent.startswith("timing:") for each in earlier):
         return
     if continues and _run_deadline_ms(new) > run.now_ms:

@@ -155,6 +155,7 @@ def is_present(run: Run, thread: ThreadRun) -> bool:
     if thread.type == CHILD:
         return parent.current_node_position == thread.group_position and is_present(run, parent)
     is_raised_last = parent.failed_handler == thread.number and thread.failure in run.node_run(parent).failures
+    # A rescue can resume a failed handler if its failure is pending or was raised last, or if it was aborted.
     return is_raised_last or thread.is_unraised or thread.number in run.wf_run.aborted_handlers
 
 
@@ -220,6 +221,7 @@ class Walk:
     def _starts_later(self, thread: ThreadRun, sequence: int, ms: int) -> bool:
         if milliseconds(thread.start_time) > ms:
             return True
+        # Many branches can start in one millisecond. Reading them all at once would exceed the limit on threads.
         is_far_ahead = len(self._progress.threads) > _THREADS_READ_AHEAD and thread.current_node_position > 0
         return is_far_ahead and record(self._run, thread, 1).node_run.sequence > sequence
 
@@ -256,6 +258,7 @@ class Walk:
         if thread.type != CHILD:
             return False
         places, parent = self._progress.threads, thread.parent_thread_id
+        # The group counts only while its parent stands at it, which is never so for an abandoned step.
         return parent not in places or places[parent].standing != thread.group_position
 
     def _pass(self, found: PastStep) -> PastStep:
@@ -297,6 +300,7 @@ class Walk:
         if not siblings:
             del self._over[thread.parent_thread_id]
         del self._progress.threads[thread.number]
+        # Thread 0 raises a handler's failure later, unless the handler answers a request, whose caller gets it.
         if thread.type == INTERRUPT and thread.HasField("failure") and not thread.aborted:
             handlers = version_of(self._run, thread.wf_spec_id).entrypoint.spec.interrupt_defs
             if not any(each.replies and each.handler_spec_name == thread.thread_spec_name for each in handlers):

@@ -49,6 +49,7 @@ class IdentityComparison(VersionComparison):
         for tracer in self.tracers:
             for number, place in () if is_repeated else tracer.session.drawn:
                 draws = tracer.trace.draws[place]
+                # A plain sum would not tell the draws 1 and 4 from the draws 2 and 3.
                 draws.first, draws.checksum = draws.first or number, (draws.checksum + number**3) % 2**64
             tracer.session.drawn.clear()
 
@@ -107,8 +108,10 @@ class IdentityComparison(VersionComparison):
         run, progress, stored = self.run, self.progress, seeds.stored(self.run)
         has_consent, count = any(each.consent for each in progress.findings), self.new.session.draws
         is_recorded = version.VALUE_IDENTITY.is_in(run.wf_run.machine_version)
+        # Runs from before VALUE_IDENTITY stored no seeds, so only their trace shows that they have drawn.
         has_drawn = stored.ranges or (self.own.session.draws and not is_recorded)
         has_dropped_steps = has_consent or progress.is_rewound or stored.generation
+        # A new seed is needed only if a dropped step may have seen a draw, and one pass chooses it only once.
         if progress.HasField("new_seed") or not (has_drawn and has_dropped_steps):
             return True
         differing = self._repurposed()
@@ -156,6 +159,7 @@ class IdentityComparison(VersionComparison):
                 value = own.show(number, name)
                 heirs = [after[each] for each in after if each not in before and new.show(number, each) == value]
                 self.run.context.fuel += own.meter.used + new.meter.used
+                # A new variable with the same value is taken to be the masked one under another name.
                 if value is not None and heirs and not any(each.masked for each in heirs):
                     raise Untraceable(masks.would_show(f"`{name}`"))
 

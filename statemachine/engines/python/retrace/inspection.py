@@ -25,6 +25,7 @@ class _Inspection(Pass):
         self._step, self._tracer, self.found = step, self.tracers[0], self.progress.variables
         versions, host = [*run.wf_run.old_wf_spec_versions, run.wf_run.wf_spec_id], self._tracer.host
         host.seeds = [each for each in host.seeds if step.node_run.wf_spec_id in versions[each.moves :]]
+        # The walk starts after this position, so `on_record` never sees this step.
         if step.thread.number == 0 and step.position == history.first_position(run) and not self.has_reached_step:
             self._note_before()
 
@@ -39,6 +40,7 @@ class _Inspection(Pass):
         if is_own and self.has_reached_step and self._is_replaced(record):
             self.is_over = True
             return
+        # Run the code after the step too, because its assignments give the values "after" the step.
         if is_own and self.has_reached_step and not record.is_a_note:
             self._tracer.run_to_step(record, self._cursor(record.thread))
             self.is_over = True
@@ -73,6 +75,7 @@ class _Inspection(Pass):
             for name, declared in self._tracer.plan.threads[self._cursor(thread).thread_spec].variables.items():
                 stored = run.context.load(VARIABLES, run.prefix + variable_part(thread.number, name))
                 is_masked_now = stored.masked if stored is not None else self._has_become_masked(name)
+                # The past version may lack a mask that the present one has, and history must not reveal that value.
                 if declared.var_def.type_def.masked or run.wf_run.masked or is_masked_now:
                     found[name] = MASK, True
                     continue

@@ -71,6 +71,7 @@ def continue_thread(run: Run, thread: ThreadRun, cursor: TraceCursor, *, is_rewi
     """Gives a thread whose step was abandoned the NodeRun from which it continues, once it may move."""
     cut, is_caught = cursor.cut, cursor.cut.position > thread.current_node_position
     first = None if is_caught else history.record(run, thread, cut.position)
+    # Failed code has just run again, but the code before an abandoned step keeps its place in the history.
     computed_at = kept.next_sequence(run) if first is None or first.plan.kind == "nop" else first.node_run.sequence
     continuation = Continuation(replaces_from=cut.position, computed_at=computed_at, changed=cut.changed)
     _aim(continuation, cursor)
@@ -115,6 +116,7 @@ def _carry_over(last: PastStep, old: Tracer, new: Tracer) -> None:
     cursor, node_run, hold_ms = new.cursors[last.thread.number], last.node_run, old.plan.hold_ms
     own = old.cursors[last.thread.number]
     node, entrypoint = new.node(cursor), new.plan.threads[cursor.thread_spec].entrypoint
+    # The new code's `except` clauses match by its own class names, so the stored failure gets those.
     if (
         node_run.failures
         and last.plan.kind in ("task", "wait_for_child_wf")

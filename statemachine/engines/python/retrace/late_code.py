@@ -28,6 +28,7 @@ _OPAQUE: Final = b"?"
 def on_record(new: Tracer, record: PastStep) -> None:
     """Call it when the tracer has followed the record, or has been cut there."""
     run, cursor = new.run, new.cursors[record.thread.number]
+    # The order can change only in a run that has several threads and a failure.
     if not (run.wf_run.greatest_threadrun_number and (run.wf_run.threads_held or run.wf_run.HasField("failure"))):
         return
     if new.plan.spec.id == run.wf_run.wf_spec_id or not version.WHOLE_REQUESTS.is_active(run.context.txn):
@@ -66,6 +67,7 @@ class LateCode:
         for (last, cut), used in zip(self._failed, uses, strict=True):
             conflicts, sequence = written.intersection(cut.used), last.node_run.sequence
             for key in (used | (written & {_DRAWS})).intersection(cut.digests):
+                # A value that cannot be encoded has no real digest, so any use by another thread counts as a change.
                 has_changed = before[key] != cut.digests[key] or (before[key] == _OPAQUE and key in cut.used)
                 latest[key] = max(latest.get(key, 0), sequence)
                 if has_changed or (key in written and latest[key] > sequence):

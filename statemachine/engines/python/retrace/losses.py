@@ -72,6 +72,7 @@ def _steps_of_child(start: PastStep) -> Iterator[PastStep]:
     if start.plan.node.run_child_wf.detached or not started.HasField("child_wf_run_id"):
         return
     child = wf_runs.find(start.run.context, started.child_wf_run_id)
+    # A restart or dropped steps could hide an event that the child has received.
     if (
         child is None
         or not child.plan.semantics.can_be_retraced

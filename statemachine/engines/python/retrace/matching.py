@@ -45,6 +45,7 @@ def _match(
 ) -> bool:
     """Compares the step that the code has reached with the record. Returns False if it has skipped that step."""
     node = tracer.node(cursor)
+    # The step failed in its arguments and never started, so it can be abandoned without a finding.
     if may_cut and record.failure is not None and not _arguments_worked(record):
         cursor.cut.position = cursor.cut.through = record.position
         return True
@@ -60,6 +61,7 @@ def _match(
         is_edited = is_gone or difference is Difference.ARGUMENTS or alignment.is_rewritten(tracer.plan, node, record)
         if difference is Difference.ARGUMENTS and _stands_in_retry(tracer, record, request, reference):
             difference = None
+        # Nobody has seen the open step, so it can take the new arguments without a consent.
         elif is_edited and _can_replace(record, node, request, reference):
             difference, cursor.replaces = None, True
         elif may_cut and (
@@ -145,6 +147,7 @@ def _request(tracer: Tracer, record: PastStep, node: NodePlan) -> Request:
 
 
 def _is_same(tracer: Tracer, record: PastStep, node: NodePlan, request: Request, reference: Request | None) -> bool:
+    # The same version reaches the same graph node, so its arguments need no comparison.
     if record.node_run.wf_spec_id == tracer.plan.spec.id:
         return node.name == record.plan.name and (request.failure is None) == (_arguments_worked(record))
     if _was_refused(record) and "exit" not in (node.kind, record.plan.kind):
@@ -153,6 +156,7 @@ def _is_same(tracer: Tracer, record: PastStep, node: NodePlan, request: Request,
         return False
     if reference is not None and arguments.are_same(tracer, node, request.arguments, reference.arguments):
         return True
+    # After an earlier move, the run's own code may ask for other arguments than the task really got.
     if record.node_run.task.HasField("task_run_id"):
         passed = [each.value for each in task.task_of(record).task_run.input_variables]
         return arguments.are_same(tracer, node, request.arguments, passed)
@@ -170,6 +174,7 @@ def _was_refused(record: PastStep) -> bool:
 
 def _arguments_worked(record: PastStep) -> bool:
     failure = record.failure
+    # Failing arguments raise VAR_ERROR before the step starts. Any other failure came after them.
     if failure is None or outcomes.has_started(record) or _was_refused(record) or failure.failure_name != "VAR_ERROR":
         return True
     # An EXIT waits for concurrent handlers, so it can raise a failure that was not pending when it began.
@@ -185,6 +190,7 @@ def _may_differ(record: PastStep, difference: Difference, request: Request, refe
         return True
     if record.plan.kind == "start_multiple_threads":
         return request.arguments[:2] == reference.arguments[:2]
+    # For an aborted thread, `_request` appends whether it still owes compensations as the last argument.
     return record.plan.kind != "exit" or not record.thread.aborted or request.arguments[-1] == reference.arguments[-1]
 
 

@@ -104,6 +104,7 @@ def _during_rewind(run: Run, plan: Plan, request: RepairAction.Migrate, *, is_dr
     if request.from_now_on or not version.WHOLE_REQUESTS.is_active(run.context.txn):
         return refusal
     result, compared = _judge(run, plan, request, Workspace(b""), 0)
+    # The operator has agreed to the rewind as it was, so only a move that leaves it unchanged can proceed.
     if compared is None or not result.verdict.moves or _disturbs_rewind(compared, result.verdict):
         return refusal
     if (waiting := rewinds.retraced_with(run, plan)) is None:
@@ -171,6 +172,7 @@ def _judge(
         verdict.moves = not verdict.findings
     if space.progress.HasField("refusal"):
         verdict = verdict if verdict.kind in (Verdict.SAME, Verdict.RECOMPUTED) else space.progress.refusal
+    # Before refusing, one more pass tries to move the run with its failures still held.
     elif compared is not None and not verdict.moves and (held := _held_in_code(compared)):
         space.progress.still_failing.extend(held)
         space.start_again()

@@ -75,6 +75,7 @@ def is_unseen(record: PastStep) -> bool:
     if record.plan.kind == "external_event":
         return waits.is_unanswered(record)
     is_over = record.node_run.status in TERMINAL or record.node_run.HasField("cancellation")
+    # An answered form can still be open in a paused run, and its answer must not be lost.
     return record.plan.kind in ("acquire", "user_task") and not is_over and not migration.is_answered(record)
 
 
@@ -87,6 +88,7 @@ def is_unfinished_call(record: PastStep) -> bool:
 
 def is_repeated(record: PastStep, plan: Plan) -> bool:
     """Returns whether giving up the step could make the new code repeat its effect."""
+    # A call that no worker has got has had no effect that could be repeated.
     if record.plan.kind not in _EFFECTS or not is_open(record) or (record.plan.kind == "task" and is_unseen(record)):
         return False
     own = label(record.plan.node)
@@ -218,6 +220,7 @@ def missed_events(new: Tracer, lasts: Sequence[PastStep]) -> Iterator[Finding]:
 def _receipts(run: Run, event_def: str) -> defaultdict[str, list[tuple[int, int]]] | None:
     """Returns the times and the threads of the run's events by their keys, or None if they are too much to read."""
     found, size = defaultdict[str, list[tuple[int, int]]](list), 0
+    # With one thread, no other thread can have received an event.
     if not run.wf_run.greatest_threadrun_number:
         return found
     prefix = run.prefix + keys.PART_EXTERNAL_EVENT + keys.text(event_def)
@@ -241,6 +244,7 @@ def moved_calls(own: Tracer, new: Tracer, earlier: Sequence[Finding]) -> Iterato
         for step, is_below in _steps_ahead(new):
             name = label(step.node)
             expected[name, is_below] -= 1
+            # The new code has the step ahead more often than the old code, so the ignored call would be made again.
             if expected[name, is_below] < 0 and f"extra:{name.name}" in consents and not name.compensates:
                 yield findings.again(step)
 
@@ -296,6 +300,7 @@ def _steps_ahead(tracer: Tracer) -> list[tuple[NodePlan, bool]]:
 def _rank(node: str) -> tuple[int, str]:
     """The name of a step starts with its number in the order of the code."""
     number = node.partition("-")[0]
+    # Comparing the length first sorts the digits as numbers.
     return len(number), number
 
 

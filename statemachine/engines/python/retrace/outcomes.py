@@ -60,6 +60,7 @@ def renamed_inputs(run: Run, plan: Plan) -> dict[str, str]:
         return {}
     pairs = zip(parameters(plan), parameters(run.plan), strict=False)
     changed = {name: present for name, present in pairs if name != present}
+    # A name that both versions have was reordered, not renamed.
     if not (old.isdisjoint(changed) and new.isdisjoint(changed.values())):
         return {}
     return {name: present for name, present in changed.items() if _is_renamed(run, plan, present, name)}
@@ -240,6 +241,7 @@ def _overwritten(run: Run) -> set[str]:
     for id in (*run.wf_run.old_wf_spec_versions, run.wf_run.wf_spec_id):
         plan = history.version_of(run, id)
         names |= _assigned(run, plan) | set(plan.entrypoint.indexed_documents)
+    # An input without a cell in the heap has not been touched, so it still has its first value.
     return {
         name
         for name in sorted(names & first_version(run).programs.module.definitions.inputs)

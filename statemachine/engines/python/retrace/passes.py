@@ -102,6 +102,7 @@ def check(own: Tracer, present: list[ThreadRun]) -> None:
             raise Incomplete(_NOT_REPRODUCED)
         for thread in present:
             plan = run.thread_plan(thread)
+            # A thread that has ended for good has dropped its temporaries.
             has_temporaries = thread.number == 0 or thread.status not in TERMINAL or thread.rescuable
             for name in (*plan.variables, *(plan.spec.temporaries if has_temporaries else ())):
                 if traced.show(thread.number, name) != live.show(thread.number, name):

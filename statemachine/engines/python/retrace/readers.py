@@ -24,6 +24,7 @@ def needed(plan: Plan, thread_spec: str, node: str, *, starts: bool) -> set[str]
     flow, kind = plan.programs.dataflow_of(thread_spec), plan.threads[thread_spec].nodes[node].kind
     if flow is None or kind == "nop":
         return set(plan.entrypoint.variables)
+    # A condition is evaluated again while it waits, so it always reads the current values.
     return {*flow.live_during(node), *(flow.sources(node) if starts or kind == "wait_for_condition" else ())}
 
 
@@ -34,6 +35,7 @@ def passed_on(last: PastStep, names: list[str]) -> set[str]:
     of_helpers = list(filter(local_name, flow.live(last.plan.name)))
     found = {name for name in names if flow.copies(last.plan.name, name, of_helpers)}
     for node in last.run.thread_plan(last.thread).nodes.values() if STEPS[last.plan.kind].has_children else ():
+        # A child workflow gets its arguments from the step that starts it, which precedes the wait.
         if node is last.plan or (node.kind == "run_child_wf" and node.edges[0].sink == last.plan.name):
             found |= flow.sources(node.name).intersection(names)
     return found
@@ -54,6 +56,7 @@ def compare(own: Tracer, new: Tracer, assigned: str) -> Iterator[Finding]:
         starts = after.state != TraceCursor.AT_STEP or bool(run.node_run(run.thread(number), after.position).failures)
         had = _uses(own.plan, before.thread_spec, after.cut.own_node or before.node, old_name, starts)
         is_read, copies = _uses(new.plan, after.thread_spec, after.node, name, starts)
+        # The old code does not read the value either, so the move changes nothing for it.
         if number == 0 and not had[0]:
             return
         if (number == 0 and not is_read) or copies > had[1]:

@@ -114,6 +114,7 @@ def compare(progress: RetracingProgress, own: Tracer, new: Tracer) -> Iterator[F
     unlisted = {each.name for each in progress.mismatches[_HORIZON:]}
     for each in progress.mismatches:
         is_swapped = each.is_displaced and (each.asked in made or each.name in unlisted)
+        # If every requested call of that name was also made, the calls are the same and only their order differs.
         if each.is_read and (is_swapped or each.name not in changed):
             raise Untraceable(f"it has taken the steps {each.name} in another order, so their results would be swapped")
     calls, unknown = _future(new)
@@ -149,6 +150,7 @@ def _future(present: Tracer) -> tuple[dict[bytes, NodePlan], list[NodePlan]]:
     calls, frontier, left = dict[bytes, NodePlan](), list[reachability.Position](), _HORIZON
     for number, cursor in sorted(tracer.cursors.items()):
         with suppress(Untraceable):
+            # The future is computed only up to a fixed number of steps and amount of fuel. The rest counts as unknown.
             while left and cursor.state != FAILED and tracer.session.meter.used < limits.FUEL_PER_RETRACED_STEP_MAX:
                 if (step := tracer.node(cursor)).kind == "nop" or not step.edges:
                     break

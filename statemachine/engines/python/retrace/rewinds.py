@@ -74,6 +74,7 @@ class _Rewinding(Pass):
 
     def on_record(self, record: PastStep) -> None:
         progress, was_past_step = self.progress, self._is_past_step
+        # A handler that ran after the target step is not undone, so its changes count as made from outside.
         if was_past_step and self.earlier.cursor(record.thread) is not None and record.thread.number:
             with self._outside_change():
                 self._follow(record)
@@ -125,6 +126,7 @@ class _Rewinding(Pass):
             raise passes.as_own(error) from None
         main = self.earlier.cursor(self.run.threads[0])
         assert main is not None
+        # Marking the target as abandoned makes the second tracer run the code before it, and stop there.
         if record.thread.number == 0 and record.position == self.progress.target and not record.is_abandoned:
             record.is_abandoned, main.cut.position = True, record.position
         elif record.thread.number == 0 and main.HasField("cut"):
@@ -137,7 +139,7 @@ class _Rewinding(Pass):
             main.cut.digests.update(self._shared_digests())
 
     def _shared_digests(self) -> dict[str, bytes]:
-        """Of what a handler can change. A helper's parameter can be the same object as a variable."""
+        """Digests the values that a handler can change. A helper's parameter can be the same object as a variable."""
         body = self._plan.entrypoint
         of_helpers = filter(local_name, body.spec.temporaries if self.own.is_faithful else ())
         return _digests(self.earlier, (*body.variables, *of_helpers)) if body.interrupts else {}
@@ -272,6 +274,7 @@ def _target(run: Run, request: RepairAction.Rewind) -> int:
         raise invalid(f"position {found.position} is no step that the workflow's code has asked for")
     if _is_inside_batch(found):
         raise _refusal(f"position {found.position} is inside a batch of events; rewind to the batch's first wait")
+    # A child workflow takes two records, the start and then the wait, and must be started again.
     return found.position - (found.plan.kind == "wait_for_child_wf")
 
 
@@ -373,6 +376,7 @@ def _stops_at_once(last: PastStep) -> bool:
         return not last.plan.node.compensates or last.thread.status in TERMINAL
     if last.plan.kind == "task":
         task_run = task.task_of(last).task_run
+        # A queued call can simply be withdrawn, but a compensation must still be made.
         return task_run.status in OPEN and task_run.status != TASK_RUNNING and not last.plan.node.compensates
     return last.plan.kind in alignment.WAITS or (last.plan.kind == "entrypoint" and not abort.is_compensating(last))
 
@@ -475,6 +479,7 @@ def retraced_with(run: Run, plan: Plan) -> Workspace | None:
         return None
     before, after = ((label(each.node(each.cursors[0]).node), _stack(each)) for each in (old.earlier, new.earlier))
     accepted, needed = ({finding.consent for finding in each.progress.findings} for each in (old, new))
+    # The operator's consents cover the new trace only for the same step, compensations and losses.
     return space if before == after and needed <= accepted else None
 
 

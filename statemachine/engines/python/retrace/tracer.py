@@ -174,6 +174,7 @@ class Tracer:
         self._leave_hold(record.thread, cursor, record.raiser)
         is_ahead = self._is_ahead(record, cursor)
         clause = self._leave(record, cursor, turn or Turn()) if cursor.state == AT_STEP else None
+        # A thread that ended at this record has followed its failure edges, so the trace must not stop at the error.
         is_final = record.is_last and record.thread.status in TERMINAL and not record.node_run.HasField("hold")
         stops = record.plan.kind == "nop" and not is_final and not record.is_abandoned
         if not (stops and is_ahead):
@@ -185,7 +186,7 @@ class Tracer:
             self._recompute(record, cursor)
 
     def _recompute(self, record: PastStep, cursor: TraceCursor) -> None:
-        """If this version cannot, its arguments differ from the record's."""
+        """Computes the step's arguments again after a `set`. If this version cannot, they differ from the record's."""
         again = Recomputation(self.run, self.plan, cursor.thread_spec, cursor.node, record.node_run.changed_variables)
         if again.preamble is not None and again.is_possible(record.thread.number, self.reader()):
             self.evaluator(record.thread.number).run_preamble(again.preamble)
@@ -311,6 +312,7 @@ class Tracer:
     def _failure_of(self, step: PastStep, cursor: TraceCursor, raiser: int | None) -> Failure:
         """A failure that the code has raised must be this version's, whose heap has the exception."""
         deciding, found = step.node_run.start_multiple_threads.group.deciding_thread, Failure()
+        # A group fails with the failure of its deciding member, unless a later failure has replaced that.
         if deciding and len(step.node_run.failures) == 1 and self.run.thread(deciding).HasField("failure"):
             raiser = raiser or deciding
         if cursor.HasField("failure") and len(step.node_run.failures) == 1:
@@ -388,6 +390,7 @@ class Tracer:
 
     def _sink(self, thread: int, cursor: TraceCursor, failure: Failure) -> str | None:
         edges = list(self.node(cursor).node.failure_edges)
+        # A rewind runs only the compensations. It skips `except` and `finally`.
         if thread == 0 and failures.REWOUND in failure.classes and not self.node(cursor).node.compensates:
             edges = self.plan.programs.clauses[cursor.thread_spec].unwinding
         return flow.sink(flow.matching(edges, failure), partial(self.session.is_true, thread=thread))

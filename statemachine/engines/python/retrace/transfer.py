@@ -60,6 +60,7 @@ def move(compared: VersionComparison) -> None:
             installation.abandon(last, cursors[last.thread.number].cut)
     continuing = [thread for thread in present if cursors[thread.number].HasField("cut")]
     is_whole = version.WHOLE_REQUESTS.is_active(run.context.txn)
+    # Live threads drop their temporaries when they end, but a failed run that continues may resume these.
     if is_whole and not (continuing and run.wf_run.status == ERROR):
         for thread in (each for each in present[1:] if each.status in TERMINAL):
             new.forget_temporaries(thread)
@@ -88,6 +89,7 @@ def move(compared: VersionComparison) -> None:
         # A paused thread is woken when it resumes, in the order that it has had so far.
         if thread.status == RUNNING and thread.number not in undisturbed:
             wakeups.wake(run, thread.number)
+    # Handlers and pauses can keep thread 0 from noticing the run's deadline, so it needs a timer of its own.
     if run.wf_run.status not in TERMINAL and (len(present) > 1 or run.threads[0].halt_reasons):
         deadline.watch(run, is_overdue=is_overdue)
 
