@@ -233,6 +233,7 @@ class Applier:
                 self._withheld.append(step)
             if self._clock.monotonic() >= until:
                 return False
+            # Only a command's own step has an id. Timers and messages do not end the slice.
             if self._yields and step.id is not None:
                 self._yields = False
                 return False
@@ -270,5 +271,6 @@ class Applier:
         self._wake_waiters()
 
     def _wake_waiters(self) -> None:
+        # A waiter reads the state, so it keeps waiting while an entry is in doubt or the state is wrong.
         while self._waiting and self._waiting[0][0] <= self.applied and self.is_sound:
             heappop(self._waiting)[2]()

@@ -98,6 +98,7 @@ def matching(raw: bytes, wanted: AuditRequest, before: int | None) -> AuditPart 
 
 
 def _is_wanted(record: AuditRecord, wanted: AuditRequest) -> bool:
+    # A child run's id is its parent's id, `_` and its own, so the filter matches descendants but not a longer id.
     if wanted.HasField("wf_run_id") and not f"{record.wf_run_id}_".startswith(f"{wanted.wf_run_id}_"):
         return False
     if wanted.HasField("principal") and record.principal != wanted.principal:

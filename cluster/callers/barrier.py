@@ -59,6 +59,7 @@ class Barrier:
         """Returns a refusal if the command would add to a backlog that is full."""
         if self._applier.machine.routing is routing.SINGLE:
             return None
+        # Commands that neither add work nor change a definition are never refused, so that work in progress can finish.
         spool = outbox.SPOOL if traits_of(method).adds_work else definitions.LOG if method in _DEFINING else None
         return FULL if spool is not None and spool.is_full(self._state) else None
 

@@ -397,6 +397,7 @@ class Polls:
             names = _take_batch(self._unwritten)
             returned = ReturnAttempts(node=self._node, nonce=self._nonce, tickets=_refs(names))
             self._submit("konik.ReturnAttempts", returned.SerializeToString(), partial(self._on_settled, names))
+        # A reset holds back new tickets, which it could remove again, but not the reports of delivered tasks.
         while self._written or (self._new and not self._resets_in_flight):
             names = _take_batch(self._written)
             offer = OfferTickets(node=self._node, nonce=self._nonce, term=self._term(), delivered=_refs(names))

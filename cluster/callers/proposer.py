@@ -297,6 +297,8 @@ class Proposer:
     def on_step(self, step: TransactionOutput) -> None:
         """Answers the caller of the command that was just applied, if this process received it."""
         id = step.id
+        # Numbers start again after a restart, so a command of this node's previous process may have a waiting call's
+        # number.
         if id is None or id.node != self._node or id.nonce != self._nonce or step.result is None:
             return
         call = self._drop(id.number)
@@ -341,6 +343,7 @@ class Proposer:
 
     def on_busy(self, nonce: bytes, numbers: Sequence[int]) -> None:
         """Resends these commands after a pause, because the leader's inbox was full."""
+        # The refusal may be meant for this node's previous process, which used the same numbers.
         if nonce != self._nonce:
             return
         unsent = {call.command.id.number for call in self._unsent}
@@ -349,6 +352,7 @@ class Proposer:
             if call is None:
                 continue
             call.send_count -= 1
+            # The busy leader did not take the command. If no other send counts, it is in no log and is safe to drop.
             if not call.sent and not call.is_wanted:
                 self._drop(number)
             elif number not in unsent:
@@ -433,6 +437,7 @@ class Proposer:
         commands_max = SHARED_ENTRY_COMMANDS_MAX if self._contention.is_shared else ENTRY_COMMANDS_MAX
         while self._inbox and len(batch) < commands_max:
             command, floor = self._inbox.take()
+            # The first command is always taken, or one above the size limit could never be proposed.
             if batch and size + len(command.request) > BATCH_BYTES_MAX:
                 self._inbox.put_back((command, floor))
                 break
@@ -501,6 +506,7 @@ class Proposer:
             if call.done is not None:
                 call.done(self._timeout_refusal(call))
                 call.done = None
+        # Dropped calls leave `_unsent` only when it is sent, so without a leader they would pile up.
         if len(self._unsent) > len(self._calls):
             self._unsent.keep(lambda call: call.command.id.number in self._calls)
         self._sweeper = self._scheduler.call_at(now + SWEEP_SECONDS, self._sweep) if self._calls else None

@@ -32,10 +32,12 @@ def explained(error: ValidationError, model: type[BaseModel]) -> Iterator[str]:
 
 def _advice(steps: Sequence[str], value: object, model: type[BaseModel]) -> str:
     *table, name = steps
+    # In TOML, a key after a [table] header belongs to that table, so a top-level setting at the end lands in one.
     if table and name in model.model_fields and _model_in(model.model_fields[name].annotation) is None:
         return f"it is below [{'.'.join(table)}], so move `{name}` above the file's first [table]"
     if close := get_close_matches(name.lower(), _keys(model, table), n=1, cutoff=0.75):
         return f"did you mean `{close[0]}`?"
+    # TOML reads each dot in a header as a further level, so an unquoted host name becomes nested tables.
     if len(table) == 2 and isinstance(value, dict):
         return f'check the spelling, and quote a name that contains dots: [{table[0]}."{table[1]}.{name}"]'
     return "check the spelling"

@@ -24,6 +24,7 @@ class ClusterTime:
     def note(self, partition: int, node: str, status: ReplicaStatus) -> None:
         """Records a replica's time. Only a current one may replace a later time, which an earlier leader reported."""
         before, self._reports[partition, node] = self._reports.get((partition, node)), status
+        # A follower that is cut off or catching up reports an old time, which must not set the partition's time back.
         has_advanced = before is not None and before.is_serving and before.now_ms < status.now_ms
         is_current = status.is_serving and (status.is_leader or has_advanced)
         known_ms = self._readings[partition].time_ms if partition in self._readings else 0

@@ -71,6 +71,7 @@ class Failover:
 
     def _choose(self, method: str = "") -> ReplicaHandle | None:
         own = self._own()
+        # `_others` dials the other nodes, so it is not called while this node's replica serves.
         if own is not None and (status := own.status) is not None and status.is_serving:
             return own
         chosen, best = None, (False, False, False)
@@ -114,6 +115,7 @@ class Failover:
                 return result, was_lost
             was_lost = was_lost or _was_lost(replica, result)
             until = until or _hold_until(None if deadline_s is None else deadline_s - (monotonic() - started))
+            # The request may have run before its link was lost, so only a repeatable one goes to another replica.
             if (was_lost and not repeatable) or monotonic() >= until:
                 return result, was_lost
             if result.cause is RefusalCause.STOPPING:
@@ -136,6 +138,7 @@ class Failover:
             method=call.method,
         )
         may_have_run = (was_lost or lost) and not is_idempotent
+        # A later replica's refusal says nothing about the lost attempt, and would invite the client to run it again.
         if not may_have_run or result.code not in INVITE_RETRY:
             return result
         # The router takes a refused slot to its new owner, and the cause tells it that the command may have run.

@@ -160,6 +160,7 @@ class _Session(Connection):
             self._on_roster(roster)
         now = monotonic()
         is_due = self._remote is not None or now - self._status_at >= LOCAL_HEARTBEAT_SECONDS
+        # `status[1:]` leaves out the time, which always changes. The client advances it by itself, once it has one.
         if is_due or self._status is None or not self._status.now_ms or status[1:] != self._status[1:]:
             self._status, self._status_at = status, now
             self.send((messages.STATUS, *status))

@@ -90,7 +90,9 @@ class Fitness:
         if (objection := self.objection(self._view.node)) is None:
             self._grace_until = now + GRACE_SECONDS
             return
+        # A leader that is still applying earlier terms proposes nothing, so it gets no grace period.
         is_due = now >= self._grace_until or not self._is_working_leader()
+        # An unfit leader is better than none, so it stays unless another voter is fit.
         if is_due and self.transfer_objection(None) is None and self._driver.transfer():
             log.warning("transferring leadership, because this node is not fit to lead", reason=objection)
             self._grace_until = now + GRACE_SECONDS

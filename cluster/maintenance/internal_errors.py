@@ -77,6 +77,7 @@ class InternalErrors:
     def on_peer_outcome(self, peer: str, index: int, outcome: bytes, asks: bool) -> None:
         """Records the entry's outcome on `peer`, and replies with this replica's outcome if `peer` asks for it."""
         self._reports.note(peer, index, outcome)
+        # This replica has an outcome only once it has run all steps of the entry. Until then, the peer asks again.
         if asks and (index <= self._applier.applied or index == self._applier.doubted):
             self._send(peer, frames.outcome(index, internal_errors.outcome(self._view, index), asks=False))
         if self._is_in_doubt(index):

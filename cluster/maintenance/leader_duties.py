@@ -86,6 +86,8 @@ class LeaderDuties:
 
         def check() -> None:
             now = self._clock.monotonic()
+            # The state's time is 0 until the first entry with a time is applied, so a later one marks an existing
+            # cluster.
             if not self._admits or meta.now_ms(self._view) > 0 or has_majority() or now >= until:
                 then()
             else:
@@ -121,6 +123,8 @@ class LeaderDuties:
         if due_ms is None:
             return
         due_at = self._clock.monotonic() + max(0, due_ms - leader_clock.now_ms()) / 1000
+        # The log's time is in whole milliseconds, so the same workflow timer gives a slightly different `due_at` each
+        # time.
         if self._due_at is not None and self._due_at <= due_at + 0.001:
             return
         if self._due_timer is not None:

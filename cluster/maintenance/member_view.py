@@ -55,6 +55,8 @@ class MemberView:
         found: dict[str, Peer | None] = {self.node: self._own}
         for name in self.peers():
             follower = progress.get(name)
+            # A new leader presets `heard` for every peer, so only `match` shows that the peer has answered in this
+            # term.
             answers = follower is not None and follower.match > 0 and now - follower.heard <= SILENT_SECONDS_MAX
             found[name] = self.peer(name) if answers else None
         return found

@@ -103,6 +103,7 @@ class Members:
         """
         core = self._driver().core
         member, applicant = core.membership.get(name), self._applicant(name)
+        # An earlier call may have added the node already. It then only has to be promoted.
         if member is not None and (applicant is None or member.directory == applicant.directory.hex()):
             if applicant is None and name != self._me and not self._is_running(member):
                 raise failed_precondition(
@@ -114,6 +115,7 @@ class Members:
             raise failed_precondition(
                 f"no node {name} asks to join: start it with --join{empty}, and with the members in its configuration"
             )
+        # A founder that was removed may return with its original directory. Any other was bootstrapped again.
         if applicant.founder and (member is not None or applicant.directory != self._met(name)):
             raise failed_precondition(
                 f"{name} was started with --bootstrap, which makes a new cluster: empty its data directory and start "
@@ -211,6 +213,7 @@ class Members:
         core = self._driver().core
         for member in core.membership.members:
             name = member.name
+            # A voter that lags counts towards the majority without helping to reach it, and could stall commits.
             if not member.votes and self._answers(name) and self._has_caught_up(name) and self._may_vote(name):
                 self._change(core.membership.including(member._replace(votes=True)))
                 return

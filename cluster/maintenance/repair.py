@@ -80,6 +80,7 @@ class Repair:
 
     def on_snapshot_request(self, peer: str, applied: int) -> None:
         """Sends a snapshot to `peer`, whose state is wrong. The snapshot must be later than entry `applied`."""
+        # A halted leader's own state is wrong. The peer repeats its request, so none has to be remembered.
         is_able = self._driver.core.role is Role.LEADER and self._applier.applied > applied and not self._applier.halted
         if not is_able or peer in self._pending_peers or self._driver.is_sending_snapshot(peer):
             return

@@ -98,6 +98,7 @@ async def recover(partitions: Partitions, config: Config, request: RecoverPartit
     counted = before if before.cluster_hash == config.cluster_bytes else PartitionRecovery()
     plan = decisions.plan(number, replicas, silent, partitions.routing, counted, split)
     if request.HasField("accepted"):
+        # The operator has accepted the loss in one exact plan. If the replicas have changed, so may the loss.
         if plan.leader or plan.obstacle or plan.fingerprint != request.accepted:
             raise failed_precondition(f"the replicas of partition {number} have changed; look at the new plan")
         recovery = decisions.decide(config.cluster_bytes, number, plan, before)

@@ -17,6 +17,7 @@ def register(replica: Replica) -> None:
 
     def on_removed(peer: str, directory: bytes, index: int) -> None:
         config, own = replica.config, replica.journal.identity.directory
+        # The notice may be about an earlier data directory of this node, or the node may have been added again since.
         if directory != own or members.is_member_at(index) or removal.is_removed(config):
             return
         try:

@@ -19,6 +19,7 @@ class AddressBook:
         membership.
         """
         hello, configured = self._transport.hellos.get(member.name), self._config.members.get(member.name)
+        # The Hello may come from another node with the member's name. A founder's directory may not be recorded yet.
         if hello is not None and hello.peer_address and member.directory in ("", hello.directory.hex()):
             return _address(hello.peer_address), _address(hello.client_address)
         if configured is not None:

@@ -47,6 +47,7 @@ def admit(hello: Hello, membership: Membership, since: int, recorded: bytes | No
         if member.directory:
             same = member.directory == hello.directory.hex()
         else:
+            # The membership does not name a founder's directory at first, so the one from its first connection counts.
             same = hello.founder and recorded in (None, hello.directory)
         if same:
             return Admission.MEMBER

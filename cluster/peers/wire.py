@@ -222,12 +222,14 @@ class Wire:
             raw = msgpack.unpackb(body, use_list=False)
         except (ValueError, TypeError, OverflowError, msgpack.UnpackException) as error:
             raise WireError(f"not msgpack: {error!r:.80}") from None
+        # `type` is compared exactly, because a bool is an int and True would pass as kind 1.
         if type(raw) is not tuple or not raw or type(raw[0]) not in (int, str):
             raise WireError(f"expected a frame, found {raw!r:.80}")
         known = self._kinds.get(raw[0])
         if known is None:
             raise WireError(f"no such kind of frame: {raw[0]!r:.80}")
         make, fields = known
+        # A tagged frame is a plain tuple that keeps its tag as the first field. A numbered kind has a class instead.
         values = raw if type(raw[0]) is str else raw[1:]
         if len(values) != len(fields):
             if raw[0] == NUMBERS[Hello]:

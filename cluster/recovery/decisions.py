@@ -113,6 +113,7 @@ def _obstacle(
         return f"the replica on {best.node} has missed a split of the partition: {_WHOLE_CLUSTER}"
     is_preparing = split is not None and split.plan.parent == number and split.progress.phase == Split.PREPARING
     has_forked = split is not None and best.slots == _slots(Routing(split.plan.table), number)
+    # The survivor may lack the end of the split, so continuing from it could give the same slots two owners.
     if best.is_splitting or (is_preparing and not has_forked):
         return f"a split was in progress, and the lost replicas may have completed it: {_WHOLE_CLUSTER}"
     if shared := [each.node for each in ranked if each.has_data and each.shares_process]:
@@ -150,6 +151,7 @@ class Verdict(Enum):
 
 def verdict(cluster: bytes, hello: Hello, latest: PartitionRecovery) -> Verdict:
     """Judges the replica that sends `hello`. `latest` must come from a linearisable read of partition 0."""
+    # A record with another cluster's hash came with a restored state, and says nothing about these replicas.
     if latest.cluster_hash != cluster or hello.generation >= latest.generation or not has_data(hello):
         return Verdict.CURRENT
     return Verdict.SURVIVOR if (hello.node, hello.directory) == (latest.node, latest.directory) else Verdict.SUPERSEDED

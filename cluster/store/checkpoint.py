@@ -201,6 +201,7 @@ class Checkpointer:
             self._page_bytes_per_key = PAGE_BYTES_PER_KEY_MAX
             self._fit()
         self._commands += max(commands, 1)
+        # A frozen overlay means that a checkpoint is being written.
         return self._store.frozen is None and (
             self._commands >= settings.commands_max
             or len(live) >= self._keys_max

@@ -215,6 +215,7 @@ class _Round:
     def _shed(self) -> None:
         """Drops what waits for a reader that has not taken its last message. The next round fetches that again."""
         is_full = self._bytes > READER_BYTES_MAX or self._exchange.waiting_bytes > self._exchange.waiting_bytes_max
+        # The gateway's total may be full because of other readers. One that has nothing waiting would free nothing.
         if is_full and self._is_reader_busy and self._bytes:
             self.has_lagged = True
             self._unsubscribe()

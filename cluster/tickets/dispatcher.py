@@ -47,6 +47,7 @@ class DispatchedStream:
             return
         self._allowance.add_poll()
         demand = self._current
+        # A Work stream repeats one request object for all of its polls, so identity saves comparing the messages.
         if demand is None or (request is not self._request and request != self._request):
             previous, self._request = demand, request
             demand = self._current = self._dispatcher.add_demand(self, request)

@@ -46,6 +46,7 @@ def advanced(placement: Placement, committed: Membership) -> Placement | None:
     if placement.joining in committed.voters:
         nodes = sorted({*placement.nodes, placement.joining} - {placement.leaving})
         return Placement(nodes=nodes, leaving=placement.leaving)
+    # While a node is still joining, the move has not reached the step that removes the leaving one.
     if placement.leaving and not placement.joining and placement.leaving not in committed.names:
         return Placement(nodes=placement.nodes)
     return None

@@ -133,11 +133,13 @@ class _Spread:
             live = [name for name in staying if name not in self._dead]
             draining = min(set(nodes) - set(staying), key=lambda name: (name not in self._dead, name), default="")
             dead = min(set(staying) - set(live), default="")
+            # Enough replicas stay, so one can leave without a replacement.
             if len(staying) > self._wanted or (draining and len(staying) == self._wanted):
                 return Move(number, draining or dead or self._best_removal(staying), "")
             leaving = draining if len(staying) < self._wanted else dead
             if len(live) < self._wanted and (spares := self._lightest_first(staying)):
                 return Move(number, leaving, self._best_addition(live, spares))
+            # No spare node exists, but a dead node that is being removed will not return, so its replica is given up.
             if draining in self._dead:
                 return Move(number, draining, "")
         return None

@@ -209,6 +209,7 @@ class Forker:
     def _on_forked(self, forked: Forked) -> None:
         """Takes the child's state. The store holds the parent's state at the end of the fork's entry."""
         fork, directory = records.fork_of(self._store, forked.child), self._directory
+        # Only the copies that the fork names found the child. This replica's may have been made too late.
         if directory is None or fork is None or not _is_founder(fork, directory):
             return
         store, services = self._store, self._services
