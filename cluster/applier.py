@@ -233,7 +233,7 @@ class Applier:
                 self._withheld.append(step)
             if self._clock.monotonic() >= until:
                 return False
-            # Only a command's own step has an id. Timers and messages do not end the slice.
+            # Only the step that gives a command its result has an id.
             if self._yields and step.id is not None:
                 self._yields = False
                 return False
