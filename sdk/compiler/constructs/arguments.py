@@ -82,6 +82,7 @@ def _is_reordered(signature: inspect.Signature, arguments: Arguments) -> bool:
     """Whether a keyword for `**` follows a named one. The dict of `**` is built first."""
     kinds = {name: each.kind for name, each in signature.parameters.items()}
     named = [kinds.get(name) in _NAMED for name, each in arguments.keywords.items() if isinstance(each, Computed)]
+    # False sorts before True, so the list is sorted unless a keyword for `**` follows a named one.
     return inspect.Parameter.VAR_KEYWORD in kinds.values() and named != sorted(named)
 
 
@@ -111,6 +112,7 @@ def for_step(arguments: Arguments, to: Translator, is_lasting: bool = False) -> 
     needed = [
         index + 1 for index, each in enumerate(operands) if isinstance(each, Computed) and not _is_path(each.code)
     ]
+    # The arguments before the last computed one are saved too, because evaluating that one may change what they read.
     count = len(operands) if is_lasting else max(needed, default=0)
     operands[:count] = [to.save(each, is_lasting) for each in operands[:count]]
     positional = len(arguments.positional)

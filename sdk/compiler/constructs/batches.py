@@ -40,6 +40,8 @@ def collect(event: Event[Any], node: ast.Call, to: Translator) -> Operand:
     to.assign(batch, ["list", to.code(waits.take_event(event, key, given["timeout"], node, to)[1], node)])
     end, until = to.temporary(), to.temporary()
     to.assign(end, _due(given["within"], node, to))
+    # Without `quiet` and `within`, collect() takes only the events that are queued already. Only a run may know that
+    # both are None.
     if not any(isinstance(given[each], Known) and not is_none(given[each]) for each in ("quiet", "within")):
         is_poll = ["and", ["compare", "is", end, None], ["compare", "is", to.code(given["quiet"], node), None]]
         to.emit(ir.If(is_poll, [["assign", to.bind(end, now := due(Known(timedelta()), node, to)), now]]))

@@ -128,6 +128,7 @@ def _interrupt(
     found, context = expression(event_node, to), to.context
     if not isinstance(found, Known) or not _is_event(event := found.value):
         raise to.refuse(event_node, "@interrupt takes an Event that the module defines")
+    # `calls` always starts with the workflow itself, so a second entry means that this is inside a helper function.
     if to.require_thread().has_steps or context.is_conditional or len(context.calls) > 1:
         message = "an interrupt handler is active for the whole run. Define it in the workflow, before the first step"
         raise to.refuse(event_node, message)

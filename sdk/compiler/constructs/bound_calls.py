@@ -114,6 +114,8 @@ class Binder:
 
     def _argument(self, node: ast.expr) -> ast.expr:
         match node:
+            # A name that cannot change before the call runs needs no copy. A comprehension's own names change with each
+            # item.
             case ast.Name() if not self.saves_names and node.id not in self.own and is_inert(node, self.to):
                 return node
             case ast.Call() if self._is_permit(node):  # A run cannot hold a permit, only its options.

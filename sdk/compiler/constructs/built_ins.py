@@ -98,11 +98,13 @@ def call_method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Op
         raise to.refuse(node, "astimezone() depends on the machine's time zone. Write astimezone(UTC)")
     to.members.append(MemberUse(name, type_of(owner), tuple(named), node, to.context.scope.source))
     _use_method(name, Computed(receiver, type_of(owner)), operands, positional, named, node, to)
+    # A user's class may have a method such as `rotate`, which need not change its object as a deque's does.
     is_users = name in DEQUE_MUTATORS and class_of(type_of(owner)) is not deque and _has_method(name, to)
     if name in MUTATORS and not is_users:
         is_read = any(each.variable is ir.root_of(to.code(owner, node)) for each in to.accesses[accesses:])
         to.mutate(receiver, [positional, named], node)
         is_built_in = name in _TAKES_ITEMS and not _has_method(name, to)
+        # Python adds each item as the generator yields it. A later item, or the code after an exception, can see that.
         if steps and is_built_in and [*map(type, node.args)] == [ast.GeneratorExp] and not named:
             if (is_read or _may_catch(to)) and comprehensions.feed(steps, positional[0], receiver, name):
                 return NONE
@@ -171,6 +173,7 @@ def _use_method(
     to: Translator,
 ) -> None:
     types, kind = list(map(type_of, operands)), class_of(owner.type)
+    # The builtin classes have no user's methods. Any other owner, or an unknown one, may.
     if kind not in (str, list, dict, set) and any(name in dict(own_members(each)) for each in to.module.class_ids):
         types = [None] * len(types)  # It may be the user's method of that name, which records its own uses.
     if name == "format":
@@ -178,17 +181,20 @@ def _use_method(
     elif name == "sort":
         _use_order([element_of(owner.type)], named, node, to)
     elif name in _TAKES_KEY and positional:
+        # `remove` searches a list by equality, but looks up the item of a set by its hash.
         is_searched = name in ("index", "count") or name == "remove" and kind is not set
         to.use(
             Operation.EQUALITY if is_searched else Operation.HASH, node, types[0], operands=[owner.code, positional[0]]
         )
     elif name in _TAKES_KEYS:
         items = [element_of(each) for each in types[: len(positional)]]
+        # `update` of a dict takes pairs and hashes only their keys.
         may_be_pairs = name == "update" and kind is not set
         to.use(Operation.HASH, node, *(item_of(each, 0) if may_be_pairs else each for each in items))
     elif name.startswith("model_dump"):
         is_json = name == "model_dump_json" or named.get("mode", "python") != "python"
         to.use(Operation.JSON_DUMP if is_json else Operation.DUMP, node, owner.type)
+    # A computed `deep=` may be true in a run, so only a missing one or a literal False is a shallow copy.
     elif name == "model_copy" and named.get("deep", False) is not False:
         to.use(Operation.DEEP_COPY, node, owner.type)
 
@@ -272,9 +278,11 @@ def _result_type(name: str, function: Any, arguments: list[Operand]) -> Annotati
         return generic(list, generic(tuple, *(each or object for each in elements)))
     if name in ("sum", "min", "max", "random.choice"):
         return element_of(first) or (first if name in ("min", "max") else None)
+    # `round(x)` returns an int, but `round(x, digits)` keeps the type of `x`.
     if name in ("abs", "copy.copy", "copy.deepcopy", "dataclasses.replace") or name == "round" and len(arguments) == 2:
         return first
     owner = getattr(function, "__self__", function)
+    # `map`, `zip` and their like are classes too, but `type(x)` and they give nothing that an annotation describes.
     is_constructor = isinstance(owner, type) and name not in _STAYS_LAZY and name != "type"
     return owner if is_constructor else UUID if name == "uuid.uuid4" else _RESULTS.get(name)
 

@@ -187,6 +187,7 @@ def _unwinding(thread: Thread, stack: Variable, to: Translator) -> ir.While:
             tasks.fill(step, step.node.task, call, each.node, to)
             step.node.defaults = each.call.defaults
         is_this = ["compare", "==", ["item", entry, 0], key]
+        # An entry that matched no other key must have the last one, so that needs no test.
         calls += [each.place, *(block if key == last else [ir.If(is_this, [*block, ir.Continue()])])]
     # The engine records a compensation that fails. The remaining ones still run.
     return ir.While(stack, [["assign", entry, ir.method(stack, "pop")], ir.Try(calls, [ir.Handler([], None, [])])])

@@ -139,6 +139,7 @@ def before_arguments(
     """Translates arguments of which the first is a generator. Python runs it after it has evaluated the others."""
     with to.collecting() as block:
         found = to.operands(nodes[:1], translate, before)
+    # The generator's loop is the last statement, or for any(), all() and next() the first one of an inlined search.
     loop = block[-1].body[0] if block and isinstance(block[-1], ir.Inlined) and block[-1].body else block and block[-1]
     if (
         not isinstance(loop, ir.For)
@@ -151,6 +152,8 @@ def before_arguments(
         others = to.operands(nodes[1:], translate)
     to.emit(*block[:-1])
     is_changed = to.may_mutate(block) and not all(map(_is_inert, others))
+    # Here the order can be observed. Python takes the generator's iterator, evaluates the others, and then runs the
+    # loop.
     if steps or to.has_effects(*others) or is_changed or any(map(_may_raise, others)):
         loop.iterable = to.code(to.save(Computed(ir.call("iter", loop.iterable))), nodes[0])
         to.emit(*steps)

@@ -251,6 +251,7 @@ def _fan_out(
             to.emit(["assign", own := names.loop_target(target, iterable, item, to), item])
             yield listed
     is_distinct = class_of(type_of(iterable)) in (dict, set, frozenset, range)
+    # Only these collections have no equal items, so only then does `d[item] = …` write a different key in each branch.
     thread.own_item = own if is_distinct and isinstance(target, ast.Name) and bindings[target.id] == 1 else None
     accesses = [each for each in sharing.accesses_since(start, thread, to) if each.variable is not listed]
     sharing.check([sharing.Branch(thread, accesses, is_repeated=True)], to, is_asyncio=is_asyncio)
@@ -274,6 +275,7 @@ def parallel_loop(node: ast.For, to: Translator) -> None:
     own = bindings_of([node.target])
     for name in bindings_of(node.body).keys() - own.keys():
         owner = outer.owner_of(name)
+        # A name that already has a value before the loop, or belongs to an outer function, is not the item's own.
         if owner is not None and (name in owner.names and name not in owner.expired or owner is not outer):
             own[name] = 0  # it stays the enclosing scope's, so all items share it
     bindings = Counter(
@@ -312,6 +314,7 @@ def _collect(
     clause, *others = node.generators
     if others:
         raise to.refuse(node, bound_calls.ONE_FOR)
+    # A tuple around each result tells a result of None from an item that a condition has left out.
     results, outer, is_wrapped = to.temporary(), to.context.block, bool(clause.ifs) or kind == "dict"
     with _fan_out(clause.target, items, limit, bindings_of([clause.target]), to, is_asyncio=is_asyncio) as listed:
         outer.append(["assign", results, ["binary", "*", ["list", None], ir.call("len", listed)]])

@@ -76,6 +76,7 @@ def cleanup_after(caught: Variable, to: Translator) -> Generator[None]:
 def wait_for(node: ast.Call, to: Translator) -> Operand:
     """Python evaluates the arguments in their order, and before the time limit begins."""
     parts = list(bound_calls.active_parts(node, to))
+    # The order of evaluation shows only between two parts, or if one of them can have an effect.
     if len(parts) > 1 or any(isinstance(each, ast.Call | ast.NamedExpr) for part in parts for each in ast.walk(part)):
         node = cast(ast.Call, bound_calls.Binder(to).call(node))
     given = bind_syntax(inspect.signature(asyncio.wait_for), node, to)

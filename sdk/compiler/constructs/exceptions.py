@@ -84,6 +84,7 @@ def _(node: ast.Try, to: Translator) -> None:
     unvalidated = to.unvalidated[earlier:]
     handlers = [_handler(each, to) for each in node.handlers]
     for clause, handler in zip(node.handlers, handlers, strict=True):
+        # pydantic's ValidationError is a ValueError, so Python would catch it with either.
         if unvalidated and {"ValueError", "ValidationError"} & set(handler.classes):
             name = unvalidated[0].__name__
             message = f"this clause would miss the ValidationError of {name}(), whose validators run on the worker"
@@ -126,6 +127,7 @@ def class_names(node: ast.expr, to: Translator) -> list[str]:
         for each in _with_subclasses(kind):
             to.class_id(each, node)
     names = [name for each in kinds for name in _STANDS_FOR.get(each, [to.exception_name(each, node)])]
+    # An empty list catches everything, so `except ():` gets a name that no class has.
     return [] if BaseException in kinds else names or ["nothing"]
 
 

@@ -40,6 +40,7 @@ class _Identity:
 def is_users(function: FunctionType, to: Translator) -> bool:
     """Whether the function is the user's own code, and not that of Python or of a library."""
     package = str(function.__module__).partition(".")[0]
+    # The workflow's own package may be installed among the libraries too.
     if package == str(to.context.scope.source.function.__module__).partition(".")[0]:
         return True
     libraries = (sysconfig.get_path("purelib"), sysconfig.get_path("platlib"))
@@ -82,6 +83,7 @@ def call_function(function: FunctionType, arguments: Arguments, node: ast.AST, t
     static = {
         name: each for name, each in bound.items() if isinstance(each, Known) and not to.module.is_data(each.value)
     }
+    # A closure reads the workflow's variables, which a function of the module cannot see.
     id = None if any(isinstance(each.value, Closure) for each in static.values()) else function_id(source, static, to)
     if id is None:
         return _inline(source, source.tree, None, bound, hints, node, to)
@@ -168,6 +170,7 @@ def _inline(
 def _stays_known(argument: Known, name: str, scope: Scope, tree: Definition, to: Translator) -> bool:
     """A constant argument needs no variable unless the function can assign to its parameter."""
     is_shared = any(isinstance(each, ast.Nonlocal) and name in each.names for each in ast.walk(tree))
+    # The parameter itself is one binding. A mutable constant needs a variable, so that all its uses see one object.
     is_constant = scope.bindings[name] == 1 and not is_shared and isinstance(argument.value, IMMUTABLE)
     return is_constant or not to.module.is_data(argument.value)
 

@@ -97,6 +97,7 @@ def base_call(node: ast.Call, to: Translator) -> Operand | None:
 
 
 def _initialize(instance: Operand, node: ast.Call, is_failure: bool, to: Translator) -> Operand:
+    # Of the base classes, only Failure takes a keyword.
     if [each.arg for each in node.keywords] not in ([], ["content"] * is_failure):
         raise to.refuse(node, "the base class takes no such keyword argument. Pass a message")
     nodes = [*node.args, *(each.value for each in node.keywords)]

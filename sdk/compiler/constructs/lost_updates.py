@@ -83,6 +83,7 @@ def is_late(write: Write, others: Iterable[Write]) -> bool:
 
 
 def _changes(written: Path, read: _Read) -> bool:
+    # A write deep inside an object leaves a mere reference to that object valid.
     if written[0] is not read.path[0] or (len(written) > len(read.path) and not read.is_deep):
         return False
     return all(map(_may_be_equal, written[1:], read.path[1:]))
@@ -207,6 +208,7 @@ class _Flow:
     def _key(self, code: Code) -> object:
         if code is self.own_item and code is not None:
             return _Key.OWN
+        # A negative index can name the same item as any other index, depending on the length.
         is_from_end = isinstance(code, int) and code < 0
         return code if ir.is_literal(code) and not is_from_end else _Key.ANY
 

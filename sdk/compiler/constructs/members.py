@@ -33,6 +33,7 @@ from konik.sdk.values.schema import has_sealed_default
 
 def resolve(to: Translator) -> None:
     """Completes the class table."""
+    # A value of one of these types, or of an unknown one, can be any business error.
     if any(use.name == "content" and class_of(use.owner) in (None, Failure, Exception) for use in to.members):
         _add_failures(to)
     options, done = Options(to, list(to.uses)), set[tuple[type, str | None]]()
@@ -281,6 +282,7 @@ def _check(use: MemberUse, to: Translator) -> None:
         return
     owner = class_of(use.owner)
     if use.keywords is None:
+        # The evaluator's attributes, such as `year`, do not excuse a misspelt field of a record.
         if use.name in catalog.ATTRIBUTES and not (is_record(owner) and not hasattr(owner, use.name)):
             return
     elif use.name in catalog.METHODS and not _is_hopeless(owner, use.name):

@@ -47,6 +47,7 @@ def _(node: ast.Attribute, to: Translator) -> Operand:
 
 
 def attribute(owner: Operand, name: str, node: ast.AST, to: Translator) -> Operand:
+    # The compiler would read such a property once, and every run would get that value.
     if isinstance(owner, Known) and _varies(owner.value, name) and to.module.is_data(owner.value):
         owner = Computed(to.code(owner, node), type_of(owner))
     if isinstance(owner, Known):
@@ -56,6 +57,7 @@ def attribute(owner: Operand, name: str, node: ast.AST, to: Translator) -> Opera
     to.members.append(MemberUse(name, owner.type, None, node, to.context.scope.source))
     code, annotation = ["attribute", owner.code, name], _attribute_type(class_of(owner.type), name)
     is_field = is_record(kind := class_of(owner.type)) and name in record_of(kind).fields
+    # A field's own annotation then decides its mask, so one masked field does not mask the record's other fields.
     if is_field and isinstance(owner.code, Variable | ir.Sensitivity) and not is_masked_whole(owner.type):
         return Computed(ir.Sensitivity(code, schema.is_masked(annotation)), annotation)
     return Computed(code, annotation)
@@ -186,6 +188,7 @@ def _is_initialized(node: ast.Attribute, to: Translator) -> bool:
     if kind is None or not isinstance(node.value, ast.Name) or node.value.id != parameters_of(source.tree)[0]:
         return False
     member = inspect.getattr_static(kind, name, None)
+    # A name in `__slots__` is a data descriptor too, but it stores its value like a plain attribute.
     is_slot = isinstance(member, types.MemberDescriptorType) and member.__objclass__.__module__ != "builtins"
     is_reported = issubclass(kind, Failure) and name in ("name", "message", "content")
     if is_reported or name.startswith("__") or (inspect.isdatadescriptor(member) and not is_slot):
@@ -200,6 +203,7 @@ def assigned(name: str, annotation: Annotation, node: ast.AST, to: Translator) -
     scope = to.context.scope.owner_of(name)
     if scope is None:
         raise to.refuse(node, MODULE_STATE)
+    # The compiler resolves such a name, so it could not tell which meaning the name has after this assignment.
     if isinstance(scope.names.get(name), Known) and (to.context.is_conditional or scope is not to.context.scope):
         raise to.refuse(node, one_meaning(name))
     scope.expired.pop(name, None)

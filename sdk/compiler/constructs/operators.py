@@ -78,6 +78,7 @@ def _(node: ast.List | ast.Tuple | ast.Set, to: Translator) -> Operand:
     hints = [element_of(type_of(item)) if is_star else type_of(item) for item, is_star in pairs]
     if kind is set:
         to.use(Operation.HASH, node, *hints)
+    # A tuple's annotation has a type for each position, which is possible only if its length is known.
     is_fixed = kind is tuple and hints and not any(stars)
     annotation = generic(kind, *hints) if is_fixed else generic(kind, common(hints))
     return Computed([kind.__name__, *codes], annotation, None if any(stars) else maker_of(items, kind))
@@ -145,6 +146,8 @@ def _(node: ast.JoinedStr, to: Translator) -> Operand:
         found, count = list(operands), len(formatted)
         for each, (start, stop) in zip(fields, pairwise(starts), strict=True):
             if each not in formatted and stop <= len(found):
+                # Python formats each field before it evaluates the next. That shows if the object changes, or if
+                # formatting raises.
                 if may_change and not is_immutable(type_of(found[start])) or not _fits(found[start], each):
                     text = Computed(["fstring", field(each, *found[start:stop])], str)
                     parts: list[Operand] = [text, NONE]
@@ -189,6 +192,7 @@ def _printable(operand: Operand, node: ast.FormattedValue, to: Translator) -> Co
     """An object of the module that a run cannot hold, such as a path, can still be part of a string."""
     is_plain = node.conversion == -1 and node.format_spec is None
     if isinstance(operand, Known) and is_plain and not callable(operand.value) and not to.module.is_data(operand.value):
+        # The default text of an object has its address, which differs between processes.
         if type(operand.value).__str__ is not object.__str__:
             with to.inspecting(node):
                 return format(operand.value)
@@ -218,6 +222,7 @@ def use_operator(symbol: str, left: Operand, right: Operand, node: ast.AST, to: 
     kind = class_of(type_of(left))
     if symbol == "%" and kind in (str, None):
         to.use(Operation.TEXT, node, type_of(right))
+    # With a number, these operators are arithmetic and hash nothing.
     elif symbol in ("|", "&", "-", "^") and not any(is_immutable(type_of(each)) for each in (left, right)):
         to.use(Operation.HASH, node, element_of(type_of(left)), element_of(type_of(right)))
 
@@ -231,6 +236,7 @@ def binary_symbol(op: ast.operator, node: ast.AST, to: Translator) -> str:
 def result_type(symbol: str, left: Annotation, right: Annotation) -> Annotation:
     classes = {class_of(left), class_of(right)}
     if classes <= {int, float, bool}:
+        # The type of `**` depends on the values: `2 ** -1` is a float.
         return None if symbol == "**" else float if float in classes or symbol == "/" else int
     if class_of(left) in (str, list, tuple, set, dict):
         return class_of(left) if class_of(left) is tuple else left
@@ -277,6 +283,7 @@ def _(node: ast.Compare, to: Translator) -> Operand:
 
     with to.collecting() as steps:
         found = short_circuit("and", [partial(link, index) for index in range(len(node.ops))], node, to)
+    # Without steps the whole chain is one expression, so the shared operand need not be stored between steps.
     if not steps:
         previous.name, previous.thread = to.local().name, None
     to.emit(*steps)
@@ -306,6 +313,7 @@ def use_comparison(
         container = class_of(types[1])
         is_hashed = container is not None and issubclass(container, Set | Mapping)
         to.use(Operation.HASH if is_hashed else Operation.EQUALITY, node, types[0], operands=codes)
+        # A container of unknown type may be a set or a dict, which would hash the item.
         if container is None and not is_immutable(types[0]):
             to.use(Operation.HASH, node, None)
     elif not any(is_immutable(each) or each is type for each in types):

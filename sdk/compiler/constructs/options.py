@@ -134,6 +134,7 @@ def is_assigned_by(kind: type, name: str) -> bool:
     for _, member in own_members(kind):
         function = inspect.unwrap(getattr(member, "__func__", member))
         for each in dis.get_instructions(function) if inspect.isfunction(function) else ():
+            # A frozen class assigns with `object.__setattr__(self, "name", …)`, where the name is a string constant.
             is_reflective = each.opname == "LOAD_CONST" and {"setattr", "__setattr__"} & {*function.__code__.co_names}
             if each.argval == name and (each.opname == "STORE_ATTR" or is_reflective):
                 return True
@@ -204,6 +205,7 @@ def _enum_texts(kind: type[enum.Enum], instance: Variable) -> Iterator[tuple[str
         texts = {} if name in members else {each.name: getattr(each, name)() for each in kind}
         if any(texts[each.name] != text(each) for each in kind if texts):
             table = ["item", ["dict", *map(list, texts.items())], ["attribute", instance, "name"]]
+            # A Flag also has values that combine members, which no table can list.
             is_open = issubclass(kind, enum.Flag)
             yield name, Difference(Operation.TEXT, f"the {name} of {kind.__name__}") if is_open else table
     if "__format__" not in members and not is_plain and kind.__format__ is not enum.Enum.__format__:
@@ -272,6 +274,7 @@ def _add_resets(kind: Any, to: Translator) -> Iterator[Difference]:
     """`replace` calls the constructor, which gives the fields that it does not take their defaults."""
     for entry in _entry(kind, to).get("fields", ()) if to.module.is_corrected else ():
         field = record_of(kind).fields[entry["name"]]
+        # `replace` keeps a field that the constructor takes. One without a default has nothing to be reset to.
         if field.is_given or (field.default is MISSING and field.factory is None):
             continue
         if not add_default(kind, field, entry, "reset", to):

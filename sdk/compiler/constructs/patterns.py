@@ -59,6 +59,7 @@ def _is_read_elsewhere(variable: ir.Variable, to: Translator) -> bool:
         node = pending.pop()
         if isinstance(node, ast.Name) and node.id == name and isinstance(node.ctx, ast.Load):
             return True
+        # `name += …` reads the name, although its syntax node is only a target.
         if isinstance(node, ast.AugAssign) and isinstance(node.target, ast.Name) and node.target.id == name:
             return True
         if not isinstance(node, ast.match_case) or name not in bindings_of([node.pattern]):
@@ -104,6 +105,7 @@ def _sequence(subject: Computed, patterns: Sequence[ast.pattern], to: Translator
     )
     for index, each in enumerate(patterns):
         if isinstance(each, ast.MatchStar):
+            # A star at the end would give the stop index 0, which means an empty slice and not the rest.
             middle = sequences.Slice(["item", subject.code, ["slice", index, index + 1 - len(patterns) or None, None]])
             tests.append(_capture(each.name, Computed(ir.call("list", middle), list), each, to))
         else:

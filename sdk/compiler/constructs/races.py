@@ -167,6 +167,7 @@ def _computed_race(options: Sequence[ast.Call | Functions], node: ast.Call, to: 
     to.needs.add("first(*functions)")
     to.has_shared_objects = True  # The bound values may be one object.
     results, counts = to.temporary(), [ir.call("len", x.values) if isinstance(x, Functions) else 1 for x in options]
+    # Only if every option is a computed list can a run have no option at all.
     if 1 not in counts:
         error = ["exception", to.class_id(ValueError, node), [NO_OPTIONS]]
         to.emit(ir.If(["unary", "not", ir.call("any", ["tuple", *counts])], [ir.Raise(error)]))

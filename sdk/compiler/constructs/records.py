@@ -157,6 +157,7 @@ def _in_field_order(
     """The code of each given field, and what must precede them if the call evaluates them in another order."""
     codes = {name: to.code(each, node) for name, each in given.items()}
     first: list[Code] = []
+    # The evaluator fills the fields in their declared order, and Python evaluates the arguments in the call's order.
     if list(codes) != [name for name in record_of(kind).fields if name in codes]:
         for name in [name for name, each in given.items() if isinstance(each, Computed)]:
             first.append(to.let(saved := to.local(), codes[name]))
@@ -274,6 +275,7 @@ def keywords_of(model: Any, name: str) -> list[str]:
         return [name]
     paths = [getattr(each, "path", [each]) for each in getattr(alias, "choices", [alias])]
     by_name = [name] if config.get("populate_by_name") or config.get("validate_by_name") else []
+    # A longer path takes the field from inside an argument, so it is no keyword of the field itself.
     return [path[0] for path in paths if len(path) == 1] + by_name
 
 
@@ -285,6 +287,7 @@ def _maker(kind: type, arguments: Arguments) -> Callable[[], object] | None:
     count, names = len(arguments.positional), list(arguments.keywords)
     fields = (validation_of(kind) or record_of(kind)).fields.values()
     passed = {*names, *[each.argument for each in fields if each.is_given][:count]}
+    # A factory such as `uuid4` gives each run another default, unless the call passes that field.
     if not all(each.factory is None or each.argument in passed or schema.has_constant_default(each) for each in fields):
         return None
     return maker_of(arguments, lambda given: kind(*given[:count], **dict(zip(names, given[count:], strict=True))))

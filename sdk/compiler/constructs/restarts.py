@@ -101,5 +101,6 @@ def _caught_returns(block: ir.Block, *, is_caught: bool) -> Iterator[ir.Return]:
             yield statement
         for inner in ir.blocks_of(statement):
             handlers = statement.handlers if isinstance(statement, ir.Try) and inner is statement.body else ()
+            # A handler without classes is a bare `except` or `except BaseException`.
             catches = not all(handler.classes for handler in handlers)
             yield from _caught_returns(inner, is_caught=is_caught or catches)

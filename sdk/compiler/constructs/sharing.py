@@ -49,6 +49,7 @@ def check(branches: Sequence[Branch], to: Translator, *, is_asyncio: bool = Fals
         for each in branch.accesses:
             users[each.variable].add(index)
             changers[each.variable].update([index] if each.is_change else ())
+    # A branch that runs once for each item shares the variable with its own other threads.
     shared = {
         variable
         for variable, indexes in changers.items()
@@ -126,6 +127,7 @@ def refuse_sequences(statements: Sequence[ast.stmt], branches: Sequence[Branch],
     """Refuses a simple statement of `with parallel():` that reads what only the others change. It would not wait."""
     for statement, branch in zip(statements, branches, strict=True):
         changed = {each.variable for each in branch.accesses if each.is_change}
+        # A compound statement, such as a loop, may be waiting for that change on purpose.
         written = set(_evaluated([] if hasattr(statement, "body") else [statement]))
         for each in branch.accesses:
             if each.variable in shared - changed and each.node in written:

@@ -82,6 +82,8 @@ def bind_known(name: str, known: Known, node: ast.AST, to: Translator) -> None:
     scope = to.context.scope.owner_of(name)
     if scope is None:
         raise to.refuse(node, MODULE_STATE)
+    # The compiler resolves the name, so it must not depend on which branch a run takes, or on when a function is
+    # called.
     if scope.bindings[name] > 1 and to.context.is_conditional or scope is not to.context.scope:
         raise to.refuse(node, names.one_meaning(name))
     scope.expired.pop(name, None)
@@ -128,10 +130,12 @@ def _(node: ast.AugAssign, to: Translator) -> None:
         target, before = _part(node.target, value, to)
     operators.use_operator(symbol, before, added, node, to)
     hint = operators.result_type(symbol, type_of(before), type_of(added))
+    # A step on the right can let other code change the target, and Python has read the target by then.
     old = to.code(to.save(before) if steps else before, node.target)
     to.emit(*steps)
     code = ["inplace", symbol, old, value]
     if isinstance(node.target, ast.Name):
+        # `+=` and `|=` change a list, set or dict in place, so every other name for that object sees it.
         if {class_of(type_of(before)), class_of(type_of(added))} & {list, set, dict}:
             to.mutate(to.code(before, node), value, node)
         elif not is_immutable(type_of(before)):
@@ -223,6 +227,7 @@ def _(node: ast.Return, to: Translator) -> None:
     found = NONE if node.value is None else expression(node.value, to)
     if len(to.context.calls) == 1:
         to.check_type(found, activation.returns, node, "the workflow's result")
+    # A request's handler is the second activation, after the workflow. A helper that it calls would be the third.
     elif len(to.context.calls) == 2 and to.context.thread is not None and to.context.thread.result is not None:
         to.check_type(found, activation.returns, node, "the request's reply")
     code = to.code(found, node.value or node)

@@ -156,6 +156,7 @@ def call(chosen: Computed, node: ast.Call, call_one: Callable[[object], Operand]
     before, arguments = _branch(partial(_arguments_alone, node, to), node, to)
     is_missing, which = ["compare", "is", function, None], ["which", function, list(functions)]
     hint = common(each.type for _, each in branches)
+    # Without steps the whole choice is one expression, so it needs no variables that are stored between steps.
     if not before and not any(steps for steps, _ in branches):
         for each in (function, position):
             each.name, each.thread = to.local().name, None

@@ -116,6 +116,7 @@ def _refuse_late_steps(statements: ir.Block, listings: set[int], *, has_tasks: b
                 "the block of a TaskGroup cannot wait once it has created a task. Move this before the first "
                 "create_task(), after the block, or into a coroutine of its own"
             )
+        # In a loop, a step before create_task() comes after it in the next round.
         repeated = effects.nodes_of([statement]) if isinstance(statement, ir.While | ir.For) else [statement]
         has_tasks = has_tasks or any(id(each) in listings for each in repeated)
         for inner in ir.blocks_of(statement):

@@ -62,6 +62,7 @@ def sleep(node: ast.Call, to: Translator) -> Operand:
 def asyncio_sleep(node: ast.Call, to: Translator) -> Operand:
     given = _bound(asyncio.sleep, node, to)
     result = to.save(given["result"])
+    # Giving the other branches a turn can be observed only in a branch, and only if branches share objects.
     is_yield = given["delay"] == Known(0) and to.has_shared_objects and to.require_thread().parent is not None
     _sleep(Known(_YIELD_S) if is_yield else given["delay"], node, to).is_asyncio_sleep = True
     return result
@@ -70,6 +71,7 @@ def asyncio_sleep(node: ast.Call, to: Translator) -> Operand:
 def _sleep(time: Operand, node: ast.AST, to: Translator) -> ir.Step:
     duration = time.value if isinstance(time, Known) else None
     seconds = duration.total_seconds() if isinstance(duration, timedelta) else duration
+    # A node's literal holds whole seconds. Any other duration becomes a timestamp.
     if isinstance(seconds, int | float) and seconds >= 0 and float(seconds).is_integer():
         step = to.step("sleep", Node(sleep=SleepNode()), node)
         step.node.sleep.raw_seconds.literal_value.int = int(seconds)
@@ -89,6 +91,7 @@ def wait_until(node: ast.Call, to: Translator) -> Operand:
     message = "the cluster evaluates this condition repeatedly, so it must be one expression without steps"
     accesses = len(to.accesses)
     condition = to.pure(called, lambda: to.value(called), f"{message}. To poll, write a loop with sleep()")
+    # A variable without a thread is a local of the condition, so no other code sees it change.
     if any(each.is_change and each.variable.thread for each in to.accesses[accesses:]):
         raise to.refuse(called, "the cluster evaluates this condition repeatedly, so it must not change anything")
     step = to.step("wait-until", Node(wait_for_condition=WaitForConditionNode()), node)
