@@ -292,6 +292,7 @@ def _method_differences(kind: Any) -> Iterator[Difference]:
         if _is_borrowed(kind, name):
             causes[name] = operations
     is_hashable = kind.__hash__ is not None
+    # A run can hash a record that is frozen or compares by identity, and hashes its fields if it compares them.
     if (not is_hashable and (record.is_frozen or not record.has_eq)) or (
         record.has_eq and kind.__hash__ is object.__hash__
     ):
@@ -302,10 +303,12 @@ def _method_differences(kind: Any) -> Iterator[Difference]:
     if metaclass_method(kind, "__call__") is not None:
         yield Difference(BUILDING, f"the __call__ of {type(kind).__name__}")
     for base in kind.__mro__:
+        # A NamedTuple is the one kind of record whose built-in base class a run knows.
         if base in (str, bytes, int, float, list, dict, set, frozenset) or base is tuple and library != "namedtuple":
             yield Difference(ALL, f"the base class {base.__name__} of {kind.__name__}")
     for name in record.fields if library in ("dataclasses", "attrs") else ():
         member = inspect.getattr_static(kind, name, None)
+        # With `slots=True`, every field has a descriptor, which only stores the value.
         if hasattr(member, "__set__") and not inspect.ismemberdescriptor(member):
             yield Difference(BUILDING | Operation.ASSIGNMENT, f"the descriptor {kind.__name__}.{name}")
     for name, private in getattr(kind, "__private_attributes__", {}).items():
@@ -326,6 +329,7 @@ def _is_borrowed(kind: type, name: str) -> bool:
     """Whether the class assigns a method of something else, as in `__eq__ = object.__eq__`."""
     owner = owner_of(kind, name)
     member = vars(owner)[name]
+    # For a record that compares by identity, `object.__eq__` is what a run does anyway.
     if not is_by_user(owner) or (member is vars(object)[name] and name == "__eq__" and not record_of(kind).has_eq):
         return False
     return not inspect.isfunction(member) or (name not in dict(own_members(kind)) and member.__name__ != name)
@@ -345,6 +349,7 @@ def _inherited(kind: Any) -> Iterator[Difference]:
         ("__lt__", Operation.ORDER, record.has_order),
     ):
         owner = owner_of(kind, name)
+        # An inherited method is harmless if the class should have one and its base compares the same fields.
         if name not in members and owner is not object and not (is_expected and compared(owner) == compared(kind)):
             yield Difference(operations, f"the {name} that {kind.__name__} inherits from {owner.__name__}")
     if "__init__" not in members and (owner := owner_of(kind, "__init__")) is not declaring:

@@ -113,6 +113,7 @@ def _value_of(node: ast.AST, outside: Mapping[str, object]) -> object:
         if issubclass(type(found), enum.Enum) and node.attr == "value":
             return found.value
         value = _fields(found).get(node.attr, inspect.getattr_static(found, node.attr, _UNKNOWN))
+        # `getattr_static` returns a property or a method itself, and not the value that it would give.
         return _UNKNOWN if hasattr(type(value), "__get__") else value
     key = node.slice.value if isinstance(node.slice, ast.Constant) else _value_of(node.slice, outside)
     with suppress(LookupError, TypeError):

@@ -43,6 +43,7 @@ def mutations_of(node: Any) -> list[Mutation]:
         case ["assign" | "let" | "delete", target, *_] | ir.For(target=target):
             return _stores(target)
         case ["inplace", str(symbol), receiver, other] if symbol in _IN_PLACE:
+            # Only a number can be added to a number, and numbers are immutable. `*=` with a number also repeats a list.
             is_arithmetic = symbol != "*" and isinstance(other, int | float)
             return [] if is_arithmetic else [Mutation(receiver, _IN_PLACE[symbol])]
         case ["call", "random.shuffle" | "next" as name, [receiver, *_], dict()]:
@@ -82,6 +83,7 @@ def has_effects(block: Block, functions: Mapping[str, Mapping[str, Any]]) -> boo
     """Whether the code can change an object, or assign to a name with `:=`."""
     for node in nodes_of(block):
         match node:
+            # The compiler's own locals live within one expression, so no other code sees them change.
             case ["let", ir.Variable(name=name), _] if not name.startswith("%local"):
                 return True
             case _:

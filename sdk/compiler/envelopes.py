@@ -87,6 +87,7 @@ def _opened_by_expression(node: ast.expr) -> Iterator[ast.expr | None]:
         case ast.UnaryOp():
             yield node.operand
         case ast.BoolOp():
+            # `and` and `or` test the truth of every operand except the last, which they only pass on.
             yield from node.values[:-1]
         case ast.IfExp():
             yield node.test

@@ -17,6 +17,7 @@ def is_fixed(name: ast.Name, function: ast.AST) -> bool:
     while (outer := parents.get(inner)) is not None:
         if name.id in _bound_before(inner, outer):
             return True
+        # The function binds the name somewhere, so it is local, and an enclosing function's binding does not count.
         if isinstance(outer, ast.FunctionDef | ast.AsyncFunctionDef) and name.id in bindings_of(outer.body):
             return False
         inner = outer
@@ -43,6 +44,7 @@ def _bound_before(inner: ast.AST, outer: ast.AST) -> Iterator[str]:
             yield from parameters_of(outer)
         case ast.For() if inner in outer.body:
             yield from bindings_of([outer.target])
+        # Only the element counts. A `for` clause can be evaluated before the targets are bound.
         case ast.ListComp() | ast.SetComp() | ast.DictComp() | ast.GeneratorExp() if inner not in outer.generators:
             yield from bindings_of(each.target for each in outer.generators)
         case _:

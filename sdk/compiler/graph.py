@@ -154,6 +154,7 @@ class _Generator:
         for catch in reversed(self._catches):
             added.catches += (catch,)
             catch.edges.append(added.node.failure_edges.add(classes=catch.classes))
+            # This edge catches everything, so no failure would reach the edges of the outer `try` statements.
             if not catch.classes and catch.only_if is None:
                 break
 
@@ -187,6 +188,7 @@ class _Generator:
         """Adds a statement to the open program, or to a new one if there is none in this scope."""
         tail = self._tails[0]
         is_open = len(self._tails) == 1 and self._program_catches.get(tail.node) == self._catches
+        # Each branch that continues in the same program nests it more deeply, and a program's depth is limited.
         if not is_open or tail.depth > _TAIL_DEPTH_MAX:
             self._new_program("code")
             tail = self._tails[0]
@@ -239,6 +241,7 @@ class _Generator:
             exhausted: Block = []
             return [self._branch(["advance", loop.target, loop.iterator, exhausted], exhausted, "done")]
         self.block(loop.before)
+        # `while True:` ends only by a jump, so it needs no edge for a false test.
         return [self._fork(["unary", "not", loop.test], "done")] if self._tails and loop.test is not True else []
 
     def _jump(self, target: _Target) -> None:
@@ -273,6 +276,7 @@ class _Generator:
         self.block(statement.final.body)
         if self._tails and can_fail:
             again = ir.Raise(statement.final.error)
+            # If no jump enters the clause, only a failure can, so the reason needs no test.
             self._statement(ir.If(["compare", "==", final.reason, _FAILED], [again]) if final.targets else again)
         self._resume(final)
         self._tails = after.tails
@@ -281,6 +285,7 @@ class _Generator:
         """Continues each jump that the `finally` clause has held up."""
         for reason, target in enumerate(final.targets if self._tails else ()):
             others: list[_Tail] = []
+            # A reason that matched no other target must be the last one's, so that needs no test.
             if target is not final.targets[-1]:
                 taken = self._fork(["compare", "==", final.reason, reason])
                 others, self._tails = self._tails, [taken]

@@ -37,7 +37,9 @@ def _is_exposed(step: ir.Step, thread: ir.Thread) -> bool:
     if any(map(_is_undo, later)):
         return False
     loops = [each for each in statements if isinstance(each, ir.For | ir.While)]
+    # The wait that follows the start of a child belongs to the same call.
     has_more = any(_is_work(each) and not each.node.HasField("wait_for_child_wf") for each in later)
+    # In a loop, the step's own next round can fail after it.
     if has_more or any(each is step for each in _steps(loops)):
         return True
     if thread.parent is None:

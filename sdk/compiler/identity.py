@@ -129,12 +129,15 @@ class Identities:
             case Variable() if code.thread is None and code.name in self._parameters:
                 return self._held[code] | self._held["parameter", code.name]
             case Variable():
+                # The compiler names the parameters of a callback, such as `key=`, `%0`, `%1` and so on. They receive
+                # items.
                 is_lambdas = ".%" in code.name
                 return {_CONTAINED} if is_lambdas else set(self._held[code])
             case ["output", _]:
                 return {_ARRIVED}
             case ir.Sensitivity(code=inner) | ["let", _, inner] | ["inplace", _, inner, _]:
                 return self._objects(inner)
+            # This is `ir.last_of`.
             case ["item", ["tuple", *_, last], -1]:
                 return self._objects(last)
             case ["choose", _, *choices] | ["and" | "or", *choices]:

@@ -273,7 +273,7 @@ class Output(list[Any]):
 
 
 MODULE = Variable("module", None)
-"""Stands for the owner of those objects."""
+"""Stands for the user's module, as the variable that holds every `Constant`."""
 
 
 def root_of(code: Code) -> Variable | None:

@@ -183,6 +183,8 @@ class Masking:
             match each:
                 case ["item", owner, key] if (root := root_of(owner)) is not None:
                     kind = class_of(root.type)
+                    # `root.type` says nothing about a container inside the variable, and a plain `dict` annotation fits
+                    # a defaultdict too.
                     may_be_one = owner is not root or kind is None or issubclass(kind, dict)
                     if kind is defaultdict or (makes_one and may_be_one):
                         self.on_mutation(owner, key)

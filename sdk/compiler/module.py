@@ -118,6 +118,7 @@ class Module:
         taken = Counter(self.exception_names.values())
         validates = any(library_of(each) == "pydantic" or validation_of(each) for each in self.class_ids)
         for package, names in RAISED_BY_CLUSTER.items():
+            # The cluster raises pydantic's errors only for a workflow that has a class to validate.
             taken.update(names if validates or package != "pydantic_core" else ())
         found = self.exception_names.items()
         return frozenset(path for path, name in found if taken[name] > 1 and path != STANDARD + name)
@@ -143,6 +144,7 @@ class Module:
             raise NotData(f"an integer of more than {catalog.INT_BITS_MAX - 1} bits")
         if value is None or kind in (bool, int, str):
             return value
+        # JSON has no literal for infinity or NaN.
         if kind is float:
             return value if math.isfinite(value) else ["float", repr(value)]
         if kind in (list, tuple):
@@ -217,6 +219,7 @@ class Module:
             raise NotData(f"this {kind.__name__}, which only pydantic can write")
         has_place_for_mark = shape.form == "object" and kind not in STRUCTS
         is_final = record.validator is not None and has_place_for_mark and shape.would_change(value)
+        # `new` validates a model, which could change or refuse the fields that this object already has.
         if is_final or (is_model and (record.validator is not None or (self.is_corrected and not _is_valid(value)))):
             return ["restore", id, fields, is_final]
         return ["new", id, fields]
@@ -321,4 +324,5 @@ def _is_generated(member: object) -> bool:
     file = function.__code__.co_filename
     is_of_attrs = function.__globals__.get("__name__") == "attr._make"  # It gives its methods the class's module.
     is_of_library = not is_by_user(function) or is_of_attrs or function.__module__ == "django.db.models.enums"
+    # dataclasses and attrs compile their methods from strings, and the file name is the only trace of that.
     return is_of_library or file == "<string>" or file.startswith("<attrs generated")

@@ -76,6 +76,7 @@ class Scope:
         found = self.names.get(name)
         if not isinstance(found, Variable):
             found = self.names[name] = Variable(self.prefix + name, self.thread)
+            # Only the names that the user wrote in the workflow itself are listed. A prefix or `%` marks a hidden one.
             if self.thread is not None and not self.prefix and not name.startswith("%"):
                 self.thread.variables.append(found)
         return found

@@ -122,6 +122,8 @@ class _Slicer:
         match [each.code for each in self._lines if code in each.writes] if isinstance(code, Variable) else None:
             case []:
                 return code is variable
+            # Only the compiler's temporaries are followed. A `.` marks a name of the user's inside a helper or a
+            # comprehension.
             case [["assign", Variable(), value]] if code.name.startswith("%") and "." not in code.name:
                 return self.is_copy(value, variable)
             case _:
@@ -303,6 +305,7 @@ def _head(statement: Any, parents: Mapping[_Line, int]) -> Code:
             passed += [each for name, each in child.inputs.items() if name not in child.defaulted]
             is_call = kind in ("task", "run_child_wf", "acquire")
             listed = set(map(id, passed if is_call else ignored))
+            # A call lists the arguments that count, and any other step those that do not.
             arguments = [each.code for each in statement.arguments if (id(each.field) in listed) == is_call]
             return [kind, statement.name.partition("-")[2], node.sleep.raw_seconds.literal_value.int, arguments]
         case ir.For():

@@ -112,6 +112,7 @@ class Flow:
         self._results: dict[str, list[_Value]] = {}
         """What the functions of the module return that are being followed, outermost first."""
         for thread in to.threads:
+            # A branch is followed from the step that starts it, with the values that it inherits there.
             if thread.parent is None or thread.is_handler:
                 self._values, self._output = {}, _Value()
                 self._run(thread.body, thread)

@@ -399,6 +399,7 @@ class Translator:
             with self.collecting() as steps:
                 operand = translate(node) if translate else expression(node, self)
             if steps:
+                # An iterator that runs the workflow's code cannot be stored while the run waits at a step.
                 has_lazy = has_lazy or any(isinstance(x, Computed) and ir.is_lazy(x.code) for x in found[saved:])
                 if has_lazy and self.steps > steps_before:
                     raise self.refuse(node, _LAZY_BEFORE_STEP)
@@ -470,6 +471,7 @@ class Translator:
         """Records that the object of `receiver` is changed in place, and may keep something of `given`."""
         self.masking.on_mutation(receiver, given)
         variable, seen = ir.root_of(receiver), set[Variable]()
+        # An alias shares its object with the variable that it came from, so that one is changed too.
         while variable is not None and variable not in seen and not is_immutable(variable.type):
             if variable is ir.MODULE:
                 raise self.refuse(node, MODULE_STATE)

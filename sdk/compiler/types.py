@@ -69,6 +69,7 @@ def item_of(annotation: Annotation, index: object) -> Annotation:
     kind, arguments = class_of(annotation), typing.get_args(unwrapped(annotation))
     if kind is not None and issubclass(kind, Mapping):
         return arguments[1] if len(arguments) == 2 else None
+    # In `tuple[int, ...]` the arguments are not positions.
     if kind is tuple and ... not in arguments and isinstance(index, int) and -len(arguments) <= index < len(arguments):
         return arguments[index]
     return element_of(annotation)
@@ -89,6 +90,7 @@ def conflicts(given: Annotation, wanted: Annotation) -> bool:
     if not all(each in _PLAIN or is_record(each) for each in (one, other)):
         return False
     if {one, other} <= {int, float, bool}:
+        # An int or a bool is accepted where a float is wanted, but a float would lose its fraction.
         return one is float and other is not float
     if all(each is dict or is_record(each) for each in (one, other)):
         return False  # both travel as JSON objects, and a worker may read either as the other

@@ -83,6 +83,7 @@ def _sources(write: Write) -> Iterator[_Source]:
 
 
 def _may_be_same(one: Part, other: Part) -> bool:
+    # Two different names or string keys are different places. A computed key or an index may equal any other.
     is_plain = one.kind == "root" or all(isinstance(each.code, str) for each in (one, other))
     return one == other or (one.kind == other.kind and not is_plain)
 
@@ -112,6 +113,7 @@ def _is_contested(source: _Source, flow: Flow) -> bool:
             if writers[-1] is not readers[-1] and not source.is_indirect:
                 return True
             for reader in readers:
+                # Each branch has another item, so two writes under that key never meet.
                 is_own_key = part == last and last.code is reader.own_item
                 if not is_own_key and any(each in writers for each in reader.rivals):
                     return True
@@ -123,6 +125,8 @@ def _augend(site: Site, source: _Source) -> Variable | None:
     match site.statement, source.site.statement:
         case ["assign", _, ["inplace" | "binary", "+" | "-", Variable() as old, added]], ["assign", saved, read]:
             is_plain = not source.is_indirect and _is_plain_read(read) and old not in effects.nodes_of([added])
+            # Only the compiler's own temporary may be overwritten. A `.` marks a user's variable in an inlined
+            # function.
             is_temporary = old.name.startswith("%") and "." not in old.name
             return old if old is saved and is_plain and is_temporary else None
         case _:

@@ -75,6 +75,7 @@ def _rules(key: str) -> str:
 def _read(data: bytes) -> tuple[Period, list[tuple[int, Period]], str]:
     """Returns a file's first period, each later one with the instant of its start, and the TZ string."""
     utc_flags, standard_flags, leaps, count, types, characters = _HEADER.unpack_from(data)
+    # The file starts with the same data in 32-bit times, which is skipped. The factors are the sizes of its records.
     start = _HEADER.size + 5 * count + 6 * types + characters + 8 * leaps + standard_flags + utc_flags
     *_, count, types, characters = _HEADER.unpack_from(data, start)  # That of the block with 64-bit times.
     *fields, names = struct.unpack_from(f">{count}q{count}B{'lxB' * types}{characters}s", data, start + _HEADER.size)
@@ -93,16 +94,20 @@ def _yearly(footer: str) -> list[tuple[list[int], Period]]:
         return []
     match = _FOOTER.fullmatch(footer)
     assert match is not None, f"{footer} is no TZ string"
+    # A TZ string counts hours west of UTC, so its sign is the opposite of an offset's.
     standard = -_seconds(match[2]), match[1].strip("<>")
+    # Without an offset of its own, daylight saving time is one hour ahead.
     daylight = -_seconds(match[4]) if match[4] else standard[0] + 3600, match[3].strip("<>")
     return [(_day_and_time(match[5], standard), daylight), (_day_and_time(match[6], daylight), standard)]
 
 
 def _day_and_time(rule: str, before: Period) -> list[int]:
     day, _, clock = rule.partition("/")
+    # A change without a time is at 02:00, by the clock of the period that ends.
     time_s = _seconds(clock or "2") - before[0]
     if day.startswith("M"):
         month, week, weekday = map(int, day[1:].split("."))
+        # Week 5 means the last one of the month. POSIX counts weekdays from Sunday, and Python from Monday.
         return [month, -7 if week == 5 else 7 * (week - 1), (weekday - 1) % 7, time_s]
     if day.startswith("J"):  # It does not count the 29th of February.
         common = date.fromordinal(int(day[1:]))
