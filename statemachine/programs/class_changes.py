@@ -171,6 +171,7 @@ def means_the_same(old: Value, new: Value, classes: Classes) -> bool:
             return False
     if isinstance(old, EnumMember) and isinstance(new, EnumMember):
         before, after = _names(old), _names(new)
+        # A number that now has an entirely different name may mean something else. A string says what it means.
         is_known = isinstance(old.value, str) or not before or not before.isdisjoint(after)
         return is_known and before & new.cls.members.keys() == after & old.cls.members.keys()
     if isinstance(old, Record) and isinstance(new, Record):

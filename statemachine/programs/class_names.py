@@ -59,6 +59,7 @@ class ClassNames:
                 found += [name, *own]
             for path in paths.get(name, ()):
                 same = [each for each in own if not self._differ(self._paths[each], path, seen)]
+                # A class from outside keeps its bare name only if that name cannot be mistaken for another class.
                 is_free = name not in self._paths and (path == STANDARD + name or not (own or name in _ENGINE_NAMES))
                 found += same or [name if is_free else path]
         return tuple(dict.fromkeys(found))

@@ -96,6 +96,7 @@ def cause_of(runtime: Runtime, error: Error) -> Value:
 def set_cause(runtime: Runtime, error: Error, cause: Value) -> None:
     if cause is not None and type(cause) is not Error:
         raise type_error("exception causes must derive from BaseException")
+    # An exception that came as a `Failure` keeps those bytes, which must not bring back the replaced cause.
     if (original := _original(runtime, error)) is not None and (original.HasField("cause") or original.has_lost_cause):
         original.ClearField("cause")
         original.has_lost_cause = False

@@ -52,6 +52,7 @@ def type_of(runtime: Runtime, thread: int, name: str) -> WireType:
             return _DequeType(runtime, held)
         if held is not UNREAD and held is not UNBOUND and held is not None:
             shown = _describe(runtime, held, 0)
+            # The held value replaces the compiler's type only if that says nothing, or if the value's type is complete.
             described = shown if described == "any" or not _has_gaps(shown) else described
     try:
         return definitions.codec.link(described)

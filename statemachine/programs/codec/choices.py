@@ -54,12 +54,14 @@ class EnumType(WireType):
             raise self.misfit(document, meter)
         member = self._by_text.get(str(raw))
         if member is None:
+            # A combination of flags can travel as the text of its number, and has no entry in `_by_text`.
             is_digits = self.cls.flag and type(raw) is str and _DIGITS.fullmatch(raw)
             member = self.cls.find(int(raw) if is_digits else raw)
         if member is None:
             if self.has_missing_hook and tolerance != EXACT:
                 return Opaque(meter, self.name, compact(document, meter))
             raise self.malformed(meter)
+        # The types are compared too, because 1, 1.0 and True are equal but are different documents.
         if tolerance == EXACT and (
             type(written := self.dump(member, meter, dialect)) is not type(document) or written != document
         ):
@@ -77,6 +79,7 @@ class EnumType(WireType):
             raw = self.untyped.read(parse(loaded(value.text), meter), meter, JSON, LAX)
         else:
             raw = value.value
+        # pydantic and msgspec write a member's raw value, and so does `json` for an enum that is a str or an int.
         is_raw = dialect in LIBRARY or (dialect == JSON and self.cls.mixin is not None)
         return self.untyped.write(raw if is_raw or not _is_scalar(raw) else str(raw), meter, dialect)
 

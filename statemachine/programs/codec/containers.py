@@ -200,6 +200,7 @@ class DictType(WireType):
             if tags or (is_json and self._is_misread(written, meter, inner)):
                 document[written] = tagged(document[written], "key", [is_json, tags], meter)
         meter.leave()
+        # JSON keys are strings, so keys such as 1 and "1" collide, and one item would be lost.
         if len(document) < len(value):
             raise type_error("two keys of the dict are the same in JSON; use keys of one type")
         return document

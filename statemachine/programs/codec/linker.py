@@ -208,4 +208,5 @@ def _format(cls: RecordClass) -> RecordFormat:
 
 
 def _tag(value: Any) -> str | int:
+    # The exact type test excludes bools, which are ints in Python.
     return value if type(value) is int and value.bit_length() < 64 else expect_name(value, "a tag")

@@ -83,6 +83,7 @@ class CheckedType(WireType):
             if not _are_comparable(measured, bound):
                 raise unsupported(f"the constraint {relation} on a {type_name(value)}")
             holds, words = RELATIONS[relation]
+            # NaN meets no constraint, and ordering a Decimal NaN would raise.
             if measured != measured or bound != bound or not holds(measured, _like(measured, bound)):
                 raise invalid(f"Input should {words} {bound}")
         meter.leave(2)
@@ -223,12 +224,14 @@ def _is_plain(value: Value) -> bool:
 
 def _scalar(of: ScalarType, value: Value, meter: Meter, strict: bool) -> Value:
     kind = of.kind
+    # A member of a str or int enum is also a str or an int, which lax mode accepts.
     if type(value) is EnumMember and value.cls.mixin == kind.__name__ and not strict:
         value = value.value
     if type(value) is not kind:
         if not _is_plain(value) and (type(value) is not Record or value.cls.methods):
             raise _unknown(of, value)
         is_widening = kind is float and type(value) in (int, Decimal)
+        # Even in strict mode, pydantic accepts an int or a Decimal for a float.
         if type(value) not in _CONVERTIBLE[kind] or (strict and not is_widening):
             raise _wrong(of)
         meter.spend(60)
@@ -248,6 +251,7 @@ def _from_string(of: ScalarType, text: str, meter: Meter) -> Value:
         return text.encode() if of.kind is bytes else of.from_text(text, meter)
     except (ValueError, OverflowError):
         meter.spend(len(text))
+        # Plain letters are certainly invalid, except that a duration can start with one. pydantic may parse the rest.
         is_word = text.isascii() and (text.isalpha() or not text) and of.kind is not timedelta
         raise _wrong(of) if is_word else _unknown(of, text) from None
 
@@ -260,8 +264,10 @@ def _from_number(of: ScalarType, value: Value, meter: Meter) -> Value:
     if of.kind is Decimal:
         return of.parse(str(value))
     is_finite = value.is_finite() if type(value) is Decimal else math.isfinite(value)
+    # pydantic has its own rules for numbers beyond 64 bits, which this module does not reproduce.
     if is_finite and type(value) in (float, Decimal) and not -(2**63) < value < 2**63:
         raise _unknown(of, value)
+    # Lax mode converts a number only if nothing is lost, and only 0 and 1 count as bools.
     if not is_finite or int(value) != value or (of.kind is bool and value not in (0, 1)):
         raise _wrong(of)
     return bool(value) if of.kind is bool else checked_int(int(value))
@@ -275,11 +281,13 @@ def _union(of: UnionType, value: Value, meter: Meter, strict: bool) -> Value:
     meter.spend(2 * len(of.members))
     for member in of.members:
         is_own = member.kind is type(value) if isinstance(member, ScalarType) else False
+        # As in pydantic's smart mode, a member of exactly the value's type wins over any conversion.
         if is_own or (isinstance(member, EnumType | RecordType) and member.owns(value)):
             return _coerce(member, value, meter, strict)
     for strictly in (True,) if strict else (True, False):
         results = [attempt(meter, _coerce, member, value, meter, strictly) for member in of.members]
         accepted = [result for result in results if not isinstance(result, Raised)]
+        # If every member that accepts the value leaves it unchanged, pydantic's choice among them does not matter.
         if len(accepted) == 1 or (accepted and strictly and all(result is value for result in accepted)):
             return accepted[0]
         if accepted:
@@ -323,6 +331,7 @@ def _record(of: RecordType, value: Value, meter: Meter, strict: bool) -> Value:
             return _revalidated(of, value, meter)
         return build(of, value.all(), meter) if is_tuple and value.cls is of.cls else value
     has_other_keys = isinstance(value, Dict) and options.get("validation_alias")
+    # Such a model can accept input that its fields do not describe, so pydantic's verdict is unknown.
     if format.has_validator or format.is_root or is_tuple or has_other_keys:
         raise _unknown(of, value)
     if not isinstance(value, Dict):
@@ -330,6 +339,7 @@ def _record(of: RecordType, value: Value, meter: Meter, strict: bool) -> Value:
     given = {key: item for key, item in value.pairs(meter) if type(key) is str and key in format.fields}
     meter.spend(len(format.fields))
     has_aliases = any(field.key != field.name for field in format.fields.values())
+    # Aliases, unknown keys and strict mode depend on settings of the model that are not reproduced here.
     if of.cls.library != "pydantic" or strict or has_aliases or len(given) < len(value):
         raise _unknown(of, value)
     return build(of, given, meter)
@@ -352,6 +362,7 @@ def _member(of: EnumType, value: Value, strict: bool) -> Value:
     if member is not None:
         return member
     is_certain = value is None or type(value).__name__ == of.cls.mixin or (type(value) is str and not of.cls.mixin)
+    # A `_missing_` hook or a combination of flags can accept a value that is no member's.
     raise _wrong(of) if is_certain and not of.has_missing_hook and not of.cls.flag else _unknown(of, value)
 
 
@@ -420,4 +431,5 @@ def _dump_scalar(value: Value, untyped: AnyType, meter: Meter) -> Value:
     document = None if type(value) is Opaque else bare(untyped.write(value, meter, PYDANTIC))
     if type(value) is Opaque or type(document) is dict:
         raise _dump_refusal(f"this {type_name(value)}")
+    # pydantic writes only the offset, so the `[zone]` suffix of Konik's own format is cut off.
     return document.partition("[")[0] if type(value) is datetime and document is not None else document

@@ -118,6 +118,7 @@ class RecordType(WireType):
         values, inner, found = {}, self.inner_dialect(dialect), 0
         try:
             for key, each in fields.items():
+                # A field with an alias can also arrive under its name, unless that name is another field's key.
                 if key not in document and (each.name not in document or each.name in fields):
                     values[each.name] = self.default(each, meter)
                     continue

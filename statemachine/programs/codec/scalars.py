@@ -161,6 +161,7 @@ class FloatType(ScalarType):
 
     def dump(self, value: float, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(14 if 1e-3 <= abs(value) < 1e7 else 36)
+        # JSON has no NaN or infinity.
         return value if dialect in NATIVE or math.isfinite(value) else {"$float": repr(value)}
 
     def convert(self, document: Document, meter: Meter, dialect: Dialect) -> Value:
@@ -196,6 +197,7 @@ class BytesType(ScalarType):
         if text is None:
             raise self.misfit(document, meter)
         meter.spend_text(len(text))
+        # pydantic writes bytes as UTF-8 text. Only an unescaped string can have come from it.
         return text.encode() if text is document and dialect == PYDANTIC else self.parse(text)
 
     def parse(self, text: str) -> bytes:

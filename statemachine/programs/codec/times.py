@@ -95,6 +95,7 @@ def _zone_suffix(value: datetime) -> str:
 def with_tags(document: object, value: datetime | time, meter: Meter) -> object:
     """Adds what ISO 8601 does not show."""
     zone = value.tzinfo
+    # A fixed offset needs a tag only if its name is not the one that Python derives from the offset.
     if type(zone) is timezone and zone is not UTC and zone.tzname(None) != timezone(zone.utcoffset(None)).tzname(None):
         document = tagged(document, "tzname", zone.tzname(None), meter)
     elif type(zone) is Zone and type(value) is time and zone.key != "UTC":

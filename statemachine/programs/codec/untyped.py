@@ -46,6 +46,7 @@ class OpaqueType(WireType):
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         document, tags = split(document, meter)
         is_plain = document is not None and type(document) is not dict
+        # A `Stored` or `Sealed` value is always a dict. Refusing a plain value here lets the error name that type.
         if is_plain and self.name.startswith(_MARKED) and version.NAMED_MARKERS.is_in(meter.language):
             raise self.misfit(document, meter)
         meter.enter()
@@ -130,6 +131,7 @@ class AnyType(WireType):
             return times.with_tags(times.clock_text(value, dialect in LIBRARY), value, meter)
         if kind is Deque and version.TAGGED_VALUES.is_in(meter.language):
             return self._write_deque(value, meter, dialect)
+        # A VariableValue holds only 64 bits, so a larger integer takes its JSON form.
         if kind is int and dialect == VARIABLE and value not in INT64:
             dialect = JSON
         return (self._by_class.get(kind) or self._type_of(value)).dump(value, meter, dialect)

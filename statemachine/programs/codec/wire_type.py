@@ -95,6 +95,7 @@ class WireType(ABC):
 
     def read_part(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         """Reads a field or an item with a tolerance above LAX."""
+        # Only pydantic checks annotations, so any other class can hold None in a field of any type.
         is_null = document is None and (tolerance >= UNCHECKED or dialect != PYDANTIC)
         is_kept = is_null or (tolerance >= UNCHECKED and type(document) in (bool, int, float))
         if not is_kept and tolerance < OPAQUE:

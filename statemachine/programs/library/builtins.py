@@ -169,6 +169,7 @@ def sum_items(runtime: Runtime, iterable: Value, /, start: Value = 0) -> Value:
 
 
 def _compensated(total: Value, lost: float) -> Value:
+    # As in CPython: an infinite or NaN correction would turn an infinite sum into NaN.
     return total + lost if lost and math.isfinite(lost) else total
 
 

@@ -103,6 +103,7 @@ def _round(runtime: Runtime, /, number: Value, ndigits: int | None = None) -> Va
     if ndigits is None:
         whole_number(runtime, value)
         return round(value)
+    # Rounding a float goes through its decimal digits, which takes far longer for an extreme exponent.
     runtime.spend(15 if type(value) is not float or 1e-30 < abs(value) < 1e30 or not value else 300)
     if type(value) is Decimal:
         return in_context(runtime, round, value, ndigits)
@@ -244,6 +245,7 @@ def _log(runtime: Runtime, number: float, base: float = ABSENT, /) -> Value:
 @function("math.pow")
 def _math_pow(runtime: Runtime, base: float, exponent: float, /) -> float:
     if math.isfinite(base) and math.isfinite(exponent):
+        # `math.pow` raises ValueError where `**` raises ZeroDivisionError or gives a complex number.
         if (base == 0 and exponent < 0) or (base < 0 and not exponent.is_integer()):
             raise value_error(_DOMAIN)
     try:

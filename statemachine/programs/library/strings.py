@@ -163,6 +163,7 @@ def _register_search(name: str) -> None:
     @method(name, *_BOTH, invalid="substring not found")
     def search(runtime: Runtime, self: Text, part: Value, start: int | None = None, end: int | None = None, /) -> int:
         part = plain(runtime, part)
+        # Searching bytes also accepts the number of one byte, as in `b"a".find(97)`.
         part = bytes([part]) if type(self) is bytes and isinstance(part, int) else _like(runtime, self, part)
         runtime.spend(search_cost(self, part))
         return int(getattr(self, name)(part, start, end))

@@ -92,6 +92,7 @@ class Operation:
             return int(value)
         if isinstance(value, classes):
             return value
+        # Python's float parameters also take an int or a Decimal. One that accepts ints does not convert a Decimal.
         if float in classes and (isinstance(value, int) or (type(value) is Decimal and int not in classes)):
             runtime.spend(8)
             return float(value)

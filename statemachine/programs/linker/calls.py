@@ -84,6 +84,7 @@ def _lambda(linking: Linking, parameter_nodes: Node, body: Node) -> Code:
     with linking.measured() as measure:
         linked = linking.expression(body)
     is_small = measure.cost <= _FACTORY_COST_MAX and measure.frames <= _FACTORY_FRAMES_MAX
+    # A small lambda without parameters or names can be stored as text, as the factory of a defaultdict.
     source = json.dumps(body) if is_small and not parameters and linking.name_uses == name_uses else None
     linking.cost += len(source or "") // 4
     code = LambdaCode(parameters, linked, 5 + len(parameters) + measure.cost, measure.frames, source)

@@ -83,6 +83,7 @@ def _wrong_operands(symbol: str, a: Value, b: Value, in_place: bool) -> Raised:
     if symbol == "*" and (isinstance(a, str | bytes | Sequence) or isinstance(b, str | bytes | Sequence)):
         count = right if isinstance(a, str | bytes | Sequence) else left
         return mismatch(f"can't multiply sequence by non-int of type '{count}'", a, b)
+    # CPython's message calls the operator "** or pow()", except in its augmented form.
     shown = symbol + "=" if in_place else "** or pow()" if symbol == "**" else symbol
     return mismatch(f"unsupported operand type(s) for {shown}: '{left}' and '{right}'", a, b)
 
@@ -93,6 +94,7 @@ def _numbers(runtime: Runtime, symbol: str, a: Value, b: Value) -> Value:
     if symbol in _BITWISE:
         return NotImplemented
     if type(a) is Decimal or type(b) is Decimal:
+        # Python refuses arithmetic between a Decimal and a float.
         return NotImplemented if type(a) is float or type(b) is float else _decimals(runtime, symbol, a, b)
     if symbol == "**":
         return powers.power(runtime, float(a), float(b))
@@ -122,6 +124,7 @@ def _integers(runtime: Runtime, symbol: str, a: int, b: int) -> Value:
 
 
 def _decimals(runtime: Runtime, symbol: str, a: Value, b: Value) -> Decimal:
+    # A Decimal power with a small whole exponent needs only multiplications. Any other is far slower.
     is_cheap = type(b) is int and abs(b) < 10_000
     runtime.spend(8 if symbol != "**" else (200 if is_cheap else 10_000) * precision_factor(runtime))
     try:
@@ -199,6 +202,8 @@ def _flag_class(a: Value, b: Value) -> EnumClass | None:
     """Returns the class of the result if one operand is a flag and the other fits it."""
     for flag, other in ((a, b), (b, a)):
         if type(flag) is EnumMember and flag.cls.flag:
+            # An IntFlag also combines with an int. With a bool on the left, Python uses bool's operator and gives an
+            # int.
             if (type(other) is EnumMember and other.cls is flag.cls) or (
                 flag.cls.mixin and isinstance(other, int) and type(a) is not bool
             ):
@@ -273,6 +278,7 @@ def _times(runtime: Runtime, symbol: str, a: Value, b: Value) -> Value:
 def unary(runtime: Runtime, symbol: str, operand: Value) -> Value:
     if symbol == "~" and type(operand) is EnumMember and operand.cls.flag:
         operand.cls.refuse("__invert__")
+        # `mask & (mask + 1)` is zero only if the flags use all bits from the lowest one up.
         if operand.cls.mixin and operand.cls.mask & (operand.cls.mask + 1):
             raise unsupported(f"inverting a {operand.cls.name}, whose bits are not consecutive")
         return _flag(operand.cls, operand.cls.mask & ~operand.value)

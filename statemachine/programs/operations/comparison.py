@@ -47,6 +47,7 @@ def truth(value: Value) -> bool:
     if kind is Record or kind is EnumMember:
         value.cls.refuse("__bool__", "__len__")
         if kind is EnumMember:
+            # A member of a plain Enum is always true. A flag, or a member of a str or int enum, follows its value.
             return bool(value.value) or not (value.cls.mixin or value.cls.flag)
         return bool(value.fields) or value.cls.library != "namedtuple"
     require_open(value)
@@ -62,10 +63,12 @@ def identical(meter: Meter, a: Value, b: Value) -> bool:
         return a is b
     if kind is EnumMember:
         return a.cls is b.cls and a.value == b.value
+    # NaN is unequal to itself, but two NaNs may still be one object.
     if not equal(meter, a, b) and not (_is_nan(a) and _is_nan(b)):
         return False
     if kind is TableFunction or (kind is Zone and version.ZONE_RULES.is_in(meter.language)):
         return True  # ZoneInfo gives one object for each key.
+    # CPython keeps one object for each int from -5 to 256, and one for UTC.
     if kind is BuiltInClass or (kind is int and -5 <= a <= 256) or (kind is timezone and a.tzname(None) == "UTC"):
         return True
     raise unsupported(f"`is` between two equal {type_name(a)} values (use ==)")
@@ -219,6 +222,7 @@ def ordered(meter: Meter, symbol: str, a: Value, b: Value) -> bool:
     if kind in NUMBERS and type(b) in NUMBERS:
         if Decimal not in (kind, type(b)):
             return bool(compare(a, b))
+        # Unlike a float NaN, a NaN cannot be ordered against a Decimal: the default context traps that.
         if meter.decimal_context is None and (_is_nan(a) or _is_nan(b)):
             raise raised("InvalidOperation", "[<class 'decimal.InvalidOperation'>]")
         _charge_conversion(meter, a, b)

@@ -209,6 +209,7 @@ def update_set(meter: Meter, symbol: str, target: AnySet, other: Value) -> None:
         for key in target.keys(meter):
             if not contains(meter, kept, key):
                 target.remove(meter, key)
+        # Equal items can differ, as 1 and 1.0 do, so it matters from which operand the result takes them.
         if takes_theirs and type(kept) is not DictView and version.INTERSECTED_ITEMS.is_in(meter.language):
             for key in kept.keys(meter):
                 target.replace_key(meter, key)

@@ -21,6 +21,7 @@ def _push(meter: Meter, target: Deque, item: Value, is_left: bool, drops: bool) 
     """It charges first, so that running out of fuel cannot leave half of the change."""
     items = target.items
     meter.spend_items(1, len(items) - drops)
+    # A plain list shifts all its items when its first one is added or removed.
     meter.spend(4 + (len(items) // 256 if isinstance(items, list) and (is_left or drops) else 0))
     if not is_left:
         items.append(item)

@@ -40,6 +40,7 @@ def attach(meter: Meter, error: Error, failure: Failure) -> None:
 def _is_plain(value: Value) -> bool:
     if type(value) is str:
         return len(value) <= _LENGTH_MAX
+    # The arguments travel as JSON, which has no NaN or infinity.
     return value is None or type(value) in (bool, int) or (type(value) is float and math.isfinite(value))
 
 
@@ -60,11 +61,13 @@ def known_arguments(meter: Meter, error: Error) -> list[Value] | None:
     if "TaskFailed" not in error.classes or not text:
         return _from_text(text)
     if "KeyError" in error.classes:
+        # The text of a KeyError is the repr of its key, which can be read back only for a string without escapes.
         is_simple = len(text) > 1 and text[0] == text[-1] == "'" and "\\" not in text
         return [text[1:-1]] if is_simple else None
     if "OSError" in error.classes and version.ERRNO_ARGUMENTS.is_in(meter.language) and (match := _ERRNO.match(text)):
         return [int(match[1]), _without_file_names(match[2])]
     is_number = not text.strip("0123456789.-")
+    # Text that looks like a number, a container or an errno was probably not a single string argument.
     return None if is_number or text[0] + text[-1] in ("()", "[]", "{}") or text.startswith("[Errno ") else [text]
 
 

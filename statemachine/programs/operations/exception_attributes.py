@@ -101,4 +101,5 @@ def _is_plain(value: Value) -> bool:
         return len(value) <= _STRING_MAX
     if type(value) is int:
         return -(2**63) <= value < 2**63
+    # The attributes travel as JSON, which has no NaN or infinity.
     return value is None or type(value) is bool or (type(value) is float and math.isfinite(value))

@@ -156,6 +156,7 @@ class Template:
 
 
 def _number(digits: str) -> int:
+    # Up to 18 digits always fit into 64 bits.
     if len(digits) > 18:
         raise value_error("Too many decimal digits in format string")
     return int(digits)
@@ -208,6 +209,7 @@ def _percent_operand(runtime: Runtime, value: Value, code: str, position: int) -
     if code not in "diuoxXeEfFgG":
         shown = code if " " <= code <= "~" else "?"
         raise value_error(f"unsupported format character '{shown}' ({ord(code):#x}) at index {position}")
+    # A UUID has `__int__` but no `__index__` or `__float__`, so only the decimal formats accept it.
     number = value.number if type(value) is Uuid and code in "diu" else plain(runtime, value)
     if code in "oxX" and not isinstance(number, int):
         raise mismatch(f"%{code} format: an integer is required, not {type_name(value)}", value)

@@ -27,6 +27,7 @@ def power(meter: Meter, base: float, exponent: float) -> float:
         return float(base**exponent)  # Python decides these cases itself.
     if base < 0 and not exponent.is_integer():
         raise unsupported("a complex number")
+    # IEEE 754 requires a correctly rounded square root, so every platform gives the same one.
     if exponent == 0.5:
         return math.sqrt(base)
     if exponent.is_integer() and abs(exponent) <= _EXACT_EXPONENT_MAX:
@@ -41,6 +42,7 @@ def power(meter: Meter, base: float, exponent: float) -> float:
     result = float(_CONTEXT.power(_decimal(abs(base)), Decimal(exponent)))
     if math.isinf(result):
         raise _out_of_range()
+    # The power was computed for the absolute value, and an odd exponent keeps the sign of a negative base.
     return -result if base < 0 and exponent % 2 else result
 
 

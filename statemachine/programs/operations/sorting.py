@@ -32,12 +32,14 @@ def _host_keys(meter: Meter, keys: list[Value]) -> list[Value] | None:
     kinds = set(map(type, keys))
     if kinds == {Tuple}:
         return _host_tuples(meter, keys)
+    # Mixing floats with Decimals costs a conversion for each comparison, so that takes the metered path.
     if kinds <= {bool, int, float} or kinds <= {bool, int, Decimal}:
         if any(key != key for key in keys):
             return None
         comparing = len(keys) * (2 if Decimal in kinds else 1)
     elif kinds in ({str}, {bytes}):
         comparing = len(keys) + sum(map(len, keys)) // SCAN_PER_UNIT
+    # The host compares datetimes as programs do only if they have fixed offsets. See `on_one_clock`.
     elif kinds in ({date}, {timedelta}) or (kinds == {datetime} and all(type(key.tzinfo) is timezone for key in keys)):
         comparing = len(keys) * 2
     else:

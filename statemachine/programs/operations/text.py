@@ -156,6 +156,7 @@ def class_of(runtime: Runtime, value: Value) -> UserClass | None:
 def _own_text(runtime: Runtime, value: Value, method: str) -> str | None:
     """Calls the `__str__` or `__repr__` of the value's class, if it has one."""
     cls = class_of(runtime, value)
+    # An exception that came as a `Failure` already has its final text, which `__str__` must not format again.
     if cls is None or (method == "__str__" and type(value) is Error and value.failure):
         return None
     cls.refuse(method)
@@ -190,6 +191,7 @@ def _error_str(runtime: Runtime, error: Error) -> str:
     if len(arguments) > 1:
         return to_repr(runtime, Tuple(runtime, arguments))
     runtime.enter()
+    # A KeyError prints the repr of its key. The text of one that came as a `Failure` is that repr already.
     text = (to_repr if "KeyError" in error.classes and not error.failure else to_str)(runtime, arguments[0])
     runtime.leave()
     return text

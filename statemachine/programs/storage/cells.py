@@ -203,6 +203,7 @@ class Cells:
 
     def write_text(self, address: int, text: str, lender: str) -> tuple[str, int]:
         """Stores a long text, or refers to the task that has it. Returns its name and size, which count either way."""
+        # The heap can refer to a task's stored result instead of copying it, if the text is the same and not yet lent.
         is_lent = lender and not self._storage.get(_text_key(lender)) and _result_text(self._storage, lender) == text
         name = lender if is_lent else f"#{address}"
         self._storage.put(_text_key(name), _LENT if is_lent else text.encode())
@@ -246,6 +247,7 @@ class Cells:
             self._collect(jobs, _COLLECTED_MIN + self._work)
         self.header.record_keys |= self._meter.has_hashed_records
         header = bytes(self.header)
+        # A heap that has never stored anything needs no header.
         if header != self._stored_header and (self._stored_header is not None or self.header != Header()):
             self._storage.put(_HEADER_KEY, header)
 

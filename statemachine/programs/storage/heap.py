@@ -398,6 +398,7 @@ def is_inline(value: Value) -> bool:
         return abs(value) < _INLINE_INT_BOUND
     if type(value) is str:
         size = len(value)
+        # JSON escapes other characters, so such a string takes more bytes in its cell and has a lower limit.
         return size <= _INLINE_NOT_ASCII_MAX or (size <= _INLINE_MAX and value.isascii() and value.isprintable())
     return value is None or type(value) is bool
 

@@ -194,6 +194,7 @@ def strptime(meter: Meter, text: str, template: str) -> datetime:
         raise value_error(f"time data {text!r} does not match format {template!r}")
     if fields["rest"]:
         raise value_error(f"unconverted data remains: {fields['rest']}")
+    # As in POSIX and Python, `%y` reads 69 to 99 as 1969 to 1999, and 0 to 68 as 2000 to 2068.
     year = int(fields["y"]) + (2000 if int(fields["y"]) < 69 else 1900) if "y" in fields else int(fields.get("Y", 1900))
     name = fields.get("b") or fields.get("B")
     month = _MONTH_NUMBERS[name[:3].lower()] if name else int(fields.get("m", 1))

@@ -66,6 +66,7 @@ def string_repr(meter: Meter, text: str) -> str:
     if not unassigned:
         return repr(text)
     meter.spend(6 * len(text))
+    # Like `repr`, it uses double quotes only if that avoids escaping a single quote.
     quote = '"' if "'" in text and '"' not in text else "'"
     pieces = []
     for escaped, run in groupby(text, unassigned.__contains__):

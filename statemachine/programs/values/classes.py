@@ -91,6 +91,7 @@ class EnumClass(UserClass):
         if value is not None and type(value) not in (str, int, float, bool):
             return None
         member = self.by_value.get(_value_text(value))
+        # An int is a combination of flags only if it has no bit outside the declared members.
         if member is None and self.flag and type(value) is int and value >= 0 and not value & ~self.mask:
             return EnumMember(self, None, value)
         return member
@@ -130,6 +131,7 @@ ISO_CALENDAR_DATE: Final = RecordClass(
 def _value_text(value: Value) -> str:
     if type(value) is str:
         return "'" + value
+    # True, 1 and 1.0 are equal in Python, so they must find the same member.
     return str(int(value) if type(value) is bool or (type(value) is float and value.is_integer()) else value)
 
 
@@ -202,6 +204,7 @@ def _add_members(cls: EnumClass, members: Any) -> None:
             expect(required, value, what)
         if type(value) is str:
             expect_name(value, what)
+        # NaN is unequal to itself, so no lookup could find such a member.
         elif type(value) in (list, dict) or value != value or (cls.flag and value < 0):
             raise InvalidProgram(f"{what} must be a string, a number, a boolean or null, and not negative in a flag")
         cls.members[name] = cls.by_value.setdefault(_value_text(value), EnumMember(cls, name, value))

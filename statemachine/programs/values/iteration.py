@@ -147,6 +147,7 @@ class Zip(Iterator):
                 if inner.advance(meter) is not DONE:
                     raise _uneven(number, "longer")
         meter.leave()
+        # `zip()` without arguments is empty, and would otherwise yield empty tuples for ever.
         return Tuple(meter, items) if inners and len(items) == len(inners) else DONE
 
 

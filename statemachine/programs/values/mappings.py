@@ -205,6 +205,7 @@ def key_token(meter: Meter, key: Value) -> str:
         key.cls.refuse("__eq__", "__hash__")
         if type(key) is EnumMember and key.cls.mixin:
             key = key.value
+    # A short string is its own token. All other tokens start with DEL, so such a string must not.
     if type(key) is str and len(key) <= _TOKEN_MAX and key[:1] != "\x7f":
         return key
     token = f"\x7fn{key}" if type(key) is int else "\x7f" + _describe(meter, key)
@@ -251,6 +252,7 @@ def _describe(meter: Meter, key: Value) -> str:
         return "g" + _joined(_tokens(meter, [*key[:2], *key[-1:]]))
     if kind is BuiltInClass or isinstance(key, UserClass):
         return f"y{key.name}" if kind is BuiltInClass else f"c{key.id}"
+    # As in Python, a class with `__eq__` is unhashable unless it is frozen, and so are the views of keys and items.
     if (
         isinstance(key, MutableSequence | HashTable)
         or (kind is Record and key.cls.eq)

@@ -92,6 +92,7 @@ class ZoneRules:
 
     def _find(self, moment: datetime, fold: int | None) -> Period:
         table, time_s = self.listed, _seconds(moment)
+        # After the last listed transition, the zone's yearly rule gives the offsets.
         if self.yearly and (not table.instants_s or time_s > table.start_s(len(table.instants_s) - 1, fold)):
             table = self._around(moment)
         return table.periods[bisect_right(range(len(table.instants_s)), time_s, key=partial(table.start_s, fold=fold))]
