@@ -79,6 +79,8 @@ class CollectCall:
             if is_finally(edge):
                 if self._is_read_in(edge):
                     return True
+            # The first matching `except` takes the failure. An edge with `only_if` leads to compensations, and is no
+            # clause.
             elif not edge.only_if and (not edge.classes or any(each in classes for each in edge.classes)):
                 return self._is_read_in(edge)
         return False

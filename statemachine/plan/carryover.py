@@ -125,6 +125,7 @@ class _Matcher:
                 "the current step has changed, and computing its old arguments may have changed a variable",
             )
         (stacks, new_stacks), steps = self._match_stacks(), (leaves.node, arrives.node)
+        # Starting the step again would need a result that is gone, repeat a side effect, or need another child.
         return Carryover(
             temporaries=stacks | self._match_temporaries(),
             new_stacks=new_stacks,
@@ -212,6 +213,7 @@ class _Matcher:
             # An input stays in its Variable until it is read, and only inputs are read from there.
             is_held = bool(before - _NO_VALUE) and (INPUT not in before or name in inputs)
             takes_default = after == {INPUT} and not before and not declared[name].required
+            # A variable may stay unset only if the new code allows for that, and no input would be lost.
             if not is_held and not takes_default and (UNASSIGNED not in after or INPUT in before):
                 missing.append(name)
         return missing

@@ -98,4 +98,5 @@ def is_finally(edge: FailureEdge) -> bool:
 
 
 def _catches_abort(edge: FailureEdge) -> bool:
+    # A `finally` block and the compensations both run after an abort, but neither of them stops it.
     return (not edge.classes or "Aborted" in edge.classes) and not edge.only_if and not is_finally(edge)

@@ -44,6 +44,7 @@ class Conditions:
             if not read.isdisjoint(effects.assigned & self._shared) or not read.isdisjoint(effects.mutated):
                 return True
             mutated = effects.mutated - self._stacks if ignores_undo else effects.mutated
+            # A handler's own variable may be any object, so a mutation that involves one could change what is read.
             if mutated and not (mutated <= self._shared and read <= self._shared):
                 return True
         return False

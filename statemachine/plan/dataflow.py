@@ -79,6 +79,8 @@ class Preamble:
             reads = {part[1] for part in parts if part[0] == "var" and len(part) > 1 and isinstance(part[1], str)}
             if not changed.isdisjoint(reads):
                 needs_outcome = any(part[0] in ("output", "caught") for part in parts)
+                # Running it again would need a step's result, or would read a value that these statements have
+                # overwritten.
                 if needs_outcome or not reads.isdisjoint(targets[number:]) or targets.count(targets[number]) > 1:
                     return None
                 changed.add(targets[number])
@@ -210,6 +212,7 @@ class Dataflow:
         for point in self._computation(step):
             if not changed.isdisjoint(point.reads) or point.writes[-1].name in ends:
                 is_intact = all(self._reaching(point, n) == self._reaching(entry, n) for n in point.reads - given)
+                # A statement can run again only if its other operands, and its target, have not been assigned since.
                 if not (
                     is_intact and point.statement and self._reaching(entry, point.writes[-1].name) == point.generated
                 ):

@@ -19,6 +19,7 @@ def disclosure(own: Plan, old: Source, plan: Plan, new: Source, *, is_masked: bo
     hidden = before.masked[old] | ({""} if is_masked else set())
     lost = set() if "" in before.shown[old] else hidden - before.shown[old]
     shown = after.shown[new] - before.shown[old]
+    # The empty path stands for the whole value.
     has_no_mask = "" in shown or (shown and not after.masked[new])
     lost = lost if has_no_mask else lost & shown
     had, has = before.fields.get(old), after.fields.get(new)

@@ -176,6 +176,7 @@ class _Reducer:
             return False
         match self._statements.get(name):
             case None:
+                # A call matters only if its result is needed, or if a `try` lets its error decide what runs next.
                 return node.WhichOneof("node") in _CALLS and not is_guarded(node) and min(sinks) not in needed
             case ["if" | "do" | "log", *parts]:
                 return all(map(self._is_pure, parts))

@@ -39,6 +39,7 @@ class RestartArguments:
         if self._is_kept_by(new):
             return False
         before, after = self._digests, new._digests
+        # A version without digests cannot be compared, so it counts as different.
         return type(before) is not dict or type(after) is not dict or before.get("") != after.get("")
 
     def may_differ(self, new: "RestartArguments", name: str) -> bool:

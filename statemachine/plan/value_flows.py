@@ -134,6 +134,7 @@ class ValueFlows:
                 parts = self._read(json.loads(argument.program), held)
                 for source, _ in parts:
                     self.steps[source].add(step)
+                # A result, a published event and a form are meant to be read, so they do not count as showing a secret.
                 if argument.masked or "variables[" in path or not (is_result or kind in _MEANT_TO_BE_READ):
                     self._reach(parts, argument.masked)
                     self._note(step, json.loads(argument.program), argument.masked)

@@ -151,6 +151,7 @@ def _check_edges(name: str, node: Node, thread: ThreadSpec) -> None:
             if sink.HasField("entrypoint"):
                 raise invalid("No edge may lead to the ENTRYPOINT node")
             waits = sink.HasField("wait_for_child_wf")
+            # The engine treats the start and the wait as one step, so neither may appear without the other.
             if waits != awaits_child or (waits and sink.wait_for_child_wf.child_wf_run_source_node != name):
                 raise invalid("A WAIT_FOR_CHILD_WF node must directly follow each RUN_CHILD_WF that is not detached")
     for failure_edge in node.failure_edges:

@@ -62,6 +62,7 @@ def check_variables(spec: WfSpec, parent: WfSpec | None) -> None:
 
 def _check_declared_once(owners: dict[str, str], variable: str, thread: str) -> None:
     owner = owners.get(variable)
+    # Every handler thread can declare its own INPUT, so only that name may repeat across threads.
     if owner == thread or (owner is not None and variable != INPUT):
         raise invalid(f"Var name {variable} defined in thread {thread} is already defined in thread {owner}")
     owners[variable] = thread

@@ -155,6 +155,7 @@ def _misread_events(old: Loop, new: Loop) -> Iterator[Remark]:
 
 def _alternatives(new: Loop, pairs: dict[Loop, Loop]) -> Iterator[Remark]:
     for other in new.version.loops:
+        # A new loop that is neither before nor after this one lies in another branch of a condition.
         if other not in pairs.values() and other.head not in new.past and other.head not in new.future:
             text = f"a live run continues in the loop at {new.place}, even if the new code would have chosen this one"
             yield Remark(text, other.place)

@@ -71,6 +71,7 @@ class Compensations:
         added = [list(entry[_FIRST_ARGUMENT:][count : len(new.variables)]) for _, entry in self._pushed[heir]] or [[]]
         is_filled = count + len(added[0]) == len(new.variables) and len(set(map(shape, added))) == 1
         types = zip(expressions_in(*new.variables), expressions_in(*old.variables), strict=False)
+        # Owed entries lack the new arguments, so those must be the same constants in every `undo` of the task.
         if not is_filled or any(forms_in(added)) or not all(includes(a[2], b[2]) for a, b in types):
             return f"{owes}, whose parameters have changed. Keep them, and give the changed task another name"
         # The new code may ignore all computed options, unless the keys of locks follow them.

@@ -146,6 +146,7 @@ class CodeSlice:
             forks[point] = digest(self._version.shape(point, read.get), read.get(OUTCOME), guards)
             positions = {name: number for number, name in enumerate(names_in(point.code))}
             for name in changed:
+                # An assignment that may not run leaves the earlier value, which is then part of the digest too.
                 earlier = values.get(name) if guards or name not in point.certain else None
                 values[name] = digest(forks[point], positions.get(name), earlier)
         return digest([values.get(name) for name in self._names])

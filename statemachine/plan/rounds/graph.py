@@ -284,6 +284,7 @@ def _tested_reason(point: Point) -> dict[str, int]:
 def _can_fail(point: Point) -> bool:
     match point.code:
         case ("assign", ("var", _), value):
+            # Assigning a constant or copying a name is taken to be safe. Any other expression may raise.
             return type(value) is tuple and len(value) > 1 and value[0] != "var"
     return point.kind != "join" and point.form != "forget" and not _tested_reason(point)
 

@@ -43,6 +43,7 @@ def of_variable(version: Version, name: str, path: tuple[str, ...] = ()) -> Any:
         return declared
     if (stored := primitive(version, name)) not in ("any", *AMBIGUOUS):
         return stored
+    # A variable can be assigned from itself, directly or through others, so the recursion needs an end.
     if name in path or len(path) > _DEPTH_MAX or name not in version.plan.entrypoint.types:
         return "any"
     version.budget.spend(len(version.points) // 10)

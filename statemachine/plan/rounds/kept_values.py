@@ -19,6 +19,7 @@ def problems(old: FirstValues, source: str, new: FirstValues, name: str, subject
     """Yields obstacles. `source` is the old name, and `subject` is how a sentence calls the value."""
     is_input = source in old.loop.version.inputs and name in new.loop.version.inputs
     found = list(_changed_definitions(old.loop, source, new.loop, name, subject))
+    # An input is checked separately, against its declared type.
     if not (found or is_input) and (change := _type_change(old, source, new, name)):
         advice = "add a variable with another name and convert the value inside the loop"
         found.append(Remark(f"{subject} keeps its value, but {change}, or {advice}"))

@@ -30,6 +30,7 @@ class Leftovers:
         elif point := self._edited(_assignments(self._before, source), _assignments(self._after, name)):
             text = f"this assignment to `{plain}` has changed, but a live run keeps the value that the old one gave it"
             yield Remark(text, point.place)
+        # A variable that only an operator has set counts as state, although the old code has not changed it either.
         elif self._after.is_constant(name) and self._old.is_state(source) and source not in self._old.version.pinned:
             text = f"the code no longer changes `{plain}`, but a live run keeps its present value and not the first one"
             yield Remark(text, after.place or self._new.place)

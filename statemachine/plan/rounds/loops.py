@@ -180,6 +180,7 @@ class Loop:
     @property
     def is_users(self) -> bool:
         """Whether it is a `while` or `for` statement with steps."""
+        # This is the loop that the compiler writes for `Event.collect`, or one without steps.
         if all(each.node.node.external_event.gives_way for each in self.steps):
             return False
         if not self.iterator:

@@ -76,6 +76,7 @@ class Meanings:
         after = _sought(_forms(self._new, self._added, name), name) & set(map(_outline, news))
         remaining = set(map(shape, news))
         is_rearranged = any(_is_rearranged(old, new) for old in olds if shape(old) not in remaining for new in news)
+        # A key that is only added or only removed is harmless. One that replaces another leaves old items unmatched.
         if is_rearranged or (before - after and after - before):
             yield self._consent(name, "keeps its items, but the new code gives items other keys or positions")
 
@@ -87,6 +88,7 @@ class Meanings:
         for index, name in enumerate(names):
             for other in names[:index]:
                 was, now = _share(old, kept[name], kept[other]), _share(new, name, other)
+                # Sharing an object makes no difference if nothing changes either variable.
                 if was == now or (new.is_fixed(name) and new.is_fixed(other)):
                     continue
                 first, one, two = (self._before, kept[name], kept[other]) if was else (self._after, name, other)

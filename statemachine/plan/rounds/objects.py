@@ -324,6 +324,7 @@ class Objects:
                 found = self._call_members("methods", name, site, given, named)
                 given[0] = frozenset(each for each in given[0] if not self._members("methods", name, [each]))
                 self._parts(_NONE.union(*given[1:]))
+                # A string has no object, but splitting one makes a list.
                 return found | (self._built_in(name, site, given, named) if given[0] or "split" in name else _NONE)
         return self._construction(code, site)
 
@@ -398,6 +399,7 @@ class Objects:
             return _NONE
         if name in _PICKERS:
             is_among_arguments = name in ("min", "max") and len(given) > 1
+            # `sum(lists, [])` makes a new list that holds the items of all the others.
             joined = self._object(site, self._parts(items)) if name == "sum" and others else _NONE
             return (first if is_among_arguments else items) | others | joined
         made = self._object(site, items.union(other_items, *named.values()))

@@ -215,6 +215,7 @@ def moves(old: Loop, new: Loop) -> Iterator[Remark]:
         growth = [len(b) - len(a) for a, b in zip(before, after, strict=True)]
         found = []
         for first, second in combinations(range(len(_ZONES)), 2) if key.kind in EFFECTS else ():
+            # One zone has lost such a step and another has gained one, so it has moved between them.
             if growth[first] * growth[second] < 0:
                 source, target = (first, second) if growth[first] < 0 else (second, first)
                 kind, effect = ("again", "repeat it") if source < target else ("skip", "miss it")
@@ -251,6 +252,7 @@ def first_waits(old: Loop, new: Loop) -> dict[str, str]:
     is_idle = all(steps_in(each.points) == [_first_step(old, each.points[0])] for each in before.branches)
     has_only_waits = all(each.kind in _PURE_WAITS for each in labels[0] | labels[1])
     are_races = all(not x.branches or x.node.node.start_multiple_threads.group.first for x in (before, after))
+    # A run can give up its first step only if that has had no effect, and the new code waits for the same thing.
     is_replaceable = is_idle and has_only_waits and are_races and labels[0] & labels[1]
     # A wait that must first get a permit begins only then, so its timer would lose its start.
     needed = permits.described(new, after.node.node.blocks)

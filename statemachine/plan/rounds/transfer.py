@@ -61,6 +61,7 @@ class HeapTransfer:
         new = self._new
         is_mutated = new.changes(value.points).objects & new.objects.of(name, self._names.new.head)
         is_variable = name not in self._old.inputs
+        # The variable may no longer hold what the run was started with, so the computation gets the original.
         if self._names.is_overwritten(name) or (name in self._names.kept and (is_mutated or is_variable)):
             self._originals[f"%input.{name}"] = name
             return "var", f"%input.{name}"

@@ -326,6 +326,8 @@ class Variables:
             text = "a live run has merged this time limit with an outer one that the new code lacks"
             self._refuse(news[-1], f"{text}. Keep both, or remove both")
         for name, source in zip(news, olds, strict=False):
+            # A deadline that depends on the time at which its block began cannot be computed again, so the run keeps
+            # it.
             if name not in whole and not (self.before[source].dependency or self.after[name].dependency):
                 self._compute(name)
                 continue
@@ -342,6 +344,7 @@ class Variables:
         iterators = [each.iterator for each in new.enclosing]
         for name in _operands(new):
             source = sources.get(name)
+            # If the key or the cost of a permit has changed, the old value would ask for the wrong permit.
             if source is not None and not (name in permits and self._differs(name, source)):
                 self._keep(name, source, "the statement around the loop")
             elif name in new.bound and not self._derive(name):
