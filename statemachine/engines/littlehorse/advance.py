@@ -59,6 +59,7 @@ def advance(run: Run, thread: ThreadRun | None = None) -> None:
     sets `Run.affects_others`. Otherwise each finished task in a wide fan-out would load every sibling's NodeRun.
     """
     if (suspended := suspension.find(run)) is None:
+        # A migration can move the other threads too, so none may be skipped while one is pending.
         is_alone = thread is not None and thread.status == RUNNING and run.migration is None
         _advance(run, AdvanceState(), thread if is_alone else None)
         return
@@ -126,6 +127,7 @@ def _idle_threads(run: Run, excluded: ThreadRun) -> set[int]:
 
 
 def _is_idle(run: Run, thread: ThreadRun) -> bool:
+    # A thread that has just started, or that has children, can move without a wake-up of its own.
     if thread.status != RUNNING or thread.current_node_position == 0 or thread.child_thread_ids:
         return False
     return not run.thread_plan(thread).waits_for_others
@@ -194,6 +196,7 @@ def _update_status(run: Run) -> None:
     """Sets the status of an unfinished WfRun: HALTED if StopWfRun has halted thread 0, and RUNNING otherwise."""
     first = run.threads[0]
     if first.status not in TERMINAL:
+        # Thread 0 also halts for interrupt and failure handlers, and the WfRun stays RUNNING during those.
         run.set_status(HALTED if first.status == HALTED and halts.is_stopped(first) else RUNNING)
 
 

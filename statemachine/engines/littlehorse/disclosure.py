@@ -37,6 +37,7 @@ from konik.statemachine.values.walk import walk
 def disclose(run: Run, thread: ThreadRun, node_run: NodeRun, failure: NodeFailure) -> None:
     """Puts the offending value into the failure's message, unless it may come from masked data."""
     cause = failure.__cause__
+    # The error that knows the value can be wrapped in others.
     while cause is not None and not (isinstance(cause, EvaluationError) and cause.with_values):
         cause = cause.__cause__
     if (

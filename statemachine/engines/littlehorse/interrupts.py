@@ -23,6 +23,7 @@ def interrupt(run: Run, event: ExternalEvent) -> None:
     for thread in list(run.threads.values()):
         handler = run.thread_plan(thread).interrupts.get(event.id.external_event_def_id.name)
         is_addressed = not event.HasField("thread_run_number") or event.thread_run_number == thread.number
+        # An event with a thread number interrupts only that thread, and one without it interrupts all.
         if handler is None or not is_addressed or thread.status in TERMINAL:
             continue
         if not event.claimed:

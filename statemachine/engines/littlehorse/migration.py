@@ -43,6 +43,7 @@ def redirected(run: Run, thread: ThreadRun, node_name: str) -> str | None:
 
 def _thread_migration(run: Run, thread: ThreadRun) -> ThreadMigrationPlan | None:
     plan = run.migration
+    # The plan applies thread by thread, so this one may have migrated already, or not be covered.
     if plan is None or thread.wf_spec_id != plan.old_wfSpec or thread.thread_spec_name not in plan.thread_migrations:
         return None
     return plan.thread_migrations[thread.thread_spec_name]

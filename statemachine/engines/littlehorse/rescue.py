@@ -109,6 +109,7 @@ def _revive_parent_thread(run: Run, thread: ThreadRun) -> None:
         return
     failed_at = run.node_run(parent)
     waited = failed_at.WhichOneof("node_type") in ("wait_for_threads", "exit")
+    # A parent that failed for a reason of its own must stay failed.
     if waited and failed_at.failures and failed_at.failures[-1].failure_name == "CHILD_FAILURE":
         _revive(run, parent, skip=False)
 
@@ -117,6 +118,7 @@ def _revive_waiting_thread(parent: Run, child: Run) -> None:
     """Also rescues the thread of the parent WfRun that waited for the child and failed with it."""
     waiting = child.wf_run.parent_trigger.waiting_node_run
     waited = parent.find_node_run(waiting.thread_run_number, waiting.position)
+    # The parent has already run its failure handler, and a rescue cannot undo that.
     if waited is not None and waited.failures and waited.failures[-1].was_properly_handled:
         raise failed_precondition("the WfRun that waited for this one has handled its failure")
     thread = parent.threads.get(waiting.thread_run_number)
