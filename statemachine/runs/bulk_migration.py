@@ -58,6 +58,7 @@ def is_superseded(context: Context, operation: BulkMigration | BulkRepair) -> bo
 
 def follows_rule(context: Context, migrate: RepairAction.Migrate) -> bool:
     rule = switch_rules.find(context, migrate.wf_spec_id.name)
+    # A rule for another version, or one that lacks a consent of this job, has replaced the job's own.
     return rule is not None and rule.wf_spec_id == migrate.wf_spec_id and {*migrate.accept} <= {*rule.accept}
 
 

@@ -52,6 +52,7 @@ def _on_reclaim(context: Context, grant: PermitGrant) -> None:
     """An attempt that no worker has got gives its permits back, and asks for them again."""
     id = grant.permit.task
     task, claim = task_runs.find(context, id), claims.find(context, id) or Claim()
+    # A worker may have got the attempt since the key sent this message, and then the permit is in use.
     if task is None or task.task_run.status == TASK_RUNNING or wf_runs.find(context, id.wf_run_id) is None:
         return
     if any(each.id == grant.permit.id for each in claim.permits):

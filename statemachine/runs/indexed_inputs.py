@@ -41,6 +41,7 @@ def update(run: Run) -> None:
         if variable is not None and not variable.masked:
             first = context.load(KEPT_VALUES, run.prefix + first_input_part(name)) if is_repaired else None
             readable[name] = (first or variable).value
+        # An input that was not passed follows the default of the run's current version, except after a switch.
         if (
             run.wf_run.passed_inputs.get(name) is False
             and not has_switched

@@ -94,6 +94,7 @@ def count(report: MigrationReport, id: WfRunId, verdict: Verdict) -> None:
     """Adds a WfRun to the line of its verdict. A full report gains only lines without findings, and no samples."""
     has_capacity = report.ByteSize() < limits.MIGRATION_REPORT_BYTES_MAX
     line = _line(report, verdict)
+    # Dropping the findings merges the WfRun into a coarser line, so the counts stay complete.
     if line is None and not (has_capacity and len(report.lines) < limits.MIGRATION_LINES_MAX):
         verdict = Verdict(kind=verdict.kind, moves=verdict.moves)
         line = _line(report, verdict)

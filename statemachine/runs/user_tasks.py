@@ -165,6 +165,7 @@ def _on_action_due(context: Context, subject: UserTaskAction, created_ms: int) -
         return
     key = user_task_run_key(context.tenant, at.node_run.user_task.user_task_run_id)
     task = context.load(USER_TASK_RUNS, key)
+    # The scheduled time tells this form from that of a later run with the same id.
     if task is None or task.status not in OPEN or milliseconds(task.scheduled_time) != created_ms:
         return
     # A timer from before version 3 has no guid.

@@ -188,6 +188,7 @@ def _expect_indexing(run: Run, key: bytes, name: str, value: VariableValue) -> N
 
 
 def _initial(run: Run, default: VariableValue, given: VariableValue | None) -> VariableValue:
+    # LittleHorse treats a NULL input as absent. In Python, None is a value.
     if given is None or (given.WhichOneof("value") is None and not run.plan.semantics.keeps_null):
         return default
     return given

@@ -83,5 +83,6 @@ def explain(reader: Reader, events: Sequence[ExternalEvent]) -> None:
     plan = reader.plan(wf_spec_key(reader.tenant, wf_run.wf_spec_id))
     reason = f"the run {'completed' if wf_run.status == COMPLETED else 'failed'} before it received the event"
     for event in unclaimed:
+        # LittleHorse leaves an unclaimed event as it is, so its runs get a reason only for Konik's `outlives_run`.
         if event.outlives_run or (plan is not None and plan.semantics.holds_events):
             event.dropped_reason = reason

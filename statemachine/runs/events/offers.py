@@ -69,6 +69,7 @@ def accepts(run: wf_runs.Run, node_run: NodeRun, offer: EventOffer) -> bool:
     waiting = node_run.external_event
     if (waiting.external_event_def_id, waiting.correlation_key) != (offer.id.external_event_def_id, offer.id.key):
         return False
+    # A wait that is being cancelled or has timed out can still be open, but would never deliver the event.
     if node_run.status in wf_runs.TERMINAL or node_run.HasField("cancellation") or waiting.timed_out:
         return False
     if offer.broadcast_id or remote_waits.are_possible(run.context):

@@ -114,11 +114,13 @@ def advance(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
     relative = _waiter_beside_holder(context, id, queue) if queue.is_held and may_offer else None
     if relative is not None:
         _lend_head(context, id, queue)
+    # Only one offer or broadcast can be open at a time, or a later event could overtake an earlier one.
     elif queue.offered_guid or (queue.HasField("broadcast") and not _advance_broadcast(context, id, queue)):
         return
     name, head_key = id.external_event_def_id.name, correlated_event_key(context.tenant, id)
     head, config = _event(context, id, queue, queue.first), external_events.config_of(context, name)
     created_ms = milliseconds(head.created_at)
+    # A suspended queue lets nothing expire, because its waiters could not have received the event.
     expiry_ms = created_ms + config.ttl_seconds * 1000 if may_offer and config.HasField("ttl_seconds") else 0
     waiters = correlation_waiters_prefix(context.tenant, name, id.key)
     claims = offer_records.claims_on(context, head)

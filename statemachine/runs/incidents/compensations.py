@@ -152,6 +152,7 @@ def act(context: Context, action: IncidentAction) -> None:
 @messages.on("RetryFailedCompensation", TaskRunId)
 def _on_retry(context: Context, id: TaskRunId) -> None:
     run, task = wf_runs.find(context, id.wf_run_id), task_runs.find(context, id)
+    # The message may arrive after another retry has reopened the TaskRun, or after the run was deleted.
     if run is not None and task is not None and task.task_run.is_failed_compensation and _has_failed(task):
         records.leave(context, run.prefix, _CAUSE + keys.rare_text(id.task_guid))
         _take_locks(run, task.task_run)

@@ -25,6 +25,7 @@ def excerpt(error: str) -> str:
 
 def pattern(error: str, error_class: str = "") -> str:
     """Replaces the ids and numbers in an error. A leading `error_class` is kept, even if it has digits."""
+    # The added colon also matches an error that is only its class name, and keeps `Key` from matching `KeyError`.
     kept = f"{error_class}:" if error_class and f"{error}:".startswith(f"{error_class}:") else ""
     rest = _WORD.sub(lambda word: PLACEHOLDER if _ID.search(word[0]) else word[0], _one_line(error)[len(kept) :])
     return cut(error[: len(kept)] + rest, limits.INCIDENT_ERROR_BYTES_MAX)

@@ -137,6 +137,7 @@ def _failed_child(reader: Reader, wf_run: WfRun, thread: ThreadRun, node_run: No
         numbers = [
             each.thread_run_number for each in node_run.wait_for_threads.threads if each.waiting_status == unsuccessful
         ]
+    # An EXIT waits for the thread's children, and fails with any child whose failure was not handled.
     elif node_run.HasField("exit") and node_run.failures and node_run.failures[-1].failure_name == "CHILD_FAILURE":
         unhandled = set(thread.child_thread_ids) - set(thread.handled_failed_children)
         numbers = [each.number for each in wf_run.thread_runs if each.number in unhandled]
@@ -186,6 +187,7 @@ def error_of(attempt: TaskAttempt, task_run: TaskRun, wf_run: WfRun) -> str:
     if attempt.status == TASK_TIMEOUT:
         return "timed out"
     error = attempt.error
+    # Only Konik's workers report classes and a separate text. Other workers send just a message.
     text = "*****" if wf_run.masked or task_run.masked else error.text if error.classes else error.message
     return ": ".join(filter(None, (*error.classes[:1], text))) or "failed"
 

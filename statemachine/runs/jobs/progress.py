@@ -107,6 +107,7 @@ def _leave_partition(context: Context, job: BulkJob, work: BulkWork) -> None:
     so_far = work.migration_pass if work.HasField("migration_pass") else None
     if (following := work.partition + 1) < job.total_subprocesses:
         queue.schedule(context, BulkWork(id=job.id, partition=following, place=work.place, migration_pass=so_far))
+    # A failed run that this pass left out may have been rescued meanwhile, and would keep the old version.
     elif so_far is not None and so_far.has_judged and so_far.failed_until_ms:
         for share in job.subprocesses:
             share.status = BULK_JOB_RUNNING

@@ -75,6 +75,7 @@ def cancellation_name(at: At) -> str:
     name = None
     if node.HasField("on_cancellation_exception_name"):
         name = text(node.on_cancellation_exception_name, Scope(at.run, at.thread))
+    # As on LittleHorse, a NULL or blank name counts as none.
     return name if name and name.strip() else "USER_TASK_CANCELLED"
 
 

@@ -58,6 +58,7 @@ def settings_of(reader: Reader, state: LimitKey) -> LimitSettings:
 
 def _is_paused(settings: LimitSettings) -> bool:
     has_no_slot = settings.HasField("concurrent") and not settings.concurrent
+    # Zero means that the limit grants nothing. An absent field means that it does not limit.
     return has_no_slot or (settings.HasField("rate") and not settings.rate.count)
 
 
@@ -137,6 +138,7 @@ class Key:
                 self._grant(permit)
         elif permit.is_placeholder:
             self._set_aside(permit, permit.lane)
+        # A new request may skip the queue only if nobody waits, or it would overtake them.
         elif permit.is_granted or (not is_busy and self._ready_ms(permit) == self._now_ms):
             self._grant(permit)
         else:
@@ -175,6 +177,7 @@ class Key:
             if update.is_abandoned and not state.holders:
                 state.abandoned_by.CopyFrom(permit.thread)
                 state.abandoned_until_ms = self._now_ms + limits.ABANDONED_LOCK_MS
+            # A permit that never started only frees its reservation. A started one has already paid its cost.
             state.reserved -= permit.cost if permit.is_metered and not permit.has_started else 0
         else:
             txn.put(row, permit.SerializeToString(deterministic=True))
@@ -231,6 +234,7 @@ class Key:
         if self.state.reserved and not _is_paused(self._settings):
             holders = waiters.listed(self._context.txn, self._rows + waiters.HOLDERS)
             for held in islice(holders, limits.HOLDERS_SEARCHED_MAX):
+                # Only a call that still waits for a worker has reserved tokens that it could give back.
                 if held.HasField("task") and held.is_metered and held.cost and not held.has_started:
                     if not held.block:  # A block starts as soon as its grant arrives.
                         self._context.send(protocol.RECLAIM, PermitGrant(permit=held))
@@ -272,6 +276,8 @@ class Key:
         is_open = not _is_paused(self._settings) and not state.HasField("closed_until")
         first, state.keeper = waiters.first(txn, self._rows), ""
         for id in filter(None, (keeper, self._arrived)):
+            # A joint request that has lost its turn too often keeps its other permits while it is first, or it would
+            # starve.
             if is_open and first is not None and first[1].id == id and joint.is_overdue(first[1]):
                 state.keeper = id
                 if id != keeper:

@@ -27,6 +27,7 @@ def permits(run: Run, requests: Iterable[PermitRequest], scope: Scope) -> list[P
             share=text(request.share, scope, f"the share of {name}"),
             weight=_number(request.weight, scope, f"the weight of {name}", 1, 1, limits.PERMIT_WEIGHT_MAX),
         )
+        # An empty key or share reveals nothing, so it needs no mask.
         permit.masked = bool(permit.limit.key and run.masks(request.key) or permit.share and run.masks(request.share))
         if (earlier := found.setdefault((name, permit.limit.key), permit)) is not permit:
             earlier.cost += permit.cost
@@ -48,6 +49,7 @@ def require_limits(run: Run, requests: Sequence[PermitRequest], scope: Scope) ->
 def excess(limit: LimitDef, cost: int) -> str | None:
     """Says why no window of the declared rate can hold the cost. Under an override that is too low, a call waits."""
     declared = limit.declared.rate
+    # A declared count of 0 only pauses the limit, and an override can raise the count.
     if declared.strict and declared.count and cost > (count := max(declared.count, limit.override.rate.count)):
         return (
             f"a cost of {cost:,} exceeds the strict rate of {limit.name}, {count:,}; split the call, or raise the rate"

@@ -71,6 +71,7 @@ def finish(task: Task, status: TaskStatus, delay_ms: int | None) -> None:
     """Ends the attempt whose result from outside is stored, or postpones that."""
     has_worker = task.task_run.status == TASK_RUNNING and not task.awaits_completion
     task.attempt.postponed_end.CopyFrom(PostponedEnd(status=status, delay_ms=delay_ms))
+    # Ending the attempt now would release a slot that its function is still using.
     if has_worker and version.POSTPONED_ENDS.is_active(task.context.txn) and blocks.occupies_slot(task):
         task.save()
     else:
