@@ -185,6 +185,7 @@ def cancel_bulk_job(context: Context, id: BulkJobId) -> BulkJob:
     """Ends a running job. Raises NOT_FOUND, or PERMISSION_DENIED unless the caller may start a job of its kind."""
     job = _require(context, id)
     is_repair = job.HasField("bulk_migration") or progress.is_repair(job)
+    # Cancelling a job needs the same permission as starting one of its kind.
     action = WRITE_METADATA if job.HasField("bulk_delete_wf_run") else REPAIR if is_repair else RUN
     context.require((ACL_WORKFLOW, action), wf_spec_of_job(job))
     if job.status == BULK_JOB_RUNNING:

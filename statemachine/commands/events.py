@@ -174,6 +174,7 @@ def _content(context: Context, event_def: ExternalEventDef, content: VariableVal
 def _on_event_expired(context: Context, subject: ExternalEventId, created_ms: int) -> None:
     key = external_event_key(context.tenant, subject)
     event = context.load(EXTERNAL_EVENTS, key)
+    # The creation time tells this event from a later one with the same id.
     if event is None or event.claimed or milliseconds(event.created_at) != created_ms:
         return
     timer = Timer(event_retention=subject, subject_created_ms=created_ms)

@@ -61,6 +61,7 @@ def resolve_incident(context: Context, request: ResolveIncidentRequest) -> BulkJ
         raise not_found(
             f"workflow {request.wf_spec_name} has no incident {request.id}; its runs may have recovered since"
         )
+    # These actions change what a run does, or give up on its failure, so RUN alone is not enough.
     if is_release or is_repair or incident.is_failed_compensation:
         context.require((ACL_WORKFLOW, REPAIR), request.wf_spec_name)
     job = BulkJob(id=BulkJobId(id=context.new_id()))

@@ -223,6 +223,7 @@ def _schedule_batch(context: Context, work: MigrationWork, created_ms: int) -> N
 def _on_batch_due(context: Context, work: MigrationWork, created_ms: int) -> None:
     """Gives the plan to the next batch of WfRuns, unless the plan was deleted or withdrawn."""
     plan = context.load(MIGRATION_PLANS, migration_plan_key(context.tenant, work.plan))
+    # The creation time tells this plan from a later one with the same id.
     if plan is None or milliseconds(plan.created_at) != created_ms or wf_runs.is_withdrawn(context, plan):
         return
     found, cursor = batches.take(_unfinished(context, plan.old_wfSpec, work), limits.MIGRATED_PER_BATCH)

@@ -204,6 +204,7 @@ def set_replicas(context: Context, request: SetReplicas) -> Empty:
         routing.replica_count(request.replicas)
     except ValueError as error:
         raise invalid(str(error)) from None
+    # A founder's setting is only a first value, and must not undo an operator's choice.
     if request.initial and (routing.chosen_replicas(context.txn) or context.routing is not routing.SINGLE):
         return Empty()
     if context.routing is routing.SINGLE:

@@ -213,6 +213,7 @@ def _copy_result(task: Task, request: ReportTaskRun, status: TaskStatus) -> Task
     if request.HasField("log_output"):
         attempt.log_output.CopyFrom(_storable(context, request.log_output, "log_output"))
     result = request.WhichOneof("result")
+    # A search of the request's raw bytes spares most reports the walk through their values.
     if result is not None and (context.command is None or ownership.may_have_objects(context.command.request)):
         if problem := ownership.problem_of_report(context, task.task_run, _values(request, result)):
             return _unusable(attempt, VAR_SUB_ERROR, problem)
@@ -270,6 +271,7 @@ def _on_timeout(context: Context, subject: AttemptRef, created_ms: int) -> None:
 @timers.on("task_retry", wf_run_of=attrgetter("wf_run_id"))
 def _on_backoff_elapsed(context: Context, subject: TaskRunId, created_ms: int) -> None:
     task = task_runs.find(context, subject)
+    # The scheduled time tells this TaskRun from that of a later run with the same id.
     if task is None or milliseconds(task.task_run.scheduled_at) != created_ms or task.task_run.status != TASK_PENDING:
         return
     attempts.end_backoff(task)

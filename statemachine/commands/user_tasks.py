@@ -123,6 +123,7 @@ def _check(context: Context, id: UserTaskDefId, request: CompleteUserTaskRunRequ
     fields = {field.name: field for field in form.fields}
     for name in sorted(request.results):
         of = kind(request.results[name])
+        # In a Python workflow, None is a valid answer for a field of any type.
         if takes_null and name in fields and is_null(request.results[name]):
             continue
         if name not in fields or of is None or of != fields[name].type:

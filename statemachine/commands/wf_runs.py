@@ -160,6 +160,7 @@ def _started(context: Context, request: RunWfRequest, id: WfRunId, *, is_first: 
     if events.has_start_event(request):
         event = events.deliver_start_event(run := wf_runs.require(context, id), request)
         outlives = request.if_exists == IF_EXISTS_USE_RUNNING and not is_first
+        # The existing run may end without reading the event, and a successor must then receive it.
         if event is not None and outlives and version.SUCCESSORS.is_active(context.txn):
             successors.provide(run, request, event)
     return StoredAnswer(WF_RUNS, wf_run_key(context.tenant, id))
@@ -213,6 +214,7 @@ def _check_parent(context: Context, spec: WfSpec, id: WfRunId) -> None:
 
 def _resolved(context: Context, request: RunWfRequest) -> tuple[Plan, RunWfRequest]:
     """Returns the requested version (an exact one, or the latest of a major version or of all) and its request."""
+    # A negative major version asks for the latest one, and a revision counts only with a major version.
     major = request.major_version if request.HasField("major_version") and request.major_version >= 0 else None
     revision = request.revision if major is not None and request.HasField("revision") else None
     if _is_chosen_by_signature(context, request.wf_spec_name, major):

@@ -199,6 +199,7 @@ def await_workflow_events(reader: Reader, request: AwaitWorkflowEventsRequest) -
         event = WORKFLOW_EVENTS.parse(raw)
         batch.results.add(event=event, cursor=f"{stream}-{event.id.number}")
         end = event.id.number + 1
+    # An empty answer would only make the caller ask again, so it waits unless no event can follow.
     if not (batch.results or batch.is_last or request.no_wait):
         raise not_yet(run, "no further WorkflowEvent has been thrown")
     if batch.is_last or not batch.results:  # The reader stops here, so no later batch would count the rest.

@@ -49,6 +49,7 @@ def list_incidents(reader: Reader, request: ListIncidentsRequest) -> IncidentLis
 def is_business_error(reader: Reader, incident: Incident, member: IncidentRun) -> bool:
     """The WfRuns of an incident have the same error, so any member stands for all."""
     has_one_error = incident.pattern != records.OTHER_ERRORS
+    # The catch-all incident mixes errors, so no single member can speak for it.
     if incident.state != Incident.FAILED or incident.step.is_failed_compensation or not has_one_error:
         return False
     wf_run = reader.load(WF_RUNS, wf_run_key(reader.tenant, member.wf_run_id))

@@ -63,6 +63,7 @@ def judge_each(reader: Reader, request: PreviewMigrationRequest) -> tuple[list[t
     stop = request.bookmark.removeprefix(prefix) + b"\0" if request.bookmark else migration_reports.END
     judged = list[tuple[bytes, Line]]()
     for read, (position, wf_run) in enumerate(migration_reports.wf_runs(reader, migrate, b"", stop, last_first=True)):
+        # At least one WfRun is read however late it is, so that paging makes progress.
         if read == limits.PAGE_RESULTS_DEFAULT or (read and reader.is_overdue()):
             return judged, prefix + position
         if migration_reports.is_subject(wf_run, migrate):

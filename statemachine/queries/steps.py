@@ -46,6 +46,7 @@ def count_each(reader: Reader, request: CountStepsRequest) -> tuple[list[tuple[b
     counted, described = list[tuple[bytes, list[StepCount]]](), dict[_Node, Step]()
     for key, id in _entries(reader, spec, request.bookmark):
         is_late = len(counted) >= limits.PAGE_LOOKUPS_MIN and reader.is_overdue()
+        # A page counts a minimum of WfRuns however late it is, so that paging makes progress.
         if len(counted) == limits.PAGE_RESULTS_MAX or reader.loaded_bytes > limits.PAGE_BYTES_MAX or is_late:
             return counted, key
         wf_run = reader.load(WF_RUNS, wf_run_key(reader.tenant, WfRunId.FromString(id)))

@@ -62,6 +62,7 @@ def list_thread_runs(reader: Reader, request: ListThreadRunsRequest) -> ThreadRu
 def add_threads(reader: Reader, wf_run: WfRun) -> None:
     """Adds to a loaded run whose threads are separate those threads that matter most to a reader."""
     plan = reader.plan(wf_spec_key(reader.tenant, wf_run.wf_spec_id))
+    # A WfRun without threads is being deleted.
     if plan is None or not plan.semantics.has_separate_threads or not wf_run.thread_runs:
         return
     prefix = keys.wf_run(reader.tenant, wf_run.id)

@@ -164,6 +164,7 @@ def _conditions(reader: Reader, request: SearchWfRunRequest) -> list[Condition]:
         raise invalid("show_full_tree cannot be combined with input_filters or statuses; search each parent's children")
     statuses: list[int | None] = [each for each in sorted(set(request.statuses)) if in_key(each)]
     if request.HasField("status"):
+        # A request with both `status` and `statuses` must match both.
         statuses = [request.status] if request.status in statuses or not request.statuses else []
     elif not request.statuses:
         statuses = [None]

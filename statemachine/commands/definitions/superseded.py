@@ -40,6 +40,7 @@ def registered_before(context: Context, request: PutWfSpecRequest) -> WfSpec | N
         return None  # The request already has the server's defaults, so a rollback has copied it from a stored version.
     for _, raw in islice(context.scan(prefix, keys.after(prefix)), limits.COMPARED_WF_SPECS_MAX):
         stored = WF_SPECS.parse(raw)
+        # Comparing the node names first is cheap, and rules out most versions.
         if not stored.module and _node_names(stored) == _node_names(spec) and same(_without_defaults(stored), wanted):
             return stored
         left_bytes -= len(raw)

@@ -95,8 +95,10 @@ def _on_inquiry(context: Context, inquiry: OfferInquiry) -> None:
             _withdraw(at)
     elif (own := _own_answer(context, known)) is None and not is_final:
         context.send(_on_offer_lost, known)
+    # The key has not heard the run's final answer, or believes that a taken event was declined.
     elif own is not None and (not is_final or own.taken > known.taken):
         _repeat(context, own)
+    # The key has given the event up, but the run has no record of taking it.
     elif known.taken and (own is None or not own.taken):
         if not deliveries.may_have_expired(context, known.details.final_ms):
             offer_records.report(context, known, Loss.EVENT_LOST)

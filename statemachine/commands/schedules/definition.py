@@ -38,6 +38,7 @@ def schedule_wf(context: Context, request: ScheduleWfRequest) -> ScheduledWfRun:
     Raises INVALID_ARGUMENT for an unknown WfSpec, or for a cron expression that is invalid or never matches again.
     With options, raises ALREADY_EXISTS for the id of another workflow's schedule.
     """
+    # A negative major version asks for the latest one, and a revision counts only with a major version.
     major = request.major_version if request.HasField("major_version") and request.major_version >= 0 else None
     revision = request.revision if major is not None and request.HasField("revision") else None
     definition = _definition(context, request, major, revision)

@@ -114,6 +114,7 @@ def advance(schedule: Schedule) -> None:
     state = schedule.state
     while state.queued and not state.paused and not is_blocked(schedule):
         start(schedule, milliseconds(state.queued.pop(0)), Firing.CRON)
+    # A backfill starts one run at a time under any overlap policy, and also while the schedule is paused.
     if state.backfill and not is_blocked(schedule) and all(each.cause != Firing.BACKFILL for each in state.running):
         start(schedule, milliseconds(state.backfill.pop(0)), Firing.BACKFILL)
 

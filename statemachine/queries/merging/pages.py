@@ -56,6 +56,7 @@ def next_rows(shares: Shares, join: Join = _first) -> tuple[list[bytes], bytes |
             break
         row = join([row for _, row in same])
         size += len(row)
+        # The first row is always taken, however large, so that paging makes progress.
         if len(rows) == limit or (rows and size > PAGE_BYTES_MAX):
             return rows, key
         rows.append(row)

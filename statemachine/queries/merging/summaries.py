@@ -136,6 +136,7 @@ def _subscriptions(shares: Shares) -> SubscriptionList:
     for part in (each for listed in others for each in listed.results):
         if (total := by_id.get(part.subscription.id)) is not None:
             is_older = part.waiting_since.ToMilliseconds() < total.waiting_since.ToMilliseconds()
+            # Without a backlog, `waiting_since` is zero and would look like the oldest time.
             if part.waiting and (is_older or not total.waiting):
                 total.waiting_since.CopyFrom(part.waiting_since)
             total.waiting += part.waiting

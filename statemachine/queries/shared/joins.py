@@ -67,6 +67,7 @@ def joined(reader: Reader, one: Entries, others: Sequence[Entries], runs: Range 
             key, value = pair
             id, position = VariableId.FromString(value), one.position(key)
             wf_run = keys.wf_run_text(id.wf_run_id)
+            # Filters apply to the variables of thread 0, but the index also has those of other threads.
             matches = (
                 id.thread_run_number == 0
                 and _is_among(reader, runs, position, wf_run)

@@ -101,6 +101,7 @@ def _hide_report(attempt: TaskAttempt) -> None:
         attempt.log_output.CopyFrom(MASK)
     if attempt.HasField("exception"):
         attempt.exception.masked = True
+    # A timeout without classes is the server's own message, which has no user data.
     elif attempt.HasField("error") and (attempt.status != TASK_TIMEOUT or attempt.error.classes):
         attempt.error.message, attempt.error.text = ": ".join((*attempt.error.classes[:1], MASK.str)), MASK.str
         attempt.error.ClearField("attributes")

@@ -159,6 +159,7 @@ def fill(
         size += len(value)
         read = size + reader.loaded_bytes - loaded_before
         is_late = found + misses >= at_least and reader.is_overdue()
+        # Misses and loaded bytes also end a page, so a search that matches little still has a bounded cost.
         if found == limit or misses == misses_max or read > PAGE_BYTES_MAX or is_late:
             (page if sharing is None else sharing.share).bookmark = key
             break

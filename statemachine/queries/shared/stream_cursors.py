@@ -47,6 +47,7 @@ class StreamPosition:
             raise invalid("this is not the cursor of a stream; pass that of a piece unchanged") from None
         self._at.DiscardUnknownFields()
         del self._at.retries[:-RETRIES_MAX]
+        # The cursor comes from a client, so its size is checked. Every real one names at least one buffer.
         if len(self._at.buffers) > BUFFERS_MAX or len(self._at.outputs) > OUTPUTS_MAX or (text and not self.buffers):
             raise invalid("this is not the cursor of a stream; pass that of a piece unchanged")
 

@@ -76,6 +76,7 @@ class VariableFilter:
                 return None
             type = declared.var_def.type_def
             is_plain = type.WhichOneof("defined_type") == "primitive_type" and type.primitive_type == of
+            # A masked or inherited variable has no index entry of this WfRun, so a join would miss it.
             if not is_plain or not declared.searchable or type.masked or declared.access_level == INHERITED_VAR:
                 return None
         return Entries(indexes.variables(reader.tenant, wf_spec, self._name, text), self._name)
