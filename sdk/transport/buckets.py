@@ -50,6 +50,7 @@ def local_path(location: str) -> Path | None:
     """
     if location.startswith(("file:///", "file://.", "file://~")):
         return Path(location.removeprefix("file://")).expanduser()
+    # Any other `file:` URL has a host or lacks a slash. It falls through to the error for a mistyped URL.
     if location.startswith("memory://") or (_URL.match(location) and not location.lower().startswith("file:")):
         return None
     if looks_like_url(location):

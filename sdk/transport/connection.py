@@ -287,6 +287,7 @@ class Connection:
             self._learn_time(trailers, started_at, started_wall)
             now, is_answer = self._clock.monotonic(), CLUSTER_TIME in trailers
             failure = FailedTry(error.code(), error.details() or "", now, retry_after_s(trailers), is_answer)
+            # A long poll that reaches its deadline is no sign of a failed server.
             has_waited = name.startswith("Await") and failure.code is grpc.StatusCode.DEADLINE_EXCEEDED
             if failure.code in ELSEWHERE and not has_waited:
                 self._servers.failed(server, failure.at)
@@ -315,6 +316,7 @@ class Connection:
 
     def _learn_time(self, trailers: Mapping[str, str | bytes], asked_at: float, asked_wall: float) -> None:
         time_ms, known = trailers.get(CLUSTER_TIME), self._cluster_time
+        # Responses can arrive out of order, and that of an earlier request must not replace a later time.
         if isinstance(time_ms, str) and time_ms.isdecimal() and (known is None or known.asked_at <= asked_at):
             self._cluster_time = _ClusterTime(time_ms, asked_at, asked_wall)
 

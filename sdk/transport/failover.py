@@ -94,6 +94,7 @@ class Servers:
 
     def leads(self, address: str, now: float) -> None:
         """Prefers a server that was named as the leader, unless it failed recently: this client may not reach it."""
+        # The default makes a server that has never failed count as trusted.
         if now - self._failed_at.get(address, -DISTRUST_S) >= DISTRUST_S:
             self.answered(address)
 

@@ -88,6 +88,7 @@ class TokenEndpoint:
                 wait_s = Retry().parse_retry_after(response.headers.get("Retry-After", "0"))
                 self.retry_after_s = min(wait_s, RETRY_AFTER_S_MAX)
             raise TokenError(message, grpc.StatusCode.UNAVAILABLE)
+        # RFC 6749 also allows status 400 for `invalid_client`. In each case the other spelling may be accepted.
         if status in (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN) or "invalid_client" in response.text:
             raise _ClientRejected(message)
         raise TokenError(message, grpc.StatusCode.UNAUTHENTICATED)

@@ -50,6 +50,7 @@ class ClientCredentials:
     async def __call__(self) -> str:
         """Returns a valid token. Raises TokenError if none can be obtained."""
         now = monotonic()
+        # While another caller renews a token that is still valid, this one uses it instead of waiting.
         is_being_renewed = self._renewing.locked() and now < self._expires_at
         if now >= self._renew_at and not is_being_renewed:
             await asyncio.to_thread(self._renew)
@@ -70,6 +71,7 @@ class ClientCredentials:
                 else:
                     self._expires_at = now + lifetime_s
                     self._renew_at = self._expires_at - min(EARLY_S, lifetime_s / 2)
+            # A failed renewal is no error while the previous token is valid.
             if self._failure is not None and now >= self._expires_at:
                 raise self._failure.with_traceback(None)  # Otherwise the traceback grows with each raise.
 
@@ -95,6 +97,7 @@ class TokenFile:
         except ValueError as error:
             problem = f"cannot be read: {error}"
         else:
+            # The token goes into a gRPC header, which can carry only printable ASCII.
             if token and token.isascii() and token.isprintable():
                 return token
             problem = "must hold one token on one line"

@@ -73,6 +73,7 @@ class Blocks(ABC):
     def is_waiting(self) -> bool:
         """Whether a block waits, and no block works. A block that hangs must time out, although others wait for it."""
         waiting = [each.request for each in self.waiting]
+        # A block counts as idle while it waits, and so does each block around a waiting one.
         idle = {number for each in waiting for number in (each.id.number, *each.within)}
         return bool(waiting) and all(each.request.id.number in idle for each in self._open.copy())
 

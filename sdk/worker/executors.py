@@ -33,6 +33,7 @@ class Loop:
 
         async def execute() -> T:
             result = await coroutine
+            # A function can catch its cancellation and still return. The task's callback then decides about its result.
             if not task.cancelling():
                 _end(done, lambda: result)  # This is one loop iteration earlier than the task's callback.
             return result

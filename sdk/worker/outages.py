@@ -34,6 +34,7 @@ class Outages:
         if operation in self._logged or self._client.clock.monotonic() - self._since[operation] < PATIENCE_S:
             return
         why = await self._diagnose(addresses, error)
+        # Checked again, because a success or another failure may have come during the diagnosis.
         if operation in self._since and operation not in self._logged:
             self._logged.add(operation)
             log.warning("worker: %s is failing, and will be retried: %s", operation, why)

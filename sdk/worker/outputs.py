@@ -101,6 +101,7 @@ class Output:
         filling: dict[str, tuple[StreamChunk, int]] = {}
         for name, offset, text, size in reversed(pieces):
             chunk, filled = filling.get(name, (None, 0))
+            # A chunk names only the offset of its first piece, so a gap in the offsets needs a new chunk.
             if chunk is None or filled + size > CHUNK_BYTES_MAX or offset > chunk.offset + len(chunk.pieces):
                 chunks.append(chunk := self._chunk(name, offset))
                 filled = 0

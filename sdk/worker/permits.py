@@ -115,6 +115,7 @@ class Permits(Blocks):
                 self.close()
 
     def _set_waited(self, seconds: float) -> None:
+        # It is 1 or -1 only when the wait crosses STALL_S, so each stall is reported once.
         change = (seconds >= STALL_S) - (self._waited_s >= STALL_S)
         self._waited_s = seconds
         if change:

@@ -304,6 +304,7 @@ class Poller:
             try:
                 await self._call(report, stream, expires_at)
             except (InvalidArgument, ResourceExhausted, InternalError) as refusal:
+                # Throttled is a ResourceExhausted too, but it says nothing against the report itself.
                 if isinstance(refusal, Throttled):
                     raise
                 why = f"the cluster refused the report: {refusal.message}"

@@ -72,6 +72,7 @@ class Signals:
     def restore_handlers(self) -> None:
         """Also called in a forked child, which has no workers, and must die when `multiprocessing` terminates it."""
         for number, previous in self._previous.items():
+            # A handler that the program has installed meanwhile stays. `_on_signal` itself sets SIG_DFL.
             if signal.getsignal(number) in (self._on_signal, signal.SIG_DFL):
                 signal.signal(number, previous)
         self._previous.clear()
