@@ -118,6 +118,7 @@ class CallRunner:
 
     def _method(self, name: str) -> Method:
         registered = self._transactions.release.methods.get(name)
+        # A method of a newer version stays unknown until every replica can apply it.
         if registered is None or (registered.since and not registered.since.is_active(self._transactions.view)):
             raise Rejection(Code.UNIMPLEMENTED, f"{name} is not implemented by this server yet")
         return registered

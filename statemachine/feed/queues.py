@@ -214,6 +214,7 @@ def _on_trim(context: Context, trim: FeedTrim) -> None:
     queue = Queue(context, trim.id)
     _trim(context, queue, trim.id)
     stored = context.definition(SUBSCRIPTIONS, subscriptions_key(context.tenant))
+    # The state of a deleted subscription's queue goes only once its rows are gone, because trimming needs it.
     if not queue.state.size_bytes and (stored is None or all(each.id != trim.id for each in stored.subscriptions)):
         context.txn.delete(queue.key)
 

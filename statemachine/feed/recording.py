@@ -142,6 +142,7 @@ def _variable(context: Context, table: Table[Any], raw: bytes) -> bytes | None:
     variable = table.parse(raw)
     plan = context.plan(tables.wf_spec_key(context.tenant, variable.wf_spec_id))
     declared = None if plan is None else plan.variables.get(variable.id.name)
+    # As on LittleHorse's output topics, private variables are not published.
     return None if declared is None or declared.access_level == PRIVATE_VAR else raw
 
 

@@ -60,6 +60,7 @@ class Workflows:
 
 def selected(subscription: pb.Subscription, changes: Iterable[Recorded]) -> list[Recorded]:
     kinds, workflows, statuses = subscription.kinds[:], subscription.workflows[:], subscription.statuses[:]
+    # Only WfRuns have these statuses, so the filter lets changes of other kinds pass.
     return [
         each
         for each in changes

@@ -122,6 +122,7 @@ def _require(
     # The ACLs for a tenant replace the global ones.
     acls = principal.per_tenant_acls[tenant].acls if in_tenant else principal.global_acls.acls
     granting = [acl for acl in acls if _grants(acl, resource, action)]
+    # Finding the subject's name can cost a lookup, so it happens only if every granting ACL is limited to names.
     if not granting or (name is not None and all(map(_is_narrow, granting)) and not _covers(granting, name())):
         missing = f"[{ACLAction.Name(action)}] over resources [{ACLResource.Name(resource)}]"
         but = "; there are some for single names, but this call is about none of them" if granting else ""

@@ -25,6 +25,7 @@ def on_advance(context: Context, request: AdvanceSplit) -> SplitState:
     plan, split = request.plan, records.load(context.txn)
     if split is None or split.plan.id < plan.id:
         is_parent = plan.parent == routing.own_number(context.txn) and 0 < plan.child < len(plan.table.placements)
+        # A partition takes part in one split at a time, so its previous one must have finished.
         if not is_parent or split is not None and split.phase not in FINISHED:
             raise failed_precondition(f"this partition cannot start split {plan.id}")
         founders = [Founder(node=node, heard_ms=context.now_ms) for node in plan.table.placements[plan.child].nodes]
@@ -40,6 +41,7 @@ def on_advance(context: Context, request: AdvanceSplit) -> SplitState:
 def on_report(context: Context, report: ReportCopy) -> None:
     """Records a replica's report. One that arrives after the preparation is ignored."""
     split = records.load(context.txn)
+    # Reports travel through the log, so one can belong to an earlier split.
     if split is None or split.plan.id != report.split or split.phase != Split.PREPARING:
         return
     for founder in split.founders:

@@ -61,6 +61,7 @@ _of_version = lru_cache(maxsize=4096)(node_runs)
 
 
 def _count_task_run(context: Writer, stored: bytes | None, message: TaskRun | None, was: Any) -> None:
+    # The stored TaskRun is parsed only if the caller has not passed its status.
     before = None if stored is None or was is not None else TASK_RUNS.parse(stored)
     waited = (was if before is None else before.status) == TASK_SCHEDULED
     waits = message is not None and message.status == TASK_SCHEDULED

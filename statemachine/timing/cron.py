@@ -200,6 +200,7 @@ def _span(field: _Field, text: str, has_step: str) -> range | None:
     if (match := _SPAN.fullmatch(text)) is None:
         return None
     first = _value(field, match[1])
+    # A single value with a step, such as `5/15`, runs to the end of the field's range.
     last = _value(field, match[2]) if match[2] else field.values[-1] if has_step else first
     return range(0) if first is None or last is None else range(first, last + 1)
 
@@ -211,6 +212,7 @@ def _value(field: _Field, text: str) -> int | None:
 
 
 def _number(text: str) -> int | None:
+    # `isdecimal` and `int` also accept the digits of other scripts, which differ between Unicode versions.
     return int(text) if len(text) <= _DIGITS_MAX and text.isascii() and text.isdecimal() else None
 
 

@@ -148,4 +148,5 @@ def require_slot(state: Readable, slot: int) -> None:
 
 def refused_slot(result: Result) -> int | None:
     """Returns the slot of a request that reached the wrong partition and changed nothing. Otherwise returns None."""
+    # Only this refusal has a body. Any other UNAVAILABLE has none.
     return int.from_bytes(result.body, "big") if result.code is Code.UNAVAILABLE and result.body else None

@@ -102,6 +102,7 @@ def written(number: int | float, style: Style) -> str:
         digits = "NaN" if math.isnan(number) else "∞"
     else:
         digits = _digits(abs(number), style)
+    # `copysign` also sees the sign of -0.0, which Java prints as "-0".
     sign = "-" if math.copysign(1, number) < 0 and digits != "NaN" else ""
     return f"{sign}{digits}{'%' if style.percent else ''}"
 

@@ -95,6 +95,7 @@ def _broken_fields(new: InlineStructDef, old: InlineStructDef) -> list[str]:
 
 
 def _is_broken(new: StructFieldDef | None, old: StructFieldDef | None) -> bool:
+    # One schema requires the field, so it breaks if the other lacks it or makes it optional.
     if new is None or old is None or not is_required(new) or not is_required(old):
         return True
     return new.field_type != old.field_type

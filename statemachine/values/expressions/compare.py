@@ -71,6 +71,7 @@ def contains(container: VariableValue, element: VariableValue) -> bool:
         return kind(element) is not None and to_text(element) in container.str
     if of == JSON_OBJ:
         names = json_text.document(container)
+        # Structs, arrays, maps and NULL have no text, so they are never a key.
         return isinstance(names, dict) and kind(element) is not None and to_text(element) in names
     if of == JSON_ARR:
         members = json_text.document(container)

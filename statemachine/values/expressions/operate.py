@@ -80,6 +80,7 @@ def operate(
         wanted = types.primitive_of(target)
         if wanted == DOUBLE:
             left = coerce(left, target)
+        # LittleHorse truncates the right side first for ADD only: 5 + 0.9 is 5, but 5 - 0.9 is 4.
         elif operation == ADD and wanted == INT and kind(right) == DOUBLE:
             right = coerce(right, target)
     return coerce(_entry(operation, left, right)(left, right), target)
@@ -316,6 +317,7 @@ def power(base: float, exponent: float) -> float:
     if base < 0 and exponent % 1 != 0:
         return math.nan
     size = float(_EXACT.power(_EXACT.plus(Decimal(abs(base))), Decimal(exponent)))
+    # The power was computed for the absolute value, and an odd exponent keeps the sign of a negative base.
     return -size if base < 0 and exponent % 2 == 1 else size
 
 

@@ -78,6 +78,7 @@ def _targets(query: Query, root: JsonPlace, visit: Visit) -> list[JsonPlace]:
     if parents is None:
         raise EvaluationError("Missing property before the last one")
     selections = [last.targets(parent, visit) for parent in parents]
+    # A miss is an error only if the path names one place. After a wildcard or a filter it is skipped.
     if selections and selections[0] is None and all(step.definite for step in before):
         raise EvaluationError("there is no such member or element to set")
     return [place for selection in selections if selection is not None for place in selection]

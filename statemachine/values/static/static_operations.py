@@ -141,6 +141,7 @@ def check_comparison(comparator: Comparator, left: StaticType, right: StaticType
     Two ordered types can be mixed, although most such comparisons fail at run time. LittleHorse accepts these WfSpecs,
     so Konik must too.
     """
+    # LittleHorse accepts any comparison with a NULL literal on the right, and checks only known types.
     if is_open(left) or is_open(right) or right is NULL:
         return
     name = enum_name(Comparator, comparator)
@@ -173,6 +174,7 @@ def _may_be_equal(left: StaticType, right: StaticType) -> bool:
 
 def _may_be_in(left: StaticType, right: StaticType) -> bool:
     """An array contains its items, a map its keys, and an object or a struct its field names."""
+    # LittleHorse accepts a STR on the left of IN for every kind of container.
     if not isinstance(left, Known) or not isinstance(right, Known) or primitive_of(left) == STR:
         return True
     match right.type.WhichOneof("defined_type"):

@@ -34,6 +34,7 @@ def texts(fields: Iterable[IndexedInput], inputs: Mapping[str, VariableValue]) -
             if isinstance(found, dict) and key is not None:
                 found = found[key]
             else:
+                # Only the last key can be missing and take its default. A missing parent gives no value.
                 found = scalar(field.default_value) if isinstance(found, dict) and depth == len(names) else None
         if isinstance(found, dict):
             found = found.get("$int")  # An integer beyond 64 bits.
@@ -77,6 +78,7 @@ def _number(value: Scalar) -> str | None:
         return None if number is None else _number(number)
     if isinstance(value, bool):
         return None
+    # A search for 5 must also find 5.0.
     return str(int(value)) if isinstance(value, float) and value.is_integer() else repr(value)
 
 

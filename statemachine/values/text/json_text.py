@@ -111,6 +111,7 @@ def _read_quickly(text: str) -> tuple[Json, str] | None:
 
     Returns None for all errors, and for rare forms of JSON.
     """
+    # Repeated keys are found by counting quotes, which a quote that is escaped as \u0022 would upset.
     if text[:1] not in ("{", "[") or ("\\" in text and "\\u0022" in text) or _is_too_deep(text):
         return None
     try:
@@ -126,6 +127,7 @@ def _read_quickly(text: str) -> tuple[Json, str] | None:
 def _has_scientific_float(text: str) -> bool:
     """The regular expression takes longer than serialising, so a search for fixed strings comes first."""
     zeros = text.encode(errors="replace").translate(_ALL_DIGITS_ZERO)
+    # With all digits turned into zeros, these are the floats from 1e7 up, with an exponent, or below 1e-3.
     is_possible = b"00000000." in zeros or b"0e" in zeros or b"0.000" in zeros
     return is_possible and _SCIENTIFIC.search(text) is not None
 

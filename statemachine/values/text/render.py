@@ -27,6 +27,7 @@ def index_texts(
     The key is the variable's name. For a part of a JSON value, it is followed by `_$.path`.
     """
     paths = {index.field_path for index in json_indexes}
+    # As on LittleHorse, a handler's INPUT is never indexed.
     if name == INPUT or not (searchable or paths):
         return []
     of = kind(value)
