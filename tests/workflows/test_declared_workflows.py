@@ -1,5 +1,6 @@
 """A workflow whose body is `...` stands for one that another codebase deploys."""
 
+import asyncio
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import timedelta
@@ -9,9 +10,9 @@ import pytest
 
 from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk import DeployError, Failure, NotFound, Var, Workflow, task, workflow
+from konik.sdk import AlreadyExists, DeployError, Failure, RunFailed, Var, Workflow, first, parallel, task, workflow
 from konik.sdk.client.deployment import plans
-from konik.sdk.registration import declarations
+from konik.sdk.errors import ValueConversionError
 from konik.sdk.registration import workflows as registration
 from konik.testing import Cluster
 from konik.testing.client import finish
@@ -127,13 +128,103 @@ def test_one_deploy_takes_the_code_and_its_declaration_in_any_order():
 
 
 @pytest.mark.parametrize("way", sample(WAYS, every=3))
-def test_one_with_a_result_must_be_deployed_first(way):
+def test_a_parent_that_uses_its_result_fails_until_its_code_is_deployed(way, caplog):
     cluster = Cluster()
-    for each in (ship, buy):
-        with pytest.raises(DeployError, match="ship is only declared, and the cluster does not have it"):
-            WAYS[way](cluster, each)
-    with pytest.raises(NotFound):
-        cluster.start(ship, Address("Bonn"))
+    WAYS[way](cluster, buy)
+    assert "ship is only declared" in caplog.text
+    with pytest.raises(RunFailed, match="ship is only declared, so it returned None instead of str. Deploy its code"):
+        _ = cluster.start(buy, "Bonn").result
+    cluster.deploy(owned)
+    assert cluster.start(buy, "Bonn").result == "post to Bonn"
+
+
+@pytest.mark.parametrize("way", sample(WAYS, every=3))
+def test_an_empty_body_with_a_result_type_runs_as_in_earlier_releases(way):
+    cluster = Cluster()
+    WAYS[way](cluster, ship)
+    run = cluster.start(ship, Address("Bonn"))
+    assert run.status == "COMPLETED"
+    with pytest.raises(ValueConversionError, match="str is expected"):
+        _ = run.result
+
+
+@workflow
+def count() -> int: ...
+
+
+@workflow
+async def count_later() -> int: ...
+
+
+@workflow
+def count_if_any() -> int | None: ...
+
+
+def test_a_parent_that_ignores_its_result_or_expects_none_continues():
+    @workflow
+    async def careless(is_needed: bool) -> int | None:
+        count()
+        _ = count()
+        is_needed and count()
+        count() if is_needed else None
+        [count() for each in parallel([1, 2])]
+        first(lambda: count(), lambda: count())
+        await count_later()
+        await asyncio.gather(*(count_later() for each in [1, 2]))
+        return count_if_any() if is_needed else count()
+
+    assert Cluster(careless).start(careless, True).result is None
+
+
+def uses():
+    def stored():
+        number = count()
+        return f"{number}"
+
+    def tested():
+        return 1 if count() else 0
+
+    def tested_for_a_step():
+        count() or record("none")
+
+    def collected():
+        return [count() for each in parallel([1, 2])]
+
+    def appended():
+        numbers = []
+        numbers.append(count())
+        return numbers
+
+    def raced():
+        return first(lambda: count(), lambda: count())
+
+    def set_by_a_helper():
+        number = 0
+
+        def update():
+            nonlocal number
+            number = count()
+
+        update()
+        return number
+
+    def branched():
+        with parallel():
+            one = count()
+            other = count()
+        return [one, other]
+
+    async def gathered():
+        return await asyncio.gather(count_later(), count_later())
+
+    return stored, tested, tested_for_a_step, collected, appended, raced, set_by_a_helper, branched, gathered
+
+
+@pytest.mark.parametrize("function", sample(uses(), every=5))
+def test_no_use_of_a_missing_result_is_silent(function):
+    parent = workflow(function)
+    with pytest.raises(RunFailed, match="only declared, so it returned None instead of int"):
+        _ = Cluster(parent).start(parent).result
 
 
 @pytest.mark.thorough
@@ -152,7 +243,7 @@ def misfits():
     @workflow(name="ship")
     def renamed(box: Parcel) -> str: ...
 
-    yield renamed, "'parcel' is missing here; the parameter 'box' exists only here"
+    yield renamed, "'parcel' is missing from the declaration; the parameter 'box' exists only in the declaration"
 
     @workflow(name="ship")
     def lacks_field(parcel: Weight) -> str: ...
@@ -172,13 +263,13 @@ def misfits():
     @workflow(name="ship")
     def optional(parcel: Parcel | None = None) -> str: ...
 
-    yield optional, "'parcel' has a default only here"
+    yield optional, "'parcel' has a default only in the declaration"
 
     @workflow(name="ship")
     def masked(parcel: Parcel, carrier: Masked) -> str:
         raise NotImplementedError
 
-    yield masked, "'carrier' is masked only here"
+    yield masked, "'carrier' is masked only in the declaration"
 
 
 @pytest.mark.parametrize(("declaration", "reason"), sample(misfits(), every=6))
@@ -194,7 +285,7 @@ def test_a_masked_result_must_be_declared():
     def secretive(parcel: Parcel, carrier: str = "") -> Masked:
         return parcel.address
 
-    with pytest.raises(DeployError, match="the result is masked only there"):
+    with pytest.raises(DeployError, match="the result is masked in the workflow, but not in the declaration"):
         Cluster(secretive).sync_client().register(buy)
 
 
@@ -225,7 +316,7 @@ def test_one_for_a_workflow_of_the_builder_is_checked_by_its_variables():
     cluster = Cluster(Workflow("count", lambda wf: wf.declare_int("number").required()))
     cluster.deploy(fitting)
     assert not current(cluster, "count").module
-    with pytest.raises(DeployError, match="'number' is STR here and INT there"):
+    with pytest.raises(DeployError, match="'number' is STR in the declaration and INT in the workflow"):
         cluster.deploy(unfit)
 
 
@@ -329,19 +420,26 @@ def test_code_that_its_owner_deploys_meanwhile_is_not_replaced(way, earlier, mon
     assert cluster.calls == [("record", "a")]
 
 
-@pytest.mark.thorough
-@pytest.mark.parametrize("way", WAYS)
-def test_an_empty_body_with_a_result_that_an_earlier_release_registered_keeps_working(way, monkeypatch):
-    @workflow
-    def hopeful() -> str:
-        ship(Address("Bonn"))
-        return "done"
+@workflow(name="audit")
+def earlier_audit(order: str, reason: str = "") -> None: ...
 
-    with monkeypatch.context() as earlier_release:
-        earlier_release.setattr(declarations, "_can_be_placeholder", lambda *_: True)
-        cluster = Cluster(hopeful)
-    WAYS[way](cluster, hopeful)
-    assert cluster.start(hopeful).result == "done"
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("earlier", [[], [audit], [earlier_audit]])
+@pytest.mark.parametrize("way", WAYS)
+def test_code_that_its_owner_deploys_after_the_last_look_is_not_replaced(way, earlier, monkeypatch):
+    cluster, children = Cluster(*earlier), registration._children
+
+    async def after_the_owners_deploy(*arguments):
+        monkeypatch.undo()
+        await cluster.client().deploy(real_audit)
+        return await children(*arguments)
+
+    monkeypatch.setattr(registration, "_children", after_the_owners_deploy)
+    with suppress(AlreadyExists):
+        WAYS[way](cluster, audit)
+    cluster.start(audit, "a")
+    assert cluster.calls == [("record", "a")]
 
 
 @pytest.mark.thorough

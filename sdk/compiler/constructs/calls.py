@@ -22,6 +22,7 @@ from konik.sdk.compiler.constructs import (
     compensation,
     concurrency,
     deadlines,
+    declared_results,
     exceptions,
     functions,
     initializers,
@@ -122,7 +123,7 @@ def _call(called: Any, node: ast.Call, to: Translator) -> Operand:
     if tasks.is_task(called):
         return tasks.call_task(called, node, to)
     if isinstance(called, Callee):
-        return tasks.call_child(called, node, to)
+        return declared_results.checked(tasks.call_child(called, node, to), called, node, to)
     if isinstance(called, Limit):
         return permits.call(called, node, to)
     if isinstance(called, Closure):
