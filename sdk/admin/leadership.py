@@ -43,6 +43,7 @@ async def transfer_leadership(
         async with asyncio.timeout(timeout_s):
             while True:
                 now = (await cluster_status(client)).partition(partition)
+                # A new term ends the transfer even if another member was elected, which is reported below.
                 if now.leader and (now.leader == to or now.term > before.term):
                     break
                 await client.clock.sleep(POLL_S)

@@ -92,6 +92,7 @@ def _parts(value: Any, *, is_root: bool) -> dict[str, Any] | None:
         return None
     if isinstance(value, SimpleNamespace) or not _is_library(type(value).__module__):
         return attributes_of(value)
+    # Of a library's object, only the public attributes count, because its private state changes by itself.
     if is_record(value) or (is_root and hasattr(value, "__dict__") and not _is_foreign(value)):
         return {name: each for name, each in attributes_of(value).items() if not name.startswith("_")}
     return None
@@ -115,6 +116,7 @@ def _hash(value: object) -> str:
 def _differences(before: Snapshot | None, after: Snapshot | None, path: Path = ()) -> list[Path]:
     if before == after:
         return []
+    # Parts can be compared, and later set one by one, only if both values have them and are of one class.
     if before is None or after is None or before.parts is None or after.parts is None or before.text != after.text:
         return [path]
     names = before.parts | after.parts
@@ -153,6 +155,7 @@ class Watcher:
 
     def _described(self, paths: Iterable[Path]) -> list[Change]:
         changes, found = list[Change](), dict.fromkeys(paths)
+        # A change of an object includes the changes inside it.
         for path in (each for each in found if not any(each[:end] in found for end in range(len(each)))):
             change, value = Change(path=list(path), hash=self._hash_at(path)), self._at(path)
             if self.keeps:

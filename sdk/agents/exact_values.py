@@ -93,12 +93,14 @@ def _encode(value: Any, opened: Opened) -> Any:
         return str(value)
     if kind is list:
         return [_encode(each, opened) for each in value]
+    # The key `$` marks an encoded value, and JSON has only string keys. Any other dict is stored as pairs.
     if kind is dict and "$" not in value and all(type(key) is str for key in value):
         return {key: _encode(each, opened) for key, each in value.items()}
     if kind in _SCALARS:
         return {"$": kind.__name__, "value": _SCALARS[kind][0](value)}
     if kind in _COLLECTIONS:
         return {"$": kind.__name__, "items": _encode(list(value), opened), "max": getattr(value, "maxlen", None)}
+    # The factory is stored by its name, so only a built-in one can be restored.
     if kind in _MAPPINGS or (kind is defaultdict and value.default_factory in _FACTORIES):
         name = value.default_factory.__name__ if kind is defaultdict else kind.__name__
         pairs = _encode([list(each) for each in value.items()], opened)

@@ -242,6 +242,7 @@ class Journal:
 
     async def _admit_tool(self, call: "Call", name: str, scope: str) -> None:
         skipped = {each.get("series") for each in self.unmatched.values()}
+        # The model was asked again although a stored answer is unused, and this tool has an unused result too.
         if _hash(scope) in self._asked and {_hash(scope), call.series} <= skipped:
             raise WorkerError(
                 f"the agent's request to the model differs from that of an earlier attempt, so the tool {name} would "
@@ -266,6 +267,7 @@ class Journal:
         if (run := current_run.get(None)) is not None:
             record["run"] = run.origin
         value = to_json(record)
+        # A small record stays in the checkpoint itself, but it is sealed whatever its size.
         marking = self._marking if len(value) > INLINE_CHARACTERS_MAX else self._marking & Marking.SEALED
         key = f"{record['kind']} {self._number} {marking.value} {name[:NAME_CHARACTERS_MAX]}"
         await _checkpoint(key, value, marking)

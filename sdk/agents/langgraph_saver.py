@@ -90,6 +90,7 @@ class Saver(BaseCheckpointSaver[int]):
             # A retry resumes the parent. This subgraph would then ignore its input, and return its previous result.
             loop.config = {**loop.config, "configurable": loop.config["configurable"] | {CONFIG_KEY_RESUMING: False}}
         replayed = [each for each in self._replayed if each["ns"] == ns]
+        # A root graph that gets new input starts a new run, so there is nothing to continue.
         if not replayed or (not loop.is_nested and loop.input is not None and not isinstance(loop.input, Command)):
             return
         if ":" not in ns and loop.is_nested and not loop.config["configurable"].get(CONFIG_KEY_RESUMING):
@@ -280,6 +281,7 @@ def _wrap_methods() -> None:
     def on_first(loop: Any, **options: Any) -> Any:
         if isinstance(loop.checkpointer, Saver):
             loop.checkpointer.on_loop_started(loop)
+        # `run` passes `durability="sync"`, which the subgraphs of its graph inherit.
         elif loop.is_nested and loop.checkpointer is None and loop.durability == "sync":
             with suppress(LookupError):  # The graph runs without Konik.
                 current_loop().control_error = error = WorkerError(

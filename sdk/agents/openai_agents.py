@@ -285,6 +285,7 @@ class _Copies:
         return _response(response.output or items, usage, response_id=response.id, **decision)
 
     def tool(self, tool: agents.Tool) -> agents.Tool:
+        # A shell tool without an executor runs at the provider, so its result is part of the model's response.
         if isinstance(tool, _OTHER_LOCAL_TOOLS) or isinstance(tool, agents.ShellTool) and tool.executor is not None:
             raise WorkerError(f"the results of a {type(tool).__name__} cannot be stored; use a function tool instead")
         if not isinstance(tool, FunctionTool):  # It runs at the provider, within the model call.

@@ -71,9 +71,13 @@ class Run:
         """Whether either may have got the other's stored calls."""
         is_same = self.fingerprint == earlier.fingerprint
         if not (self.is_concurrent and earlier.is_concurrent):
+            # Sequential runs are matched by order, so the sign of a swap is that the earlier one has this one's
+            # records.
             return not is_same and self.fingerprint in earlier.stored and earlier.fingerprint not in earlier.stored
+        # A swap does no harm if nothing is stored, or if the runs cannot be told apart by anything that they use.
         if not (self.stored or earlier.stored) or self.is_interchangeable(earlier):
             return False
+        # Concurrent runs are matched by fingerprint, which proves nothing if it is shared or has changed.
         return is_same or self.has_changed or earlier.has_changed
 
 

@@ -265,6 +265,7 @@ async def subscribe(
     workflows: Iterable[object] | None = None,
     statuses: Iterable[Status] | None = None,
 ) -> None:
+    # `type` is compared exactly, because True is an int. The field has 64 bits.
     if max_bytes is not None and (type(max_bytes) is not int or not 0 < max_bytes < 2**64):
         raise WorkflowError(f"max_bytes is a positive number of bytes or None, not {max_bytes!r}")
     request = pb.PutSubscriptionRequest(name=name, max_bytes=max_bytes)

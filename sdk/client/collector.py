@@ -243,6 +243,7 @@ class _Collector:
                 continue
             if name.hour_s + HOUR_S + self._min_age_s > object_names.now():
                 kept[_YOUNG] += 1
+            # An object from before the cluster was founded cannot be one of its own.
             elif not self._claim.is_confirmed or name.hour_s + _SETTLED_S < self._founded_s:
                 kept[_FOREIGN] += 1
             else:
@@ -286,6 +287,7 @@ class _Collector:
                 kept[_IN_USE] += 1
             elif _later_than(name, unknown):
                 kept[_HIDDEN] += 1
+            # The feed may yet show a run that got the object just before its release, or from a holder that has ended.
             elif holds or (released_s is not None and not self._is_read(released_s)):
                 kept[_RELEASED] += 1
             else:

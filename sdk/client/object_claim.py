@@ -46,6 +46,7 @@ class Claim:
         name = self._name or await asyncio.to_thread(self._records.subscription) or await self._subscribe()
         if (found := await self._status(name)) is None and await self._may_take_over(name):
             found = await self._status(name := await self._subscribe())
+        # A filtered subscription would hide runs that hold objects, and those objects would be removed.
         if found is None or not set(_FIRST_KINDS) <= set(found.kinds) or found.workflows or found.statuses:
             raise SettingError(
                 f"the objects in {self._store} belong to a cluster with the subscription {name}, and this cluster "

@@ -213,6 +213,7 @@ class _Sender:
     def _take(self, queue: deque[int]) -> list[int]:
         batch = [queue.popleft()]
         size = len(self._requests[batch[0]])
+        # The first start is always taken, so that the queue shrinks even if that one exceeds the limit alone.
         while queue and len(batch) < self._count_max and (size := size + len(self._requests[queue[0]])) <= BYTES_MAX:
             batch.append(queue.popleft())
         return batch

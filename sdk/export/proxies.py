@@ -13,6 +13,7 @@ from konik.sdk.errors import SettingError
 def proxy_for(url: URL) -> URL | None:
     """Returns the proxy that `http_proxy`, `https_proxy` and `no_proxy` select, with its login. Raises SettingError."""
     written = getproxies().get(url.scheme)
+    # `no_proxy` can name a host alone, or with its port.
     if written is None or proxy_bypass(url.host or "") or proxy_bypass(f"{url.host_subcomponent}:{url.port}"):
         return None
     with suppress(ValueError):

@@ -171,6 +171,7 @@ class Relay:
             delivery.add_done_callback(self._on_done)
 
     def _on_done(self, delivery: "asyncio.Future[None]") -> None:
+        # `exception()` raises for a cancelled future. Only the first failure is kept.
         if not delivery.cancelled() and (error := delivery.exception()) is not None and not self._failure.done():
             self._failure.set_result(error)
         self._advance()

@@ -70,6 +70,7 @@ def origin_of(url: str) -> str:
     """Returns the URL without the parts that may hold credentials. Raises SettingError."""
     with suppress(ValueError):
         parts = urlsplit(url)
+        # Reading `port` raises ValueError for one that is no number or is out of range.
         if parts.scheme in ("http", "https") and parts.hostname and parts.port != 0 and as_written(url).host:
             return f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}"
     raise SettingError("the webhook's URL is not of the form https://HOST[:PORT]/PATH")

@@ -250,6 +250,7 @@ def _unconvertible(task: Runnable, stage: Stage, message: str) -> ReportTaskRun:
 def _task_traceback(error: BaseException, stage: Stage) -> TracebackType | None:
     """Returns the traceback without its first frames, which are the call in this module and `Task.invoke`."""
     trace = error.__traceback__
+    # The last frame always stays, so that an error from the call itself still has a traceback.
     while stage is FUNCTION and trace is not None and trace.tb_next is not None:
         if trace.tb_frame.f_globals.get("__name__") not in (__name__, "konik.sdk.language.tasks"):
             break

@@ -61,6 +61,7 @@ def _scope(kind: type[BaseException]) -> list[str]:
     """The classes of one factory function share their qualified name, so the module's name for each stands in."""
     names = dict(getattr(sys.modules.get(kind.__module__), "__dict__", {}))
     scope = kind.__qualname__.split(".")[:-1]
+    # A class that the module has under its own name, or that is nested only in classes, needs no stand-in.
     if names.get(kind.__name__) is kind or (scope and "<locals>" not in scope):
         return scope
     return [name for name, value in names.items() if value is kind][:1] or scope

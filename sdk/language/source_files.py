@@ -49,6 +49,7 @@ _remembered = defaultdict[str, deque[_Text]](lambda: deque(maxlen=_TEXTS_PER_FIL
 def remember(function: FunctionType) -> None:
     """Keeps the current text of the function's file, for `definitions_of`."""
     texts, text = _remembered[function.__code__.co_filename], _read(function)
+    # The functions of one file are remembered one after another, and share its text.
     if text.lines and (not texts or texts[0] != text):
         texts.appendleft(text)
 

@@ -83,6 +83,7 @@ class Database:
             return True
         if _is_private(self._engine):
             return bind.engine.pool is not self._engine.pool
+        # A URL without a database name leaves it to the server's default, which may be the same database.
         return own.server == other.server and bool(own.database and other.database) and own.database != other.database
 
     def require_relayed(self, connection: sa.Connection) -> None:

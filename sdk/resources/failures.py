@@ -83,6 +83,7 @@ def run_failed(id: str, run: WfRun, namespace: Namespace | None = None) -> RunFa
 def content_of(failure: RecordedFailure, namespace: Namespace) -> Any:
     """Returns the failure's content, as the type that its class declares if the class is known and that fits."""
     kind = _class_of(failure, namespace)
+    # Masked content is asterisks, which are no value of the declared type.
     if kind is not None and issubclass(kind, Failure) and not failure.masked:
         with suppress(ValueAccessError, ValueConversionError, NameError):
             return from_value(failure.content, get_type_hints(kind, include_extras=True)["content"])
@@ -130,6 +131,7 @@ def _class_of(failure: RecordedFailure, namespace: Namespace) -> type[Exception]
         imported = {each for each in _subclasses(Failure) if each.__name__ == name}
         unique = imported.pop() if len(imported) == 1 else None
         for found in (namespace.get(name), vars(builtins).get(name), _OWN.get(name), unique):
+            # The module may use the name for something else, or for another class that it has imported under it.
             if isinstance(found, type) and issubclass(found, Exception) and found.__name__ == name:
                 return None if found is Exception else found
     return None

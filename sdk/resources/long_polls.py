@@ -165,6 +165,7 @@ async def stream(
             each = await owners.converted(client, partial(published, item, event))
             request.after = each.cursor
             yield each
+        # An empty batch ends a reader that does not follow. For one that does, it means that the timeout has passed.
         if batch.is_last or not (batch.results or follow):
             return
         if not batch.results:

@@ -129,6 +129,7 @@ def rewinding(to: Step, compensate: bool, accept: Iterable[str] = ()) -> RepairA
 
 
 def _name_or_position(step: object) -> str | int:
+    # A bool is an int, but True is no position.
     if isinstance(step, int) and not isinstance(step, bool) and 0 <= step <= _POSITION_MAX:
         return step
     if isinstance(step, type) and is_record(step):

@@ -31,6 +31,7 @@ def on_started(request: RunWfRequest, run: WfRun) -> None:
 
 
 def on_requested(request: PutRequestRequest, stored: ExternalEvent) -> None:
+    # Masked content comes back as asterisks, so it would always differ.
     if request.guid and not is_hidden(stored.content) and from_value(stored.content) != from_value(request.content):
         on_other_content(request.external_event_def_id.name, request.guid, request.content)
 

@@ -92,6 +92,7 @@ def is_derived(stored: ScheduledWfRun) -> bool:
 
 def _is_like(stored: ScheduledWfRun, request: ScheduleWfRequest) -> bool:
     """Whether the schedule has a derived id, and the request's times and names of inputs."""
+    # Case and spacing do not change the meaning of a cron expression.
     return (
         is_derived(stored)
         and stored.cron_expression.upper().split() == request.cron_expression.upper().split()
