@@ -58,6 +58,7 @@ class Server:
             )
         self.local_routes: list[Route] = []
         """The console and API routes of the HTTP port. Empty unless local callers also have plaintext gRPC."""
+        # These routes authenticate nobody, so they must give local callers no more than plaintext gRPC already does.
         if config.http is not None and config.http.is_loopback and plain is not None:
             connect = self._connect(Listener(as_anonymous, _own_address(config, plain)), is_local_only=True)
             self.local_routes += [*console.routes(), EventSources(router, CALLERS_MAX // 4).route, connect]

@@ -132,6 +132,8 @@ class Attempt(Blocks):
         self._blocked_s = time.monotonic() - self._last_entry[1]
         with self._engine.lock:
             is_quiet = not self.wake() and self._engine.index == index and len(self._asked) == len(self.waiting)
+            # The attempt runs in another thread, so it counts as stopped only if nothing has changed during the whole
+            # look.
             return was_stopped and is_quiet and self._is_stopped(others_wait=others_wait)
 
     def _is_stopped(self, *, others_wait: bool) -> bool:

@@ -161,6 +161,7 @@ def _client_id(given: dict[str, str]) -> ClientId | None:
         return None
     if not text or len(text) > REQUEST_ID_LENGTH_MAX:
         raise invalid(f"{REQUEST_ID} must have 1 to {REQUEST_ID_LENGTH_MAX} characters")
+    # Fifteen digits of milliseconds last for thirty thousand years, and always fit a 64-bit field.
     if created is None or not created.isdecimal() or len(created) > 15:
         raise invalid(f"{REQUEST_ID} needs {REQUEST_TIME}: milliseconds of cluster time, as {TIME} of an answer says")
     return ClientId(text, int(created))

@@ -278,6 +278,7 @@ def _proxy_for(url: str) -> str | None:
     """The proxy that `https_proxy` and `no_proxy` select. aiohttp's `trust_env` would also send ~/.netrc passwords."""
     parts = urlsplit(url)
     proxy = getproxies().get(parts.scheme)
+    # A proxy cannot reach this machine's loopback address.
     if proxy is None or Address(parts.hostname or "", 0).is_loopback or proxy_bypass(parts.netloc):
         return None
     return proxy if "://" in proxy else f"http://{proxy}"

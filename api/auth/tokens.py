@@ -217,6 +217,7 @@ def _other_token_type(claims: Claims, is_service: bool) -> str | None:
             return OTHER_TOKEN_TYPES[kind]
     if "at_hash" in claims or "c_hash" in claims:
         return "an ID token"
+    # An ID token is about a user and has no scope, so each of these marks an access token.
     if is_service or "scope" in claims or "scp" in claims:
         return None
     # OpenID Connect addresses an ID token to the client itself, and defines no scope or `client_id` for it.

@@ -60,6 +60,7 @@ def _unknown_enum_names(document: object, descriptor: Any, prefix: str) -> Itera
         for part in parts:
             if field.message_type:
                 yield from _unknown_enum_names(part, field.message_type, f"{path}.")
+            # Protobuf's parser also accepts the number of an enum value, written as a string.
             elif field.enum_type and isinstance(part, str) and not re.fullmatch(r"-?[0-9]{1,10}", part):
                 if part not in (names := list(field.enum_type.values_by_name)):
                     given = part[:NAME_CHARACTERS_MAX]

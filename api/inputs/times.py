@@ -95,6 +95,7 @@ def _relative(given: str, durations_are_past: bool) -> datetime | None:
     if given.lower() == "now":
         return datetime.now(UTC)
     match = re.fullmatch(r"(?P<before>in\s+|[-+])?(?P<duration>.*?[A-Za-z])(?P<after>\s+ago)?", given, re.IGNORECASE)
+    # "in 2h ago" names two directions.
     if match is None or (match["before"] and match["after"]):
         return None
     try:

@@ -102,6 +102,7 @@ def issue_for_client(directory: Path, principal: str) -> Path:
 
     Raises ValueError if the name is not valid as a common name or as a directory name.
     """
+    # The name also becomes a directory, which a slash or `..` would put outside `clients`.
     if not 0 < len(principal.encode()) <= COMMON_NAME_BYTES_MAX or "/" in principal or principal.startswith("."):
         raise ValueError(
             f"{principal!r} cannot be the name of a client here: write at most {COMMON_NAME_BYTES_MAX} bytes, "
