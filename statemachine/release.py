@@ -148,6 +148,8 @@ _ADDED_IN_4: Final = {
     "RepairAction.Rewind": "accept",
     "SwitchRule": "wf_spec_id accept",
     "PutSubscriptionRequest": "workflows statuses",
+    "PutTaskDefRequest": "is_forced",
+    "PutWfSpecRequest": "if_latest",
     "PutStandaloneTaskRequest": "task inputs fingerprint is_of_caller",
     "RunWfRequest": "task_signature delay_ms delay_from answer_with_id",
     "ScheduleWfRequest": "interval_seconds task_signature",

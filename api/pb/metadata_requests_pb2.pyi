@@ -29,7 +29,7 @@ NO_SCHEMA_UPDATES: StructDefCompatibilityType
 FULLY_COMPATIBLE_SCHEMA_UPDATES: StructDefCompatibilityType
 
 class PutWfSpecRequest(_message.Message):
-    __slots__ = ("name", "thread_specs", "entrypoint_thread_name", "retention_policy", "parent_wf_spec", "allowed_updates", "module", "input_index", "sources", "fingerprint", "unless_known")
+    __slots__ = ("name", "thread_specs", "entrypoint_thread_name", "retention_policy", "parent_wf_spec", "allowed_updates", "module", "input_index", "sources", "fingerprint", "unless_known", "if_latest")
     class ThreadSpecsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -48,6 +48,7 @@ class PutWfSpecRequest(_message.Message):
     SOURCES_FIELD_NUMBER: _ClassVar[int]
     FINGERPRINT_FIELD_NUMBER: _ClassVar[int]
     UNLESS_KNOWN_FIELD_NUMBER: _ClassVar[int]
+    IF_LATEST_FIELD_NUMBER: _ClassVar[int]
     name: str
     thread_specs: _containers.MessageMap[str, _wf_spec_pb2.ThreadSpec]
     entrypoint_thread_name: str
@@ -59,10 +60,11 @@ class PutWfSpecRequest(_message.Message):
     sources: _containers.RepeatedCompositeFieldContainer[_wf_spec_pb2.SourceText]
     fingerprint: str
     unless_known: bool
-    def __init__(self, name: _Optional[str] = ..., thread_specs: _Optional[_Mapping[str, _wf_spec_pb2.ThreadSpec]] = ..., entrypoint_thread_name: _Optional[str] = ..., retention_policy: _Optional[_Union[_wf_spec_pb2.WorkflowRetentionPolicy, _Mapping]] = ..., parent_wf_spec: _Optional[_Union[_wf_spec_pb2.WfSpec.ParentWfSpecReference, _Mapping]] = ..., allowed_updates: _Optional[_Union[AllowedUpdateType, str]] = ..., module: _Optional[str] = ..., input_index: _Optional[_Union[_wf_spec_pb2.InputIndex, _Mapping]] = ..., sources: _Optional[_Iterable[_Union[_wf_spec_pb2.SourceText, _Mapping]]] = ..., fingerprint: _Optional[str] = ..., unless_known: bool = ...) -> None: ...
+    if_latest: _ids_pb2.WfSpecId
+    def __init__(self, name: _Optional[str] = ..., thread_specs: _Optional[_Mapping[str, _wf_spec_pb2.ThreadSpec]] = ..., entrypoint_thread_name: _Optional[str] = ..., retention_policy: _Optional[_Union[_wf_spec_pb2.WorkflowRetentionPolicy, _Mapping]] = ..., parent_wf_spec: _Optional[_Union[_wf_spec_pb2.WfSpec.ParentWfSpecReference, _Mapping]] = ..., allowed_updates: _Optional[_Union[AllowedUpdateType, str]] = ..., module: _Optional[str] = ..., input_index: _Optional[_Union[_wf_spec_pb2.InputIndex, _Mapping]] = ..., sources: _Optional[_Iterable[_Union[_wf_spec_pb2.SourceText, _Mapping]]] = ..., fingerprint: _Optional[str] = ..., unless_known: bool = ..., if_latest: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ...) -> None: ...
 
 class PutTaskDefRequest(_message.Message):
-    __slots__ = ("name", "input_vars", "return_type", "description", "merge_masks", "fingerprint", "signature", "follows_revision")
+    __slots__ = ("name", "input_vars", "return_type", "description", "merge_masks", "fingerprint", "signature", "follows_revision", "is_forced")
     NAME_FIELD_NUMBER: _ClassVar[int]
     INPUT_VARS_FIELD_NUMBER: _ClassVar[int]
     RETURN_TYPE_FIELD_NUMBER: _ClassVar[int]
@@ -71,6 +73,7 @@ class PutTaskDefRequest(_message.Message):
     FINGERPRINT_FIELD_NUMBER: _ClassVar[int]
     SIGNATURE_FIELD_NUMBER: _ClassVar[int]
     FOLLOWS_REVISION_FIELD_NUMBER: _ClassVar[int]
+    IS_FORCED_FIELD_NUMBER: _ClassVar[int]
     name: str
     input_vars: _containers.RepeatedCompositeFieldContainer[_expressions_pb2.VariableDef]
     return_type: _values_pb2.ReturnType
@@ -79,7 +82,8 @@ class PutTaskDefRequest(_message.Message):
     fingerprint: str
     signature: str
     follows_revision: int
-    def __init__(self, name: _Optional[str] = ..., input_vars: _Optional[_Iterable[_Union[_expressions_pb2.VariableDef, _Mapping]]] = ..., return_type: _Optional[_Union[_values_pb2.ReturnType, _Mapping]] = ..., description: _Optional[str] = ..., merge_masks: bool = ..., fingerprint: _Optional[str] = ..., signature: _Optional[str] = ..., follows_revision: _Optional[int] = ...) -> None: ...
+    is_forced: bool
+    def __init__(self, name: _Optional[str] = ..., input_vars: _Optional[_Iterable[_Union[_expressions_pb2.VariableDef, _Mapping]]] = ..., return_type: _Optional[_Union[_values_pb2.ReturnType, _Mapping]] = ..., description: _Optional[str] = ..., merge_masks: bool = ..., fingerprint: _Optional[str] = ..., signature: _Optional[str] = ..., follows_revision: _Optional[int] = ..., is_forced: bool = ...) -> None: ...
 
 class PutStructDefRequest(_message.Message):
     __slots__ = ("name", "description", "struct_def", "allowed_updates", "unless_known")

@@ -20,7 +20,7 @@ class Signature:
     is_forced: bool = False
     """It was deployed although it is incompatible. Later signatures are not compared with those before it.
 
-    The server looks for this field in `text`, to refuse the jobs of earlier signatures.
+    Earlier releases read only this field. The server reads `TaskDefRevision.is_forced`.
     """
     detailed: "Signature | None" = None
     """The same signature by a `DetailedDescriber`. None if release 0.2.0 has stored it."""

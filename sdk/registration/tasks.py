@@ -86,6 +86,7 @@ async def register_task(
     while True:
         with suppress(AlreadyExists):
             stored = await client.call("PutTaskDef", request, TaskDef)
+            await _mark_forced(client, request, stored)
             if (revision := _revision_of(stored, signature)) or not stored.revisions:
                 return revision
             request.fingerprint = signature.detailed_fingerprint  # Only its details differ from a stored signature.
@@ -100,8 +101,17 @@ async def register_task(
             if not change.fits or (change.is_silent and await _has_callers(client, task.name, replaced)):
                 raise AlreadyExists("PutTaskDef", grpc.StatusCode.ALREADY_EXISTS, change.refusal)
             log.warning("`konik deploy` would refuse this code: %s", change.refusal)
-        request.follows_revision = latest
-        request.signature = replace(signature, is_forced=bool(change.problems)).text()
+        request.follows_revision, request.is_forced = latest, bool(change.problems)
+        request.signature = replace(signature, is_forced=request.is_forced).text()
+
+
+async def _mark_forced(client: ApiClient, accepted: PutTaskDefRequest, stored: TaskDef) -> None:
+    """Earlier releases noted a forced revision only in its signature's JSON, which the server does not read."""
+    for each in stored.revisions:
+        if each.signature and not each.is_forced and Signature.parse(each.signature).is_forced:
+            request = copy.deepcopy(accepted)
+            request.fingerprint, request.is_forced = each.fingerprint, True
+            await client.call("PutTaskDef", request, TaskDef)
 
 
 async def _has_callers(client: ApiClient, name: str, replaced: Collection[str]) -> bool:

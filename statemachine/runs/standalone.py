@@ -7,7 +7,6 @@ workers differ, a caller's signature can be older or newer than that version's.
 from collections.abc import Collection, Iterator, Mapping
 from copy import deepcopy
 from itertools import islice
-from typing import Final
 
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.values_pb2 import VariableValue
@@ -20,9 +19,6 @@ from konik.statemachine.plan.standalone import call_of, has_same_options, option
 from konik.statemachine.rejection import not_found
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import TASK_DEFS, task_def_key, wf_spec_prefix
-
-_FORCED: Final = '"is_forced":true'
-"""Marks the signature of an incompatible revision. The SDK writes that JSON, which the server does not parse."""
 
 
 def callers_version(reader: Reader, name: str, inputs: Collection[str], signature: str) -> Plan:
@@ -102,7 +98,7 @@ def _is_forced_between(reader: Reader, task: str, own: Plan, latest: Plan) -> bo
     """A worker gets the calls of all earlier revisions, also those that it was not checked against."""
     first, last = (max(1, call_of(each.spec).task_def_revision) for each in (own, latest))
     task_def = reader.definition(TASK_DEFS, task_def_key(reader.tenant, task)) if first < last else None
-    return task_def is not None and any(_FORCED in each.signature for each in task_def.revisions[first:last])
+    return task_def is not None and any(each.is_forced for each in task_def.revisions[first:last])
 
 
 def _keys(reader: Reader, prefix: bytes) -> Iterator[bytes]:

@@ -22,6 +22,7 @@ def revise(stored: TaskDef, request: PutTaskDefRequest) -> None:
         first = stored.revisions[0]
         found = first if not first.fingerprint and _has_same_types(first, request) else _added(stored, request)
         found.fingerprint, found.signature = request.fingerprint, request.signature
+    found.is_forced |= request.is_forced
     merge_masks(stored, request)
 
 

@@ -22,7 +22,7 @@ from konik.statemachine.plan.check import check
 from konik.statemachine.plan.checks.references import dialect_for
 from konik.statemachine.plan.versions import copy_sources, succeed
 from konik.statemachine.registry import command, survey
-from konik.statemachine.rejection import not_found
+from konik.statemachine.rejection import already_exists, not_found
 from konik.statemachine.runs import switch_rules
 from konik.statemachine.storage import counts
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
@@ -52,6 +52,8 @@ def put_wf_spec(context: Context, request: PutWfSpecRequest) -> WfSpec:
         if latest.module and copy_sources(spec, latest):  # Failures should name the current lines.
             context.save(WF_SPECS, key, latest)
         return latest
+    if request.HasField("if_latest") and (latest is None or latest.id != request.if_latest):
+        raise already_exists(f"another version of the workflow {request.name} was deployed at the same time. Try again")
     _require_right_to_send(context, successor)
     set_timestamp(successor.created_at, context.now_ms)
     if version.LITTLEHORSE_DIALECTS.is_active(context.txn):

@@ -11,6 +11,7 @@ from functools import cached_property
 import pytest
 
 from konik.sdk import AlreadyExists, InvalidArgument, NotFound, task
+from konik.sdk.registration.signatures import Signature
 from konik.sdk.registration.tasks import register_task
 from konik.sdk.registration.workflows import register_served
 from konik.testing import Cluster
@@ -130,7 +131,8 @@ def test_a_job_gets_the_arguments_that_its_caller_meant_or_is_refused(seed, capl
             check_start(site, chance.choice([*workers, *replaced]), workers, chance)
 
 
-def test_an_old_caller_is_refused_if_a_worker_has_changed_a_meaning_before_the_first_job():
+@pytest.mark.parametrize("is_by_earlier_release", [False, True])
+def test_an_old_caller_is_refused_if_a_worker_has_changed_a_meaning_before_the_first_job(is_by_earlier_release):
     def served(kind):
         @task
         def send(color: kind) -> None:
@@ -140,6 +142,11 @@ def test_an_old_caller_is_refused_if_a_worker_has_changed_a_meaning_before_the_f
 
     site, before, after = Site(), IntEnum("Color", "RED GREEN"), IntEnum("Color", "GREEN RED")
     site.serve(served(before))
+    if is_by_earlier_release:
+        request, signature = served(after).definition(), replace(Signature.of(served(after)), is_forced=True)
+        request.fingerprint, request.signature = signature.detailed_fingerprint, signature.text()
+        request.follows_revision = 1
+        site.engine.call("PutTaskDef", request)
     site.serve(served(after), by="anonymous")
     with pytest.raises(NotFound, match="changed incompatibly since this caller's signature"):
         site.start(served(before), before.RED)
