@@ -202,7 +202,7 @@ class _Replay(Cluster):
         result = attempt.WhichOneof("result")
         if result is not None:
             getattr(report, result).CopyFrom(getattr(attempt, result))
-        # A masked task can still have a readable output. Its error or exception is always hidden.
+        # The cluster hides every outcome of a masked task, except that it has returned None.
         if task.masked and result is not None and (result != "output" or attempt.masked_value):
             self._masked.add(name)
             if result == "output" and self._worker.tasks[name].returns is not str:
@@ -344,7 +344,7 @@ def _stimuli(of: Recording, paced: Container[str] = (), path: RunPath = ()) -> I
         attempts = task.attempts[bool(dropped_attempts(task)) :]
         nexts = [*(each.schedule_time for each in attempts[1:]), last]
         for attempt, following in zip(attempts, nexts, strict=True):
-            # A timeout with an error was reported by the worker. One without was the cluster's.
+            # A lost attempt has the status TIMEOUT too, and only its error tells it from a real timeout.
             has_timed_out = attempt.status == TASK_TIMEOUT and not attempt.HasField("error")
             if attempt.status in REPORTED or (has_timed_out and task.task_def_id.name in paced):
                 yield _stimulus(_end_of(attempt, following), path, (task, attempt))._replace(rank=2 * task.cancelled)

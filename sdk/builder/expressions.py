@@ -380,7 +380,7 @@ def assignment_of(value: object) -> VariableAssignment:
     if isinstance(value, Expression):
         return value.to_assignment()
     literal = to_value(value)
-    # An expression inside an f-string or a container has left its repr() there, which contains this text.
+    # The repr() of every expression contains this text, so it shows a string that was built from one.
     if RUN_TIME_VALUE in (literal.str or literal.json_obj or literal.json_arr):
         raise WorkflowError(f"{RUN_TIME_VALUE}, so the string would hold its repr(). Write wf.format('order {{}}', x)")
     return VariableAssignment(literal_value=literal)

@@ -43,7 +43,7 @@ def mutations_of(node: Any) -> list[Mutation]:
         case ["assign" | "let" | "delete", target, *_] | ir.For(target=target):
             return _stores(target)
         case ["inplace", str(symbol), receiver, other] if symbol in _IN_PLACE:
-            # Only a number can be added to a number, and numbers are immutable. `*=` with a number also repeats a list.
+            # A number on the right rules out a collection on the left, except that `*=` repeats a list in place.
             is_arithmetic = symbol != "*" and isinstance(other, int | float)
             return [] if is_arithmetic else [Mutation(receiver, _IN_PLACE[symbol])]
         case ["call", "random.shuffle" | "next" as name, [receiver, *_], dict()]:

@@ -173,7 +173,7 @@ def _use_method(
     to: Translator,
 ) -> None:
     types, kind = list(map(type_of, operands)), class_of(owner.type)
-    # The builtin classes have no user's methods. Any other owner, or an unknown one, may.
+    # Unless the owner is known to be of a built-in class, it may be an object of the user's.
     if kind not in (str, list, dict, set) and any(name in dict(own_members(each)) for each in to.module.class_ids):
         types = [None] * len(types)  # It may be the user's method of that name, which records its own uses.
     if name == "format":
@@ -282,7 +282,7 @@ def _result_type(name: str, function: Any, arguments: list[Operand]) -> Annotati
     if name in ("abs", "copy.copy", "copy.deepcopy", "dataclasses.replace") or name == "round" and len(arguments) == 2:
         return first
     owner = getattr(function, "__self__", function)
-    # `map`, `zip` and their like are classes too, but `type(x)` and they give nothing that an annotation describes.
+    # `type`, `map` and `zip` are classes too, but their names say nothing useful about their results.
     is_constructor = isinstance(owner, type) and name not in _STAYS_LAZY and name != "type"
     return owner if is_constructor else UUID if name == "uuid.uuid4" else _RESULTS.get(name)
 
