@@ -171,6 +171,7 @@ async def _follow_all(partitions: Partitions, routing: Routing, merged: _Query) 
             async with aclosing(partition.follow(merged.call, merged.request)) as results:
                 async for result in results:
                     latest[partition.number] = result
+                    # A merge needs a share of every partition, but one refusal decides the answer at once.
                     if result.code is not Code.OK or None not in latest:
                         changed.set()
         finally:

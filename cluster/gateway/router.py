@@ -181,6 +181,7 @@ class Router:
             if may_choose and starts.is_avoided(self.partitions, route.slot):
                 continue
             time_ms = self.partitions.time_of(self._partition(route).number)
+            # A partition refuses an id that is dated after its own time, so the id is drawn again with that time.
             if not time_ms or time_ms - LAG_MS_MAX <= created_ms <= time_ms:
                 return identified, route
             created_ms = time_ms
@@ -325,6 +326,7 @@ class Router:
             if (owner := await self._new_owner(slot, partition, _hold_seconds(_left(deadline_s, started)))) is None:
                 break
             partition = owner
+        # After a try that may have run, a refusal would wrongly tell the client that it can send the command again.
         return UNKNOWN_OUTCOME if may_have_run and result.code in INVITE_RETRY else result
 
     async def _new_owner(self, slot: int, refuser: Partition, seconds: float) -> Partition | None:

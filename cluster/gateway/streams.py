@@ -52,6 +52,7 @@ async def read(
             async for message in messages:
                 yield message
     finally:
+        # `cancel()` returns False for a task that has ended. asyncio would log its exception unless it is retrieved.
         if not ending.cancel() and not ending.cancelled():
             ending.exception()  # The reader has left before it could be told.
 

@@ -21,6 +21,7 @@ def shrunk(environment: lmdb.Environment) -> lmdb.Environment:
     """
     path, pages, info = environment.path(), environment.stat(), environment.info()
     occupied = pages["branch_pages"] + pages["leaf_pages"] + pages["overflow_pages"]
+    # A copy is worthwhile only if it frees at least half of the file.
     if occupied * pages["psize"] > COPY_BYTES_MAX or 2 * occupied > info["last_pgno"]:
         return environment
     copy = Path(path, COPY_FILE)

@@ -100,6 +100,7 @@ class Statistics:
     def recent_seconds(self) -> float:
         """The median time of the last few transactions, or the age of the running one if that is greater."""
         began, recent = self.began, sorted(list(self.latest_seconds)[-RECENT_SYNCS:])
+        # Until the window is full, one slow sync could be the median.
         median = recent[RECENT_SYNCS // 2] if len(recent) == RECENT_SYNCS else 0.0
         return median if began is None else max(median, time.perf_counter() - began)
 

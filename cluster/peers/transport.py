@@ -280,6 +280,7 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
             connection = await self._dial(peer)
             if connection is not None:
                 await connection.closed.wait()
+            # `peer` is set only if the other end has accepted this node, so the backoff continues while it refuses.
             pause = (
                 REDIAL_SECONDS_MIN
                 if connection is not None and connection.peer in self.hellos
@@ -427,6 +428,7 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
             log.info("connection lost", peer=connection.peer, reason=reason)
             self.on_lost(self.hellos[connection.peer])
             self._onNodeDisconnected(self.nodes[connection.peer])
+            # A peer that was accepted only for its newer membership is not dialled, so nothing else would remove it.
             if connection.peer not in self._membership.names and connection.peer not in self._dialling:
                 del self.nodes[connection.peer]
         elif connection.dialled is not None and connection.removal is not None:
@@ -461,6 +463,7 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
                 f"{peer} belongs to cluster {hello.cluster.hex()}, this node to {ours.cluster.hex()}: "
                 "one of them has the address or the data directory of another cluster"
             )
+        # A wrong address can lead to this node itself, or to another member than the one that was dialled.
         if peer == ours.node or connection.dialled not in (None, peer):
             raise Refused(
                 f"{peer!r} answers where {connection.dialled or 'a peer'} should: check the members' addresses"

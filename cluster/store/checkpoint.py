@@ -150,6 +150,7 @@ class Checkpointer:
 
     def _keys_that_fit(self, state_bytes: int) -> int:
         keys_max, page_bytes_max = self._settings.keys_max, min(self._settings.page_bytes_max, self._disk_bytes)
+        # A checkpoint cannot dirty more pages than the state has, so a small state needs no lower limit.
         if state_bytes <= page_bytes_max or not self._page_bytes_per_key:
             return keys_max
         return min(keys_max, page_bytes_max // self._page_bytes_per_key)

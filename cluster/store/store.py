@@ -224,6 +224,7 @@ class Store:
 
 
 def _check_range(start: bytes, stop: bytes) -> None:
+    # The first byte of a key names its table. A range to the end of a table stops at the next table's byte.
     assert start and stop and (start[0] == stop[0] or stop == bytes([start[0] + 1])), (
         f"{start!r:.100} to {stop!r:.100} is not a range within one table"
     )

@@ -182,6 +182,7 @@ class Relay:
     def _can_serve(self) -> bool:
         """Whether a ticket would get a waiting task now. A leader is not enough: its disk may be full, for example."""
         services, now = self._services, self._clock.monotonic()
+        # A replica without pending commands applies nothing either, and is idle rather than stalled.
         if services.applier.applied != self._applied or not services.callers.proposer.waiting:
             self._applied, self._progressed_at = services.applier.applied, now
         is_stalled = now - self._progressed_at > SILENT_SECONDS_MAX

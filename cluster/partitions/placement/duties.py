@@ -170,6 +170,7 @@ class PlacementDuties:
         """Describes the members, and the founders that have not joined, with whether each is dead."""
         names, was_dead = self._services.driver.core.membership.names, routing.dead_nodes(table)
         absent = [node for node in table.nodes if node.name not in names and node.name not in table.draining]
+        # Earlier versions of the state machine do not have these two fields.
         can_mark = version.REPLICA_PLACEMENT.is_in(self._services.machine.version)
         return [
             ClusterNode(
@@ -230,6 +231,7 @@ class PlacementDuties:
         members, driver = self._services.maintenance.members, self._services.driver
         placement, membership = table.placements[self._number], driver.core.membership
         after = moves.advanced(placement, membership) or moves.after_recovery(self._number, table, membership)
+        # A membership that is not committed may be reverted, so the table must not record it yet.
         if members.is_settled() and after is not None:
             self._change(PlacePartition(partition=self._number, before=placement, after=after))
         wanted = {*placement.nodes, placement.joining}

@@ -141,6 +141,7 @@ def _call(called: Any, node: ast.Call, to: Translator) -> Operand:
         return built_ins.call_method(expression(node.args[0], to), called.__name__, rest, to)
     if isinstance(function, types.FunctionType) and functions.is_users(function, to):
         arguments = arguments_of(node, to)
+        # A bound method passes its object as the first argument.
         arguments.positional[:0] = [] if function is called else [Known(receiver)]
         return functions.call_function(function, arguments, node, to)
     return _instantiate(typing.get_origin(called) or called, node, to)
@@ -246,6 +247,7 @@ def _folded(called: Any, node: ast.Call, to: Translator) -> Known | None:
     """The result of a call that has no effects and gives the same immutable value in every run."""
     receiver = getattr(called, "__self__", None)
     is_pure = called is logging.getLogger or isinstance(called, type) and called in _CONSTANT_CLASSES
+    # `IMMUTABLE[:-1]` leaves out NoneType, because `receiver` is also None for a function that has none.
     is_method = inspect.isbuiltin(called) and (isinstance(receiver, IMMUTABLE[:-1]) or receiver in _CONSTANT_CLASSES)
     if not is_pure and not (is_method and called.__name__ not in _DEPENDS_ON_MACHINE):
         return None
@@ -260,6 +262,7 @@ def _folded(called: Any, node: ast.Call, to: Translator) -> Known | None:
         raise to.refuse(node, f"TypeError: {error}") from None
     except (ValueError, ArithmeticError, LookupError):
         return None  # the run raises it, if it gets here
+    # A mutable result, such as the list of `"a b".split()`, must be a new object each time the code runs.
     return Known(result) if is_pure or isinstance(result, IMMUTABLE) else None
 
 
@@ -267,6 +270,7 @@ def _getter(getter: Any, node: ast.Call, to: Translator) -> Operand:
     (item,) = _exactly(1, node, to)
     found: list[ir.Code] = []
     keys, first = getter.__reduce__()[1], list[ir.Code]()
+    # A getter with several keys reads its argument several times, and Python evaluates it once.
     if len(keys) > 1 and isinstance(item, Computed) and not isinstance(item.code, ir.Variable):
         first.append(to.let(once := to.local(item.type), item.code))
         item = Computed(once, item.type)
