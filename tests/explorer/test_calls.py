@@ -3,6 +3,7 @@
 import pytest
 
 from tests.explorer import scripts
+from tests.explorer.ledger import OK
 
 SCRIPTS = {
     "rescue": "[Task()], [Start(), Fail(0), Rescue()]",
@@ -26,6 +27,10 @@ SCRIPTS = {
         "[Parallel([Locked([Task()])], [Wait(has_timeout=True)])],"
         " [Start(), Fail(0), Close(), Rescue(), Time(), Rescue(), Time(), Rescue(), Open()]"
     ),
+    "rescue-before-a-failed-handler": (
+        "[OnInterrupt('calls'), LockedRoom([Parallel([Task()], [Task()])])],"
+        " [Start(), Fail(1), Interrupt('calls'), Succeed(1), Fail(0), Rescue(), Rescue()]"
+    ),
 }
 
 
@@ -35,3 +40,10 @@ def test_the_laws_hold_in_a_script(name):
     history, violations = script.replay()
     assert not violations, script.described()
     assert [each.stimulus for each in history[1 : 1 + len(script.stimuli)]] == script.stimuli
+
+
+def test_a_second_rescue_repeats_the_call_that_a_failed_handler_has_cancelled():
+    history, _ = scripts.parse(f"Script({SCRIPTS['rescue-before-a-failed-handler']})").replay()
+    end = history[-1].node.ledger
+    first, second = end.attempts_of("run1/6")
+    assert (second.key, second.has_succeeded, end.outcome) == (first.key, True, OK)

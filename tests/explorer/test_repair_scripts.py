@@ -88,6 +88,13 @@ SCRIPTS = {
         "[Repairable(), First([Child([Deadline([Wait('own')])])], [Wait()])],"
         " [Start(), Pause(), Time(), Rewind(0, False), Resume()], Holding"
     ),
+    "undo-after-a-caught-rewind": (
+        "[Switchable(), Pooled([Parallel([LockedRoom([Wait('b')])], [Swallow([Locked([Undo()])]), Undo()])])],"
+        " [Start(), Rewind(1, False)], Holding"
+    ),
+    "undo-in-the-clean-up-of-a-rewound-branch": (
+        "[Repairable(), Parallel([Finally([Wait()], [Undo()])], [Wait('b')])], [Start(), Rewind(0, False)]"
+    ),
 }
 
 

@@ -4,7 +4,7 @@ share a key, and a report reaches only the call that it answers."""
 from collections import Counter
 
 from konik.api.pb.enums_pb2 import ERROR
-from tests.explorer.constructs import Catch, Finally, Form, Restart, RetriedTask, Task, Undo
+from tests.explorer.constructs import Block, Catch, Finally, Form, LimitedTask, Restart, RetriedTask, Task, Undo
 from tests.explorer.laws.rules import rule
 from tests.explorer.ledger import MAIN
 from tests.explorer.library import compensate
@@ -79,11 +79,20 @@ def result_reaches_its_call(t):
                 yield f"{step.call} has succeeded, and its step has raised {step.outcome.exception}"
 
 
+def _is_overtaken(t, call):
+    """Whether the rescued run has ended again, with the exception of a handler that it had not raised before."""
+    site = t.before.program.sites[int(call.rpartition("/")[2])]
+    needs_permit = site.is_a(LimitedTask) or site.inside(Block)
+    raised = [each for each in t.before.handlers if each.outcome == t.before.outcome or not needs_permit]
+    return any(each.outcome == t.after.outcome for each in t.after.handlers if each not in raised)
+
+
 @rule
 def failed_call_can_be_rescued(t):
     """That holds unless code has reacted to a failure, or the run's time is over.
 
     A stored interrupt is handled first. Its exception can end the run again while the call still waits for a permit.
+    So can that of a handler which has failed earlier, and was not raised yet: law 6 does not let a rescue drop it.
     """
     before = t.before
     if not isinstance(t.stimulus, Rescue) or before.runs[0].status != ERROR or before.aborts:
@@ -92,6 +101,5 @@ def failed_call_can_be_rescued(t):
     has_reacted = before.marked("caught") or before.marked("finally") or before.marked("raises")
     has_reacted = has_reacted or any(each.task == compensate.name for each in before.attempts)
     is_late = any(before.limit_ms(each.site) <= t.after.now_ms for each in before.marked("begins"))
-    is_overtaken = any(each.outcome == t.after.outcome for each in set(t.after.handlers) - set(before.handlers))
-    if before.attempts_of(call) and not (has_reacted or is_late or is_overtaken or t.after.is_live):
+    if before.attempts_of(call) and not (has_reacted or is_late or t.after.is_live or _is_overtaken(t, call)):
         yield f"the run has failed at {call}, and a rescue does not repeat that"

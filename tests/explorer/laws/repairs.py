@@ -85,10 +85,19 @@ def _compensations(ledger):
 
 @rule
 def rewind_needs_consent_to_compensate(t):
+    """The consent is about the compensations that are registered when the rewind is requested.
+
+    A cancelled branch can register more on its way out, in clean-up or after it has caught the cancellation. The rewind
+    can no longer be refused then, and law 3 requires those calls.
+    """
     if isinstance(t.stimulus, Rewind) and not t.stimulus.compensate and not t.after.repairs.refusal:
+        known = Counter([*t.before.marks, *t.before.repairs.abandoned_marks])
+        new = Counter(t.after.repairs.abandoned_marks) - known
+        late = {str(each.site.number) for each in new if each.word == "registered"}
         for attempt in t.new_attempts:
             if attempt.task == compensate.name and MARKER in attempt.call:
-                yield f"the rewind has called the compensation {attempt.call}"
+                if attempt.call.rpartition("/")[2] not in late:
+                    yield f"the rewind has called the compensation {attempt.call}"
 
 
 @rule
