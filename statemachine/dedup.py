@@ -56,6 +56,7 @@ def _pack(command: Command, result: Result) -> bytes:
 def _unpack(command: Command, raw: bytes) -> Result:
     if raw[:8] != _digest(command):
         return refused(Code.INVALID_ARGUMENT, "this request id was used for another request; choose a new one")
+    # `_pack` writes 8 bytes of digest, 1 of code and 4 of length, then the message and the body.
     end = 13 + int.from_bytes(raw[9:13], "big")
     return Result(Code(raw[8]), raw[13:end].decode(), raw[end:])
 

@@ -251,7 +251,7 @@ class Dataflow:
         return self._derived[name]
 
     def _operands(self, step: str) -> set[str]:
-        """Those are its arguments, and what the statement has saved for later, such as `total` in `total += f()`."""
+        """Returns the names in a step's arguments, and those saved for after it, such as `total` in `total += f()`."""
         node, preamble = self._thread.nodes[step], self.preamble(step)
         found = set(names_in(programs_of(node))) - set(names_in(programs_of(Node(deadline=node.deadline))))
         saved = {each[1][1] for each in preamble.statements} if preamble else set()

@@ -82,7 +82,7 @@ class Programs:
 
     @cached_property
     def restart_arguments(self) -> Callable[[frozenset[str] | None], RestartArguments]:
-        """By the events that a run has handled before its last restart."""
+        """A cached function that analyses the restarts, given the events that a run handled before its last one."""
         return lru_cache(_SETS_OF_HANDLERS_KEPT)(partial(RestartArguments, self._spec, self.document))
 
     @cached_property
@@ -108,7 +108,7 @@ class Programs:
 
     @cached_property
     def clauses(self) -> dict[str, Clauses]:
-        """By the name of the ThreadSpec."""
+        """The `try` statements of each thread, by the name of its ThreadSpec."""
         return {name: Clauses(thread) for name, thread in self._spec.thread_specs.items()}
 
     @cached_property

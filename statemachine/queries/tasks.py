@@ -75,7 +75,7 @@ def get_checkpoint(reader: Reader, request: CheckpointId) -> Checkpoint:
 
 
 def _may_run(reader: Reader, task_run: TaskRun) -> bool:
-    """Such a caller could also poll for the task, and get its masked inputs."""
+    """Returns whether the caller may run the task. It could then poll for it, and get its masked inputs anyway."""
     try:
         reader.require((ACL_TASK, RUN), task_run.task_def_id.name)
     except Rejection:

@@ -30,7 +30,7 @@ def consents(carry: Carry, old: Plan, earlier: Iterable[Plan]) -> list[Finding]:
 
 
 def notes(old: Plan, new: Plan, earlier: Iterable[Plan], accept: Collection[str]) -> list[Finding]:
-    """For a report, which reads no run, and so cannot know which runs have had the `earlier` versions."""
+    """Returns the consents as notes. A report reads no run, so it cannot know which had the `earlier` versions."""
     carries = [each.carry for each in compare(old, new).loops.values() if each.carry and each.carry.starting]
     plans = list(earlier) if carries else []
     found = {each.consent: each for carry in carries for each in consents(carry, old, plans)}

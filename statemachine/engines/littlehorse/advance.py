@@ -148,6 +148,7 @@ def _pass(run: Run, progress: AdvanceState, idle: set[int]) -> bool:
         number = thread.number
         if thread.status != RUNNING:
             idle.discard(number)
+        # A pass that was suspended continues at `next_thread`, so the earlier threads have had their step.
         if number in idle or number < progress.next_thread or (progress.is_woken and _is_held(run, thread)):
             continue
         if run.context.has_spent_slice():
@@ -162,7 +163,7 @@ def _pass(run: Run, progress: AdvanceState, idle: set[int]) -> bool:
 
 
 def _is_held(run: Run, thread: ThreadRun) -> bool:
-    """Whether the thread is left to the advance that follows. Otherwise its rounds would count as one endless loop."""
+    """Returns whether the thread waits for the next advance. Otherwise its rounds would count as an endless loop."""
     return thread.status == RUNNING and run.node_plan(run.node_run(thread)).kind in _WAITS_FOR_WAKE_UP
 
 

@@ -41,6 +41,7 @@ def halt(run: Run, thread: ThreadRun, reason: ThreadHaltReason) -> None:
         thread.status = HALTING
     parent_halted = ThreadHaltReason(parent_halted=ParentHalted(parent_thread_id=thread.number))
     for child in run.children(thread):
+        # A further interrupt does not halt the handlers of earlier ones.
         keeps_running = child.type == INTERRUPT and kind == "pending_interrupt"
         if not keeps_running:
             halt(run, child, parent_halted)
@@ -53,6 +54,7 @@ def try_finish(run: Run, thread: ThreadRun) -> bool:
         return True
     stopped = _stop_node(run, thread)
     for child in run.children(thread):
+        # The call comes first, so that every child gets to halt even if an earlier one cannot.
         stopped = try_finish(run, child) and stopped
     if stopped and thread.status == HALTING:
         thread.status = HALTED

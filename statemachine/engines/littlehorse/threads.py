@@ -50,6 +50,7 @@ def _is_final(run: Run, thread: ThreadRun) -> bool:
 
 def archive_expired(run: Run) -> None:
     """Archives completed threads whose retention has expired. There is no timer: it happens as the WfRun advances."""
+    # During a migration some threads run another version, which may have a retention of its own.
     if not (run.plan.has_retention or run.is_mixed):
         return
     for thread in list(run.threads.values()):

@@ -55,7 +55,7 @@ class Point:
 
     @property
     def form(self) -> str:
-        """Such as `assign`, for a statement."""
+        """The kind of a statement, such as `assign`. It is empty for any other point."""
         return str(self.code[0]) if self.kind == "statement" else ""
 
 

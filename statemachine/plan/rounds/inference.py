@@ -38,7 +38,7 @@ def primitive(version: Version, name: str) -> str:
 
 
 def of_variable(version: Version, name: str, path: tuple[str, ...] = ()) -> Any:
-    """For the workflow's own variables. `path` has those that are being inferred already."""
+    """Returns the type of one of the workflow's own variables. `path` has those that are being inferred already."""
     if (declared := version.module.get("variables", {}).get(name)) is not None:
         return declared
     if (stored := primitive(version, name)) not in ("any", *AMBIGUOUS):

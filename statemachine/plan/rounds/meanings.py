@@ -34,7 +34,7 @@ class Meanings:
         return _own_points(self._new, self._old)
 
     def of_edited_value(self, source: str, name: str) -> Iterator[Remark]:
-        """For a variable that the new code would have given another value, as `range(1, 5)` for `range(4)` does."""
+        """Checks a variable to which the new code would have given another value, as `range(1, 5)` for `range(4)`."""
         lacks_condition = _conditions(self._old, self._removed, source) - _conditions(self._new, self._added, name)
         # A condition on one part of a record says nothing about another. But one on an item may be a filter.
         is_whole = source in names_in(self._old.target) or not self._old.version.objects.of(source, self._old.head)
@@ -48,7 +48,7 @@ class Meanings:
             yield self._consent(name, "has its value from the old code, but the new code compares it with another")
 
     def of_updates(self, source: str, name: str) -> Iterator[Remark]:
-        """For a total whose first value is unchanged, such as 0 in euros and in cents."""
+        """Checks a total whose first value is unchanged, such as 0 in euros and in cents."""
         if self._has_other_arithmetic(source, name):
             olds = {self._old.version.shape(each, bool) for each in self._removed if source in each.writes}
             news = {self._new.version.shape(each, bool) for each in self._added if name in each.writes}
@@ -56,7 +56,7 @@ class Meanings:
                 yield self._consent(name, _MISREAD)
 
     def of_hoisting(self, source: str, name: str) -> Iterator[Remark]:
-        """For a variable that each old round has assigned, and that is now a constant."""
+        """Checks a variable that each old round has assigned, and that is now a constant."""
         if source not in self._old.live and source in self._old.changes.names and self._after.is_constant(name):
             plain = plain_name(name)
             text = f"`{plain}` would keep its value from the last old round for ever. Give it another name"
@@ -67,7 +67,7 @@ class Meanings:
         return _arithmetic(olds, source) != _arithmetic(news, name)
 
     def of_layout(self, source: str, name: str) -> Iterator[Remark]:
-        """For the keys and positions inside a value, which its type does not show."""
+        """Checks the keys and positions inside a value, which its type does not show."""
         if not (olds := _stored(self._old, self._removed, source)):
             return
         news = _stored(self._new, self._added, name)
@@ -81,7 +81,7 @@ class Meanings:
             yield self._consent(name, "keeps its items, but the new code gives items other keys or positions")
 
     def of_aliases(self, kept: dict[str, str]) -> Iterator[Remark]:
-        """For two variables that start with a common object in only one version. `kept` has each one's old name."""
+        """Checks for two variables that share an object in only one version. `kept` has each one's old name."""
         old, new = self._old, self._new
         names = [x for x in kept if plain_name(x) and x in new.live and new.version.objects.of(x, new.head)]
         new.version.budget.spend(len(names) ** 2 // 4)
@@ -115,7 +115,7 @@ class Meanings:
                 yield self._consent(name, f"keeps its value, but is now used as `{plain_name(sources[model])}` was")
 
     def of_schedules(self, changed: Set[str]) -> Iterator[Remark]:
-        """For `sleep(start + rounds * PERIOD)`. `changed` has the old names of the constants that get another value."""
+        """Checks sleeps such as `sleep(start + rounds * PERIOD)`. `changed` has the old names of edited constants."""
         olds, news = _schedules(self._before), _schedules(self._after)
         known = [shapes for _, shapes, reads in olds if changed.isdisjoint(reads)]
         for step, shapes, _ in news if olds else ():

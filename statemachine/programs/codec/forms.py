@@ -350,7 +350,7 @@ class ModuleForms:
 
 
 def _meter() -> Meter:
-    """For work that is bounded by other means. Its result must not change with a later language version."""
+    """Returns a meter for work that is bounded by other means. Its fixed language version keeps results stable."""
     return Meter(2**62, version.PACKED_VALUES.version)
 
 

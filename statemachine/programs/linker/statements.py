@@ -375,7 +375,7 @@ def _attribute(linking: Linking, source: Node, node: Node) -> Store:
 
 @TARGETS.form("own attribute", since=version.ERROR_ATTRIBUTES)
 def _own_attribute(linking: Linking, source: Node, node: Node) -> Store:
-    """Of an exception, in its `__init__`."""
+    """Links an assignment to an attribute of an exception, in its `__init__`."""
     owner, name = linking.expression(source), expect_name(node, "an attribute")
     return lambda frame, value: exception_attributes.assign(frame.runtime, owner(frame), name, value)
 

@@ -79,7 +79,7 @@ class ZoneRules:
 
     @property
     def only_period(self) -> Period | None:
-        """That of a zone whose offset never changes. Python gives a `time` an offset only in such a zone."""
+        """The period of a zone whose offset never changes. Python gives a `time` an offset only in such a zone."""
         return None if self.listed.instants_s or self.yearly else self.periods[0]
 
     def at_instant(self, utc: datetime) -> Period:

@@ -34,6 +34,7 @@ def on_answer(context: Context, answer: EventOfferAnswer) -> CorrelatedEvent | N
     if answer.held or (raw := context.txn.get(key)) is None:
         return None  # Without a loan, another NodeRun has taken the event, or a client has deleted it.
     loan = EVENT_LOANS.parse(raw)
+    # Another holder may still take the event, so it returns only when the last one declines.
     if not answer.taken and loan.holders > 1:
         begin(context, loan.event, answer.guid, loan.holders - 1)
         return None

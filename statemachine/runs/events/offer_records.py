@@ -135,6 +135,7 @@ def _on_contradiction(context: Context, known: EventOfferAnswer, answer: EventOf
 
 
 def _dispute(context: Context, answer: EventOfferAnswer) -> None:
+    # A run that has declined for good has no claim on the event.
     if answer.details.arrival and (answer.taken or not is_final(answer)):
         slot, guid = slots.of_correlation(context.tenant, answer.id), answer.details.sent_guid
         for mark in filter(None, (answer.details.arrival, guid.encode(), _step_of(guid))):

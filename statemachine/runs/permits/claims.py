@@ -67,6 +67,7 @@ def require(context: Context, owner: Owner, wanted: Sequence[Permit], *, may_ask
     awaited = next((each for each in permits[:] if not each.is_granted), None)  # A list is faster to iterate.
     if awaited is not None and not awaited.id and may_ask:
         if len(permits) > 1:
+            # A claim has only one open request at a time. The grant of that one continues it.
             if any(each.id and not each.is_granted for each in permits):
                 return False
             _join(context, owner, claim)
@@ -85,6 +86,7 @@ def require(context: Context, owner: Owner, wanted: Sequence[Permit], *, may_ask
 
 def _join(context: Context, owner: Owner, claim: Claim) -> None:
     """Begins a joint request, unless the claim has one or needs none. It always ends with the claim's last permit."""
+    # A thread's granted permits belong to blocks that it has entered, and must not be given back.
     unused = [each for each in claim.permits if isinstance(owner, TaskRunId) or not each.is_granted]
     if len(unused) > 1 and not unused[-1].HasField("joint") and version.JOINT_PERMITS.is_active(context.txn):
         joint.begin(context, unused)
@@ -108,6 +110,7 @@ def on_waiting(context: Context, owner: Owner, claim: Claim, awaited: Permit, wa
     kept = request.index(awaited) if wait == JointRequest.NEXT else 0
     returned = [each for each in request[kept:] if each.id != awaited.id]
     for permit in returned:
+        # A permit that was granted without waiting has lost no turn.
         permit.joint.lost_turns += permit.joint.wait != JointRequest.NOT_WAITING
         permit.joint.wait = JointRequest.NOT_WAITING
     # A call in a lane waits for a third key, which the calls behind its placeholders might not need.

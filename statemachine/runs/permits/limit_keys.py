@@ -51,6 +51,7 @@ def settings_of(reader: Reader, state: LimitKey) -> LimitSettings:
             apply(settings, layer)
             if was_strict and not rate.burst:  # Another number keeps the guarantee, and a pause keeps the window.
                 rate.strict, rate.period_ms = True, rate.period_ms if rate.count else period_ms
+    # A pause of the whole limit must also stop the keys that have an override of their own.
     if state.HasField("override") and _is_paused(limit.override) and version.PAUSED_LIMITS.is_active(reader.txn):
         settings.concurrent = 0
     return settings
@@ -86,6 +87,7 @@ class Key:
     def _refill(self) -> None:
         state, rate = self.state, self._rate
         if state.spent:
+            # Without a period the limit no longer has a rate, so all that was spent is forgiven.
             added = (self._now_ms - state.spent_at_ms) * rate.count / rate.period_ms if rate.period_ms else state.spent
             state.spent = state.spent - added if state.spent - added > _ROUNDING else 0
         state.spent_at_ms = self._now_ms
@@ -130,6 +132,7 @@ class Key:
         if permit.prepaid_by and not permit.is_granted:
             self._refund(permit.prepaid_by, permit.cost)
         is_busy = state.waiters or state.in_lanes
+        # A repeated request gets its grant again, and takes no second slot.
         if (held := txn.get(self._holder(permit.id))) is not None:
             self._context.send(protocol.GRANT, PermitGrant(permit=Permit.FromString(held)))
         elif is_busy and (place := waiters.place_of(txn, self._rows, permit.id)) is not None:
@@ -159,6 +162,7 @@ class Key:
 
     def update(self, update: PermitUpdate) -> None:
         txn, state, row = self._context.txn, self.state, self._holder(update.id)
+        # A closure is only ever extended, so a shorter one that arrives later cannot reopen the key.
         if update.closes_until_ms and update.closes_until_ms > max(self._now_ms, milliseconds(state.closed_until)):
             set_timestamp(state.closed_until, update.closes_until_ms)
         if (held := txn.get(row)) is None:
@@ -170,6 +174,7 @@ class Key:
             permit.has_started, taken = update.has_started, permit.cost if update.has_started else -permit.cost
             state.reserved -= taken
             self._spend(taken)
+            # Only a strict rate needs the time, so that `_refund` can find this start in its window.
             permit.started_ms = self._now_ms if taken > 0 and self._rate.strict else 0
         if update.is_release:
             txn.delete(row)
@@ -266,6 +271,7 @@ class Key:
         if not lane or not self.state.in_lanes or not (found := waiters.first(self._context.txn, self._rows, lane)):
             return
         place, permit = found
+        # A placeholder keeps its lane closed, and a waiter that is still too costly would only be set aside again.
         if not permit.is_placeholder and not (lane == _TOO_COSTLY and self._is_too_costly(permit)):
             waiters.add(self._context, self._remove(place, is_granted=False))
             self.state.waiters += 1

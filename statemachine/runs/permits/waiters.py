@@ -65,6 +65,7 @@ def add(context: Context, permit: Permit) -> None:
     share, tag = _share(prefix, priority, permit), counts.number(txn.get(prefix + _CLOCKS + priority))
     if is_new and (last := txn.first(share, keys.after(share))) is not None:
         tag = max(tag, int.from_bytes(last[1], "big"))
+    # A cost of 0 still advances the tag, because the tags of one share's waiters must differ.
     tag += max(permit.cost, 1) * _TAG_UNIT // permit.weight
     place = priority + tag.to_bytes(_TAG_BYTES, "big") + context.next_arrival()
     _put(context, prefix, place, permit)
@@ -83,7 +84,7 @@ def _put(context: Context, prefix: bytes, place: bytes, permit: Permit) -> None:
 
 
 def _has_had_turn(permit: Permit) -> bool:
-    """Such a waiter does not queue behind its share again, and has no row in `_SHARES`."""
+    """A waiter that has had its turn does not queue behind its share again, and has no row in `_SHARES`."""
     return bool(permit.lane or permit.joint.lost_turns or permit.is_borrowed)
 
 
@@ -115,6 +116,7 @@ def remove(context: Context, prefix: bytes, place: bytes, *, is_granted: bool) -
         txn.delete(_share_row(prefix, place, permit))
     if txn.first(queue + priority, queue + priority + _LANES[_PRIORITY_BYTES:]) is None:
         txn.delete(prefix + _CLOCKS + priority)
+    # An overdue waiter has the tag 0, which would turn the clock back.
     elif is_granted and _tag(place) != _OVERDUE:
         txn.put(prefix + _CLOCKS + priority, _tag(place))
     _count(context, permit, -1)
@@ -163,6 +165,7 @@ def _backlog(tenant: str, name: str) -> bytes:
 
 
 def _count(context: Context, permit: Permit, by: int) -> None:
+    # A placeholder is not a waiting call, so it is no part of the backlog.
     if permit.is_placeholder:
         return
     prefix, slot = (

@@ -9,7 +9,7 @@ from typing import Final
 from konik.api.pb.limits_pb2 import LimitRate, RateWindow
 
 _SLOTS: Final = 64
-"""So many starts are kept exactly. Further ones are merged within such a fraction of the period."""
+"""How many starts are kept exactly. Further ones are merged if they fall into the same 1/_SLOTS of the period."""
 
 
 def record(window: RateWindow, now_ms: int, cost: int, period_ms: int) -> None:

@@ -102,6 +102,7 @@ def end(task: Task, status: TaskStatus, ended_ms: int, delay_ms: int | None = No
         task_runs.review_incident(task.context, task.task_run.id)
     task.save()
     source = task.task_run.source
+    # No thread waits for the reminder of a form, so only the task of a node wakes one.
     if task.task_run.status not in OPEN and source.HasField("task_node"):
         wf_runs.wake_thread(task.context, source.task_node.node_run_id)
 
@@ -266,6 +267,7 @@ def backoff_ms(task: Task, failed: int) -> int:
         return delay
     identity = task.key + keys.long(milliseconds(task.task_run.scheduled_at)) + keys.number(failed)
     drawn = int.from_bytes(blake2b(identity, digest_size=4).digest(), "big")
+    # `drawn` is a 32-bit fraction. Jitter only shortens the delay, so the policy's maximum still holds.
     return delay - (int(delay * policy.jitter) * drawn >> 32)
 
 

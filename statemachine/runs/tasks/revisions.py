@@ -95,6 +95,7 @@ def _is_of_other_type(value: VariableValue, declared: TypeDefinition) -> bool:
 
 def key_part(revision: int) -> bytes:
     """Returns what precedes the position in the key of an attempt or a ticket."""
+    # A worker can name any revision, so the number is capped to fit the key.
     return _LATER + keys.number(min(revision, TASK_DEF_REVISIONS_MAX + 1)) if revision > FIRST else b""
 
 

@@ -28,6 +28,7 @@ def repeat(tracer: Tracer) -> None:
             raise CannotSwitch(loop.obstacles[0].text, loop.obstacles[0].place)
         drafts.carry_over(draft, old, plan, loop.carry, _inputs(run, plan))
     except CannotSwitch as reason:
+        # The run's own version has made this switch before, so its failure means that the history is at fault.
         kind = Incomplete if plan.spec.id == run.wf_run.wf_spec_id else Untraceable
         raise kind(f"its last switch does not lead to this code: {reason.text}", reason.place) from None
     tracer.heap.written |= heap | draft.changes

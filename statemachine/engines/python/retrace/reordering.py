@@ -88,10 +88,11 @@ def _has_moved(own: Tracer, new: Tracer, thread: int) -> bool:
     step = label(own.node(cursor).node)
 
     def statements(tracer: Tracer) -> dict[reachability.Position, object]:
-        """In the order of the code. The numbers in the names of nodes have no leading zeros."""
+        """Returns how each statement with that step computes its arguments, in the order of the code."""
         found: dict[reachability.Position, object] = {}
         nodes = [(spec, node) for spec, each in tracer.plan.threads.items() for node in each.nodes.values()]
         tracer.run.context.fuel += len(nodes)
+        # The numbers in the names of nodes have no leading zeros, so a shorter one is smaller.
         for spec, node in sorted(nodes, key=lambda each: (len(each[1].name), each[1].name, each[0])):
             if node.kind == step.kind and label(node.node) == step and (flow := tracer.plan.programs.dataflow_of(spec)):
                 tracer.run.context.fuel += limits.FUEL_PER_PROGRAM
