@@ -241,7 +241,7 @@ class _Replay(Cluster):
         return run
 
     def _complete_form(self, form: UserTaskRun, path: RunPath) -> bool:
-        """Of several open forms with its name, the one in its run, with its notes and in its thread is meant."""
+        """Completes the open form with this name that best matches the recorded one's run, notes and thread."""
 
         def likeness(other: UserTaskRun) -> tuple[bool, ...]:
             is_in_thread = other.node_run_id.thread_run_number == form.node_run_id.thread_run_number

@@ -65,7 +65,7 @@ class InProcessWorker:
         self._running: list[Attempt] = []
         """The attempts that have not been reported."""
         self._parked: list[Attempt] = []
-        """Those of them that wait for permits, or have outlasted their timeouts. No call of `work` watches them."""
+        """The attempts that wait for permits, or have outlasted their timeouts. No call of `work` watches them."""
         self._limited: dict[int, tuple[object, bool]] = {}
         """Each function by its id, and whether it names limits. A mock need not be hashable."""
         self._has_waited = False

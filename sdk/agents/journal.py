@@ -137,7 +137,7 @@ class Journal:
         self._runs = Runs()
         self._running: set[Call] = set()
         self._changes: list[Change] = []
-        """Those of all stored records, in order."""
+        """The context changes of all stored records, in order."""
         self._loaded: set[str] = set()
         """The ids of the earlier attempts' records."""
         self._warnings: set[str] = set()

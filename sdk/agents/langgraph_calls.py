@@ -104,7 +104,7 @@ class NodeCalls:
         self._failures: dict[str, dict[str, tuple[Call, Exception]]] = {}
         """The failed tool calls by node and id. Only a further call of the node shows that it has caught the error."""
         self._caught: list[tuple[Call, Exception]] = []
-        """Those that are stored."""
+        """The failed tool calls that are stored, each with its error."""
         self._raised: list[BaseException] = []
         self.has_failed_node = False
         self.failed_calls = 0

@@ -69,7 +69,7 @@ class _States:
 
 
 class Effects:
-    """Those of one tool call."""
+    """The effects of one tool call on the agent's run."""
 
     def __init__(self, ctx: RunContext[Any]) -> None:
         self._ctx = ctx

@@ -82,13 +82,13 @@ class Run:
 
 
 class Runs:
-    """Those of one attempt. Records without an origin, which 0.3.0 has stored, are matched by order alone."""
+    """The runs of one attempt. Records without an origin, which 0.3.0 has stored, are matched by order alone."""
 
     def __init__(self) -> None:
         self._started = defaultdict[str, list[Run]](list)
-        """By the digest of their message and conversation."""
+        """The runs that have started, by the digest of their message and conversation."""
         self._fingerprints = defaultdict[str, set[str]](set)
-        """Those of the stored records, by scope."""
+        """The fingerprints of the stored records, by scope."""
         self._concurrent: dict[str, None] = {}
         """The scopes that concurrent runs have stored."""
 

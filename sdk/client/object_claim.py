@@ -25,7 +25,7 @@ from konik.sdk.values.object_names import CLOCK_SKEW_S_MAX, HOUR_S, OWNER_KINDS,
 from konik.sdk.values.object_stores import ObjectStore
 
 _FIRST_KINDS: Final[list[Kind]] = ["wf_run", "external_event", "deleted"]
-"""Those of release 0.3.0."""
+"""The kinds of change to which release 0.3.0 subscribed."""
 _KINDS: Final[list[Kind]] = [*_FIRST_KINDS, "correlated_event"]
 
 _GENERATED_ID: Final = re.compile(r"[0-9a-f]{32}")
@@ -112,7 +112,7 @@ class Claim:
         return False
 
     def _is_evidence(self, records: Iterable[Message], runs: Iterable[WfRun]) -> bool:
-        """A chosen id is none, because another cluster may have a run with the same."""
+        """Whether these refer to an object of the location. A chosen run id proves nothing: any cluster may use it."""
         texts = {text.decode() for each in records for text in _PATH.findall(each.SerializeToString())}
         names = (each for each in map(object_names.parse, texts) if each and each.owner.tenant == self._tenant)
         return any(self._store.has(each.path) for each in names) or any(map(self._has_unique_objects, runs))

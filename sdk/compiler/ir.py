@@ -47,7 +47,7 @@ class Thread:
     assigned: set["Variable"] = field(default_factory=set)
     """The variables of the workflow's body that this handler assigns."""
     mutated: set["Variable"] = field(default_factory=set)
-    """Those whose objects it changes."""
+    """The variables of the workflow's body whose objects this handler changes."""
     is_asyncio: bool = False
     """Whether it is a coroutine of `gather` or of a TaskGroup."""
 

@@ -40,7 +40,7 @@ class Masking:
     declared: set[Variable] = field(default_factory=set)
     """Variables whose annotation is masked, or has a masked field."""
     names: dict[Variable, str] = field(default_factory=dict)
-    """Those whose mask is not that of a record's field, each with the name that a migration's report has for it."""
+    """The declared variables whose mask is not a record field's, each with its name in a migration's report."""
     _assignments: list[_Flow] = field(default_factory=list)
     _mutations: list[_Flow] = field(default_factory=list)
     _derived: set[Variable] = field(default_factory=set)
@@ -278,7 +278,7 @@ def _parts(code: Code) -> Iterator[list[Code]]:
 
 
 def _arguments(code: Code) -> list[Code]:
-    """The receiver and the arguments of a call. None at all for another expression."""
+    """The receiver and the arguments of a call. Empty for another expression."""
     match code:
         case ["call" | "function", str(), [*positional], {**keywords}]:
             return [*positional, *keywords.values()]

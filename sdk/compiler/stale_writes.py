@@ -15,7 +15,7 @@ from konik.sdk.compiler.translator import Translator
 
 _PATH_LENGTH_MAX = 8
 _PATHS_MAX = 32
-"""Of one value. Each `node = node.next` under a condition would double them."""
+"""The most aliases that one value keeps. Each `node = node.next` under a condition would double them."""
 
 _ENCODER = json.JSONEncoder(default=lambda variable: ["var", variable.name])
 
@@ -57,7 +57,7 @@ class Write(NamedTuple):
     path: Path
     aliases: frozenset[Path]
     reads: frozenset[Read]
-    """Those from which the written value is computed."""
+    """The reads from which the written value is computed."""
 
 
 class _Value(NamedTuple):
@@ -103,14 +103,14 @@ class Flow:
         self._sites: dict[int, Site] = {}
         self._values: _Values = {}
         self._exposed: set[Path] = set()
-        """The object of any other variable has no alias so far."""
+        """The variables whose objects may have an alias. The object of any other variable has none so far."""
         self._aliases: dict[Path, frozenset[Path]] = {}
         """The other paths of each place that was read."""
         self._cleared: set[Path] = set()
         self._exits: list[_Values] = []
         """The values at each `return` of the inlined functions that have not finished."""
         self._results: dict[str, list[_Value]] = {}
-        """What the functions of the module return that are being followed, outermost first."""
+        """The returned values of each function of the module that is being followed, outermost first."""
         for thread in to.threads:
             # A branch is followed from the step that starts it, with the values that it inherits there.
             if thread.parent is None or thread.is_handler:

@@ -121,7 +121,7 @@ class Context:
     blocks: tuple[tuple[ir.Permit, ...], ...] = ()
     """The permits of the enclosing `with limit:` blocks of this thread, outermost first."""
     outer_blocks: tuple[tuple[ir.Permit, ...], ...] = ()
-    """Those of the threads that wait for this one."""
+    """The permits of the blocks of the threads that wait for this one."""
     is_racing: bool = False
     """Whether it is inside an option of `first`."""
     is_shielded: bool = False
@@ -131,7 +131,7 @@ class Context:
     raced: tuple[ast.expr, ...] = ()
     """The calls whose results go straight to `first`, which awaits them if they are async."""
     task_arguments: tuple[ast.expr, ...] = ()
-    """Of the task call that is being translated."""
+    """The arguments of the task call that is being translated."""
 
 
 class Access(NamedTuple):
@@ -165,7 +165,7 @@ class Restart(NamedTuple):
     step: ir.Step
     inputs: dict[str, Code]
     expressions: dict[str, Code]
-    """Those that have computed the `inputs`."""
+    """The expressions that have computed the `inputs`."""
     read: set[Variable]
     """The variables that the arguments name."""
     left: ir.Inlined

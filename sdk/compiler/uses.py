@@ -53,11 +53,11 @@ class Reach(enum.IntEnum):
 class Use(NamedTuple):
     operation: Operation
     types: tuple[Annotation, ...]
-    """Of the values that it is applied to."""
+    """The types of the values that the operation is applied to."""
     node: ast.AST
     source: Source
     operands: tuple[Code, ...] = ()
-    """Of a comparison or a lookup: the two values that meet."""
+    """For a comparison or a lookup, the two values that meet."""
     keywords: tuple[str, ...] = ()
     is_logged: bool = False
     """Its result only goes into a log line, so a difference from Python changes nothing else."""

@@ -1,4 +1,4 @@
-"""Has a run notice a write that would lose the update of another branch or of a handler.
+"""Adds run-time checks for a write that would lose the update of another branch or of a handler.
 
 The thread notes the object and the value that it reads. Before it writes to the same place, it looks whether the value
 has changed, apart from its own changes. If so, a number is added to the present value, and any other write raises.

@@ -66,7 +66,7 @@ class Address(NamedTuple):
 class _Clock:
     elapsed_s: float = 0.0
     deadlines_s: list[float] = field(default_factory=list)
-    """Of the open `timeout` blocks, outermost first. One that has been raised is infinite."""
+    """The deadlines of the open `timeout` blocks, outermost first. One that has been raised is infinite."""
 
 
 @dataclass

@@ -39,7 +39,7 @@ class Survey:
     members: tuple[str, ...]
     table: RoutingTable
     facts: Mapping[str, NodeFacts]
-    """Of the members that have answered."""
+    """The facts of each member that has answered."""
     time_ms: int
     clock_offsets_ms: Mapping[str, int] = field(default_factory=dict)
     """How far each node's clock is ahead of the collecting node's."""

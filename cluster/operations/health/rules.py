@@ -19,7 +19,7 @@ CRASHES_MAX: Final = 2
 DISK_FREE_SHARE_MIN: Final = 0.1
 SYNC_MS_MAX: Final = 100.0
 ROUND_TRIP_SHARE_MAX: Final = 1 / 3
-"""Of the shortest election timeout. On a slower link, a single lost packet can start an election."""
+"""A share of the shortest election timeout. On a slower link, a single lost packet can start an election."""
 CERTIFICATE_SECONDS_MIN: Final = 14 * DAY_SECONDS
 BACKUP_SECONDS_MAX: Final = 2 * DAY_SECONDS
 UPGRADE_PAUSE_SECONDS_MAX: Final = 3_600

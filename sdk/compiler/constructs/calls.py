@@ -71,7 +71,7 @@ _DEPENDS_ON_MACHINE = frozenset({"astimezone", "timestamp", "now", "utcnow", "to
 
 @expression.register
 def _(node: ast.Await, to: Translator) -> Operand:
-    """A run waits for each step anyway. Only Python needs the word."""
+    """Translates the awaited call. A run waits for each step anyway, so `await` only has to be in the right places."""
     if not isinstance(node.value, ast.Call):
         raise to.refuse(node, "only a call can be awaited. To run calls concurrently, pass them to asyncio.gather()")
     with to.within(awaited=node.value):

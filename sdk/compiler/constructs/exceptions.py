@@ -119,7 +119,7 @@ def _handler(node: ast.ExceptHandler, to: Translator) -> ir.Handler:
 
 
 def class_names(node: ast.expr, to: Translator) -> list[str]:
-    """The names by which an `except` clause catches. None at all stands for BaseException."""
+    """The names by which an `except` clause catches. An empty list stands for BaseException."""
     kinds = classes.classes_in(expression(node, to), node, to)
     for kind in kinds:
         if not issubclass(kind, BaseException):

@@ -36,10 +36,10 @@ class _Read(NamedTuple):
 class Write(NamedTuple):
     path: Path
     reads: frozenset[_Read]
-    """Those from which the written value is computed."""
+    """The reads from which the written value is computed."""
     place: ir.Place | None
     tested: frozenset[_Read]
-    """Those of the conditions since the last write to the same place."""
+    """The reads in the conditions since the last write to the same place."""
 
 
 class _Value(NamedTuple):
@@ -58,7 +58,7 @@ class _Value(NamedTuple):
 
 
 _Values = dict[tuple[str, ir.Thread | None], _Value]
-"""By the name and the thread of each variable."""
+"""The value of each variable, by its name and its thread."""
 
 _TESTS = ("%tests", None)
 """The entry of `_Values` with the reads of the conditions that the code has passed."""
@@ -105,7 +105,7 @@ class _Flow:
     writes: list[Write] = field(default_factory=list)
     values: _Values = field(default_factory=dict)
     output: _Value = field(default_factory=_Value)
-    """Of the last step."""
+    """The output of the last step."""
     exits: list[_Values] = field(default_factory=list)
     """The values at each `return` of the inlined functions that have not finished."""
 

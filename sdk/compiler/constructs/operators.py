@@ -72,7 +72,7 @@ def _(node: ast.List | ast.Tuple | ast.Set, to: Translator) -> Operand:
     items = to.operands(nodes, consume=unpacking([list if each else None for each in stars]))
     known = [each.value for each in items if isinstance(each, Known)]
     if len(known) == len(items) and not any(stars) and not all(map(to.module.is_data, known)):
-        return Known(kind(known))  # of classes for `except` and isinstance(), or of reminders
+        return Known(kind(known))  # Such as the classes of `except` and isinstance(), or a list of reminders.
     pairs = list(zip(items, stars, strict=True))
     codes = [["star", iterable_code(item, node, to)] if is_star else to.code(item, node) for item, is_star in pairs]
     hints = [element_of(type_of(item)) if is_star else type_of(item) for item, is_star in pairs]

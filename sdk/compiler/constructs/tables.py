@@ -124,7 +124,7 @@ def with_default(table: Operand, default: Operand, node: ast.AST, to: Translator
 
 
 def functions_of(annotation: Annotation) -> dict[str, object]:
-    """The functions that a value of this type can be, by name. None at all unless it is from a table."""
+    """The functions that a value of this type can be, by name. Empty unless it is from a table."""
     kind = class_of(annotation)
     return kind.functions if kind is not None and issubclass(kind, Chosen) else {}
 
