@@ -75,6 +75,13 @@ LITTLEHORSE_METHODS = """
 ALIASES = ("An earlier name of", "A deprecated name of", "Deprecated")
 """How the docstring of a method begins that only keeps earlier programs working."""
 
+KIT_TWINS: dict[type, type] = {
+    konik.testing.Cluster: konik.sdk.Client,
+    konik.testing.Run: konik.sdk.Run,
+    konik.testing.Schedule: konik.sdk.Schedule,
+}
+"""The async class from which each class of the test kit derives methods."""
+
 INTEGRATIONS = (
     "konik.sdk.agents",
     "konik.sdk.agents.pydantic_ai",
@@ -167,15 +174,22 @@ def _described(name: str, found: Any) -> str:
 def _members(cls: type) -> str:
     """Describes the public members of a class, with those that it inherits from Konik's classes.
 
-    A blocking class such as `SyncRun` only names those that its asynchronous twin describes.
+    A blocking class such as `SyncRun` only names those that its asynchronous twin describes. A class of the test kit
+    does so for the methods that it derives from its twin, and describes those that differ.
     """
     bases = [base for base in reversed(cls.__mro__) if base.__module__.startswith("konik.")]
     names = dict.fromkeys(name for base in bases for name in vars(base) if not name.startswith("_"))
-    twin = getattr(konik.sdk, cls.__name__.removeprefix("Sync")) if cls.__name__.startswith("Sync") else None
-    elsewhere = LITTLEHORSE_METHODS if cls is konik.sdk.Client else ()
-    text = "".join(_member(cls, name) for name in names if name not in elsewhere and not hasattr(twin, name))
-    shared = ", ".join(f"`{name}`" for name in names if hasattr(twin, name) and _member(twin, name))
-    return f"{text}\nAs in `{twin.__name__}`, but without `await`: {shared}.\n" if twin and shared else text
+    twin, prefix, shared = None, "", []
+    if cls.__name__.startswith("Sync"):
+        twin = getattr(konik.sdk, cls.__name__.removeprefix("Sync"))
+        shared = [name for name in names if hasattr(twin, name)]
+    elif cls in KIT_TWINS:
+        twin, prefix = KIT_TWINS[cls], "konik.sdk."
+        shared = [name for name in names if getattr(getattr(cls, name), "__module__", None) == twin.__module__]
+    elsewhere = LITTLEHORSE_METHODS if cls is konik.sdk.Client else shared
+    text = "".join(_member(cls, name) for name in names if name not in elsewhere)
+    listed = ", ".join(f"`{name}`" for name in shared if _member(twin, name))
+    return f"{text}\nAs in `{prefix}{twin.__name__}`, but without `await`: {listed}.\n" if twin and listed else text
 
 
 def _member(cls: Any, name: str) -> str:

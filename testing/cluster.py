@@ -29,8 +29,8 @@ from konik.sdk import (
 )
 from konik.sdk.arguments import require_event, require_workflow
 from konik.sdk.client import async_client, open_forms, standalone
+from konik.sdk.client.blocking import Blocking, parameters_of
 from konik.sdk.client.deployment import families, rollouts
-from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
 from konik.sdk.client.open_forms import FormId, OpenForm
 from konik.sdk.client.start_batches import workflow_of
 from konik.sdk.ids import wf_run_id
@@ -44,11 +44,9 @@ from konik.sdk.registration.workflows import register_served, register_workflows
 from konik.sdk.resources import jobs, migrations, owners, repetitions
 from konik.sdk.resources.long_polls import put_request, reply_of
 from konik.sdk.resources.migration_reports import MigrationReport
-from konik.sdk.resources.repairs import Step
 from konik.sdk.resources.runs import TypedWorkflow, namespace_of, require_run_of
 from konik.sdk.resources.schedules import (
     Repeated,
-    ScheduleStatus,
     put_schedule,
     schedule_request,
     warn_of_other_workflow,
@@ -72,6 +70,12 @@ OPEN = (ASSIGNED, UNASSIGNED)
 AnyRun = Run[Any] | sdk.Run[Any] | SyncRun[Any] | str
 """A handle of the test kit or of a client, or a run's id."""
 
+_call = Blocking(target=lambda self: self._client, runner=lambda _: finish)
+_plain_call = Blocking(target=lambda self: self._client, runner=lambda _: run_blocking)
+"""Unlike those of `_call`, its errors are not also `Refused`, and keep gRPC's status as their `code`."""
+_command = Blocking(target=lambda self: self._client, runner=lambda self: self._do)
+_migration = Blocking(target=lambda self: self._client, runner=lambda self: self._run_migration)
+
 
 class Cluster:
     """Runs these workflows and tasks, and those that they call, in the test's process.
@@ -79,7 +83,8 @@ class Cluster:
     A task runs as soon as it is scheduled, with its own function or the one that `replace` has set. A failed task is
     not retried unless `retries` is true. A workflow with a body stands in for a declared one of the same name.
 
-    Its methods call the SDK's client, and raise the client's errors, such as NotFound.
+    Its methods call the SDK's client, and raise the client's errors, such as NotFound. A command returns when the
+    tasks that it has made ready have run. During a bulk job, the clock advances as it would on a cluster.
     """
 
     def __init__(
@@ -199,30 +204,10 @@ class Cluster:
         self._finish_switches()
         return result if isinstance(result, MigrationReport) else None
 
-    def migrate(
-        self,
-        workflow: WorkflowFunction[..., Any] | str,
-        *,
-        accept: Iterable[str] = (),
-        dry_run: bool = False,
-        failed: bool = False,
-        from_now_on: bool = False,
-        on_progress: migrations.OnProgress | None = None,
-    ) -> MigrationReport:
-        """Moves the live runs of a workflow to its current version, like `Client.migrate`.
+    migrate = _migration(Client.migrate)
 
-        The clock advances as it would during the bulk job on a cluster.
-        """
-        report = finish(
-            self._client.migrate(
-                workflow,
-                accept=accept,
-                dry_run=dry_run,
-                failed=failed,
-                from_now_on=from_now_on,
-                on_progress=on_progress,
-            )
-        )
+    def _run_migration(self, migrating: Coroutine[Any, Any, T]) -> T:
+        report = finish(migrating)
         self._finish_switches()
         return report
 
@@ -246,19 +231,10 @@ class Cluster:
         accept: Iterable[str] = (),
         dry_run: bool = False,
     ) -> MigrationReport: ...
-    def rollback(
-        self,
-        workflow: WorkflowFunction[..., Any] | str,
-        to: str | None = None,
-        *,
-        force: bool = False,
-        from_now_on: bool = False,
-        accept: Iterable[str] = (),
-        dry_run: bool = False,
-    ) -> MigrationReport | None:
+    @parameters_of(Client.rollback)
+    def rollback(self, *args: Any, **kwargs: Any) -> MigrationReport | None:
         """Makes an earlier version the current one again, like `Client.rollback`. The tasks keep their functions."""
-        options = rollouts.Options(force, from_now_on, accept, dry_run)
-        result = run_blocking(rollouts.roll_back(self._client, workflow, to, options))
+        result = run_blocking(self._client.rollback(*args, **kwargs))
         self._finish_switches()
         return result if isinstance(result, MigrationReport) else None
 
@@ -266,11 +242,7 @@ class Cluster:
         """Unlike a client, the kit waits for the job of a change from now on, so that a test need not."""
         self._do(jobs.finish_switches(self._client))
 
-    def undeploy(
-        self, workflow: WorkflowFunction[..., Any] | str, version: str | None = None, *, force: bool = False
-    ) -> None:
-        """Deletes one or all versions of a workflow, unless runs need them, like `Client.undeploy`."""
-        run_blocking(self._client.undeploy(workflow, version, force=force))
+    undeploy = _plain_call(Client.undeploy)
 
     def replace(self, task: Task[Callable[P, R]], by: Callable[P, R]) -> None:
         """Replaces a task's function, for example with a mock, for all later calls."""
@@ -367,9 +339,7 @@ class Cluster:
         finish(warn_of_other_workflow(self._client, id, typed := standalone.typed(workflow)))
         return self._schedule(typed, typed.name, id)
 
-    def schedules(self, workflow: async_client.Runnable[Any] | None = None) -> list[ScheduleStatus]:
-        """Returns the status of each schedule of the workflow, or of all workflows, in the order of their ids."""
-        return finish(self._client.schedules(workflow))
+    schedules = _call(Client.schedules)
 
     def _schedule(self, workflow: TypedWorkflow | None, name: str, id: str) -> Schedule[Any]:
         return Schedule(self.engine, id, name, lambda run: self._handle(workflow, run), self._work)
@@ -407,9 +377,7 @@ class Cluster:
 
         return finish(search())
 
-    def send(self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> None:
-        """Publishes an event to the runs that wait for it with this key, now or later. A repeated `id` is ignored."""
-        self._do(self._client.send(event, key, content, id=id))
+    send = _command(Client.send)
 
     def interrupt(self, run: AnyRun, event: Event[T], content: T) -> None:
         """Sends an event to one run, and interrupts that run."""
@@ -448,9 +416,7 @@ class Cluster:
             id = str(FormId.of(oldest))
         self._do(open_forms.complete(self._client, FormId.parse(id), form, user))
 
-    def complete(self, token: str, result: object = None, *, task: Task[Any] | None = None) -> None:
-        """Finishes the task that has handed out this token, like `Client.complete`, and advances its run."""
-        self._do(self._client.complete(token, result, task=task))
+    complete = _command(Client.complete)
 
     def abort(self, run: AnyRun, reason: str = "") -> None:
         """Raises `Aborted` in the run, and runs its `finally` blocks and compensations.
@@ -481,67 +447,13 @@ class Cluster:
         self._work()
         return answer
 
-    def incidents(self, workflow: async_client.Runnable[Any] | str | None = None) -> list[Incident]:
-        """Returns the failed and retrying runs, grouped by workflow, step and error. The largest group is first.
-
-        Raises WorkflowError if the workflow is not registered and has no incidents.
-        """
-        return run_blocking(self._client.incidents(workflow))
-
-    def incident_runs(self, incident: Incident, limit: int = 1_000) -> list[str]:
-        """Returns the ids of the runs that the incident has now, oldest first."""
-        return finish(self._client.incident_runs(incident, limit))
-
-    def rescue_incident(
-        self, incident: Incident, *, skip: bool = False, on_progress: OnProgress | None = None
-    ) -> Resolution:
-        """Retries the failed step of every run of the incident, or with `skip` continues after that step.
-
-        Retrying runs make their next attempt now. It returns once every run has resumed or refused, and calls
-        `on_progress` meanwhile. The clock advances as it would during the bulk job on a cluster.
-        """
-        return finish(self._client.rescue_incident(incident, skip=skip, on_progress=on_progress))
-
-    def abort_incident(
-        self, incident: Incident, reason: str = "", *, on_progress: OnProgress | None = None
-    ) -> Resolution:
-        """Aborts every run of the incident, as a bulk job like `rescue_incident`.
-
-        Failed runs have already ended. They leave the incident, and keep their status and history.
-        """
-        return finish(self._client.abort_incident(incident, reason, on_progress=on_progress))
-
-    def fail_incident(self, incident: Incident, *, on_progress: OnProgress | None = None) -> Resolution:
-        """Lets every held run of the incident fail, as a bulk job like `rescue_incident`. It needs REPAIR."""
-        return finish(self._client.fail_incident(incident, on_progress=on_progress))
-
-    def repair_incident(
-        self,
-        incident: Incident,
-        *,
-        set: Mapping[str, object] | None = None,
-        rewind: "Step | None" = None,
-        compensate: bool = False,
-        migrate: bool = False,
-        accept: Iterable[str] = (),
-        on_progress: OnProgress | None = None,
-    ) -> Resolution:
-        """Sets variables of every run of the incident, or rewinds or migrates it, like `Client.repair_incident`."""
-        return self._do(
-            self._client.repair_incident(
-                incident,
-                set=set,
-                rewind=rewind,
-                compensate=compensate,
-                migrate=migrate,
-                accept=accept,
-                on_progress=on_progress,
-            )
-        )
-
-    def step_counts(self, workflow: async_client.Runnable[Any] | str) -> list[StepCount]:
-        """Returns how many runs wait, retry or have failed at each step of the workflow."""
-        return finish(self._client.step_counts(workflow))
+    incidents = _plain_call(Client.incidents)
+    incident_runs = _call(Client.incident_runs)
+    rescue_incident = _call(Client.rescue_incident)
+    abort_incident = _call(Client.abort_incident)
+    fail_incident = _call(Client.fail_incident)
+    repair_incident = _command(Client.repair_incident)
+    step_counts = _call(Client.step_counts)
 
     @property
     def now(self) -> datetime:

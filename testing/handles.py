@@ -1,8 +1,7 @@
 """The handles through which a test inspects runs and schedules. They read properties instead of waiting."""
 
 import logging
-from collections.abc import Callable, Coroutine, Iterable, Mapping
-from datetime import datetime
+from collections.abc import Callable, Coroutine, Mapping
 from types import MappingProxyType
 from typing import Any, Generic, TypeVar
 
@@ -24,12 +23,12 @@ from konik.api.pb.runs_pb2 import ListThreadRunsRequest, ThreadRunList
 from konik.api.pb.streams_pb2 import ReadStreamRequest, StreamPieces
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import RunFailed, ScheduleStatus, WorkflowEvent, from_value
+from konik.sdk.client.blocking import Blocking
 from konik.sdk.language.streams import Stream, decode
 from konik.sdk.names import step_label
 from konik.sdk.resources.failures import message_of
 from konik.sdk.resources.inspection import log_lines
 from konik.sdk.resources.long_polls import Published
-from konik.sdk.resources.migration_reports import MigrationReport
 from konik.sdk.resources.repairs import Step
 from konik.sdk.resources.runs import TypedWorkflow
 from konik.sdk.resources.searches import every_page
@@ -42,6 +41,9 @@ T = TypeVar("T")
 
 PAGE = 1_000
 EMPTY: Mapping[str, str] = MappingProxyType({})
+
+_run_command = Blocking(target=lambda self: self._run, runner=lambda self: self._do)
+_schedule_command = Blocking(target=lambda self: self._schedule, runner=lambda self: self._do)
 
 
 class Variables(dict[str, Any]):
@@ -60,7 +62,7 @@ class Variables(dict[str, Any]):
 
 
 class Run(Generic[R]):
-    """One run of a workflow."""
+    """One run of a workflow. Unlike a client's commands, its own advance the run until it finishes or waits."""
 
     def __init__(
         self,
@@ -85,11 +87,7 @@ class Run(Generic[R]):
 
     @property
     def status(self) -> str:
-        """The run's status.
-
-        It is RUNNING, COMPLETED, HALTED while paused, ERROR after a technical error, or EXCEPTION after a business
-        error or an abort.
-        """
+        """The run's status, such as RUNNING or COMPLETED. `konik.sdk.Run.status` describes each."""
         return finish(self._run.status())
 
     @property
@@ -97,15 +95,8 @@ class Run(Generic[R]):
         """Whether the run holds a failure, as `@workflow(hold_failures=…)` asks. Its status does not change."""
         return finish(self._run.is_held())
 
-    def rescue(self, *, skip: bool = False, accept: Iterable[str] = (), compensations: bool = False) -> None:
-        """Retries or skips the failed step, or retries the failed compensations, like the client's handle."""
-        finish(self._run.rescue(skip=skip, accept=accept, compensations=compensations))
-        self._work()
-
-    def fail(self) -> None:
-        """Lets a held run fail, and runs its `finally` blocks and compensations."""
-        finish(self._run.fail())
-        self._work()
+    rescue = _run_command(sdk.Run[Any].rescue)
+    fail = _run_command(sdk.Run[Any].fail)
 
     def retry_compensations(self) -> None:
         """An earlier name of `rescue(compensations=True)`."""
@@ -138,17 +129,9 @@ class Run(Generic[R]):
         """
         return Variables(self._run)
 
-    def set(self, /, **values: object) -> None:
-        """Assigns variables of the workflow's body like the client's handle, and advances the run."""
-        self._do(self._run.set(**values))
-
-    def rewind(self, to: Step, *, compensate: bool = False, accept: Iterable[str] = ()) -> None:
-        """Continues the run from an earlier step like the client's handle, and advances it."""
-        self._do(self._run.rewind(to, compensate=compensate, accept=accept))
-
-    def migrate(self, *, accept: Iterable[str] = (), dry_run: bool = False) -> MigrationReport:
-        """Moves the run to the current version of its workflow like the client's handle, and advances it."""
-        return self._do(self._run.migrate(accept=accept, dry_run=dry_run))
+    set = _run_command(sdk.Run[Any].set)
+    rewind = _run_command(sdk.Run[Any].rewind)
+    migrate = _run_command(sdk.Run[Any].migrate)
 
     def _do(self, command: Coroutine[Any, Any, T]) -> T:
         answer = finish(command)
@@ -223,7 +206,7 @@ class Run(Generic[R]):
 
 
 class Schedule(Generic[R]):
-    """One schedule. `Cluster.skip` lets its times pass."""
+    """One schedule. `Cluster.skip` lets its times pass. A command also advances the runs that it starts."""
 
     def __init__(
         self, engine: Engine, id: str, workflow: str, handle: Callable[[WfRunId], Run[R]], work: Callable[[], object]
@@ -246,29 +229,16 @@ class Schedule(Generic[R]):
         own = [run for run in runs if run.read().scheduled_by.schedule_id.id == self.id]
         return sorted(own, key=lambda run: run.read().scheduled_by.time.ToMilliseconds())
 
-    def pause(self) -> None:
-        """Skips every scheduled time until `resume()`."""
-        self._do(self._schedule.pause())
-
-    def resume(self) -> None:
-        """Continues at the next scheduled time."""
-        self._do(self._schedule.resume())
+    pause = _schedule_command(sdk.Schedule[Any].pause)
+    resume = _schedule_command(sdk.Schedule[Any].resume)
 
     def trigger(self) -> Run[R]:
         """Starts a run now, and advances it until it finishes or waits."""
         return self._handle(id_of(self._do(self._schedule.trigger())))
 
-    def backfill(self, start: datetime, end: datetime | None = None) -> int:
-        """Starts a run for each scheduled time from `start` to `end` (default: now), and returns their number."""
-        return self._do(self._schedule.backfill(start, end))
-
-    def cancel_backfill(self) -> None:
-        """Drops the times of a backfill whose runs have not started."""
-        self._do(self._schedule.cancel_backfill())
-
-    def delete(self) -> None:
-        """Deletes the schedule. Runs that have already started continue."""
-        self._do(self._schedule.delete())
+    backfill = _schedule_command(sdk.Schedule[Any].backfill)
+    cancel_backfill = _schedule_command(sdk.Schedule[Any].cancel_backfill)
+    delete = _schedule_command(sdk.Schedule[Any].delete)
 
     def end(self) -> None:
         """An earlier name of `delete()`."""

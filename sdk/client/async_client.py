@@ -41,6 +41,7 @@ from konik.sdk.errors import AlreadyExists, ValueConversionError, WorkflowError
 from konik.sdk.ids import id_text, wf_run_id
 from konik.sdk.language.interceptors import Interceptor, checked_interceptors
 from konik.sdk.language.limits import Limit, Rate
+from konik.sdk.language.primitives import Event
 from konik.sdk.language.tasks import RepeatedTask, Task, TaskStart
 from konik.sdk.logs import logger
 from konik.sdk.options import takes_options
@@ -62,7 +63,6 @@ from konik.sdk.values.conversion import to_value
 from konik.sdk.workflow_function import WorkflowFunction
 
 if TYPE_CHECKING:
-    from konik.sdk.language.primitives import Event
     from konik.sdk.transport.tokens import Token
 
 log = logger(__name__)
@@ -169,7 +169,7 @@ class Client(Connection):
     @overload
     async def deploy(
         self,
-        *workflows: "WorkflowFunction[..., Any]",
+        *workflows: WorkflowFunction[..., Any],
         force: bool = False,
         migrate: Literal[False] = False,
         from_now_on: Literal[False] = False,
@@ -177,7 +177,7 @@ class Client(Connection):
     @overload
     async def deploy(
         self,
-        *workflows: "WorkflowFunction[..., Any]",
+        *workflows: WorkflowFunction[..., Any],
         force: bool = False,
         migrate: Literal[True],
         accept: Iterable[str] = (),
@@ -187,7 +187,7 @@ class Client(Connection):
     @overload
     async def deploy(
         self,
-        *workflows: "WorkflowFunction[..., Any]",
+        *workflows: WorkflowFunction[..., Any],
         force: bool = False,
         from_now_on: Literal[True],
         accept: Iterable[str] = (),
@@ -195,7 +195,7 @@ class Client(Connection):
     ) -> MigrationReport: ...
     async def deploy(
         self,
-        *workflows: "WorkflowFunction[..., Any]",
+        *workflows: WorkflowFunction[..., Any],
         force: bool = False,
         migrate: bool = False,
         from_now_on: bool = False,
@@ -217,7 +217,7 @@ class Client(Connection):
 
     async def migrate(
         self,
-        workflow: "WorkflowFunction[..., Any] | str",
+        workflow: WorkflowFunction[..., Any] | str,
         *,
         accept: Iterable[str] = (),
         dry_run: bool = False,
@@ -255,7 +255,7 @@ class Client(Connection):
     @overload
     async def rollback(
         self,
-        workflow: "WorkflowFunction[..., Any] | str",
+        workflow: WorkflowFunction[..., Any] | str,
         to: str | None = None,
         *,
         force: bool = False,
@@ -264,7 +264,7 @@ class Client(Connection):
     @overload
     async def rollback(
         self,
-        workflow: "WorkflowFunction[..., Any] | str",
+        workflow: WorkflowFunction[..., Any] | str,
         to: str | None = None,
         *,
         force: bool = False,
@@ -274,7 +274,7 @@ class Client(Connection):
     ) -> MigrationReport: ...
     async def rollback(
         self,
-        workflow: "WorkflowFunction[..., Any] | str",
+        workflow: WorkflowFunction[..., Any] | str,
         to: str | None = None,
         *,
         force: bool = False,
@@ -294,7 +294,7 @@ class Client(Connection):
         return await rollouts.roll_back(self, workflow, to, options)
 
     async def undeploy(
-        self, workflow: "WorkflowFunction[..., Any] | str", version: str | None = None, *, force: bool = False
+        self, workflow: WorkflowFunction[..., Any] | str, version: str | None = None, *, force: bool = False
     ) -> None:
         """Deletes one version of a workflow, such as `"0.3"`, or all versions from the oldest on.
 
@@ -455,7 +455,7 @@ class Client(Connection):
         name = "" if workflow is None else standalone.typed(workflow).name
         return [status_of(each) for each in await list_schedules(self, name)]
 
-    async def send(self, event: "Event[T]", key: object, content: T, *, id: str | UUID | None = None) -> None:
+    async def send(self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> None:
         """Publishes an event to the runs that wait for it with this key, now or later.
 
         Raises AlreadyExists if the key has an event that no run has taken. An event with a queue goes to one run, and
@@ -470,7 +470,7 @@ class Client(Connection):
         )
         await self.put_correlated_event(str(key), event.name, value, guid=id)
 
-    async def interrupt(self, run: "Run[Any] | str", event: "Event[T]", content: T) -> None:
+    async def interrupt(self, run: "Run[Any] | str", event: Event[T], content: T) -> None:
         """Sends an event to one run. It interrupts the run if the workflow has an `@interrupt` handler for it."""
         require_event(event)
         id = run if isinstance(run, str) else run.id
@@ -495,7 +495,7 @@ class Client(Connection):
         """
         await open_forms.answer(self, wf_run_id(run if isinstance(run, str) else run.id), form, user, id)
 
-    async def complete(self, token: str, result: object = None, *, task: "Task[Any] | None" = None) -> None:
+    async def complete(self, token: str, result: object = None, *, task: Task[Any] | None = None) -> None:
         """Finishes the task that has handed out this token, as if it had returned `result`, or raised it.
 
         With `task`, the result is checked against that task's annotation and converted by it. A result with a `Stored`

@@ -22,6 +22,8 @@ from konik.api.pb.workflow_event_pb2 import WorkflowEvent as ThrownEvent
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import NotFound, PermissionDenied, RunFailed, Unimplemented, ValueConversionError, WorkflowError
 from konik.sdk.ids import wf_run_id_text
+from konik.sdk.language.primitives import Request, WorkflowEvent
+from konik.sdk.language.streams import Stream
 from konik.sdk.resources import masked_values, migrations, owners, repairs
 from konik.sdk.resources.failures import Namespace, message_of, read_sealed_compensations, run_failed
 from konik.sdk.resources.inspection import main_variables, values_of
@@ -42,8 +44,6 @@ from konik.sdk.resources.stream_readers import ADDRESS_LIFETIME, OnReset, Stream
 from konik.sdk.values.conversion import from_value
 
 if TYPE_CHECKING:
-    from konik.sdk.language.primitives import Request, WorkflowEvent
-    from konik.sdk.language.streams import Stream
     from konik.sdk.transport.interfaces import ApiClient
 
 R = TypeVar("R")
@@ -242,7 +242,7 @@ class Run(Generic[R]):
 
     async def request(
         self,
-        request: "Request[T, V]",
+        request: Request[T, V],
         content: T,
         *,
         timeout: timedelta | float | None = None,
@@ -261,7 +261,7 @@ class Run(Generic[R]):
         handler = await send_request(self._client, message, timeout)
         return await self._converted(partial(reply_of, handler, request, namespace_of(self._workflow)))
 
-    async def event(self, event: "WorkflowEvent[T]", timeout: timedelta | float | None = None) -> T:
+    async def event(self, event: WorkflowEvent[T], timeout: timedelta | float | None = None) -> T:
         """Waits until the run has thrown the event, and returns its content. Raises TimeoutError after `timeout`."""
         id = WorkflowEventDefId(name=event.name)
         request = AwaitWorkflowEventRequest(wf_run_id=self._id, event_def_ids=[id])
@@ -275,7 +275,7 @@ class Run(Generic[R]):
 
     async def events(
         self,
-        event: "WorkflowEvent[T]",
+        event: WorkflowEvent[T],
         *,
         after: str | None = None,
         timeout: timedelta | float | None = None,
@@ -293,7 +293,7 @@ class Run(Generic[R]):
 
     def stream(
         self,
-        stream: "Stream[T]",
+        stream: Stream[T],
         *,
         after: str | None = None,
         timeout: timedelta | float | None = None,
@@ -307,7 +307,7 @@ class Run(Generic[R]):
         return StreamReader(self._client, self._id, stream, after, as_timedelta(timeout), on_reset, self._check)
 
     async def stream_url(
-        self, stream: "Stream[Any]", base_url: str, *, expires_in: timedelta | float = ADDRESS_LIFETIME
+        self, stream: Stream[Any], base_url: str, *, expires_in: timedelta | float = ADDRESS_LIFETIME
     ) -> str:
         """Returns an address at which a browser's EventSource reads this one stream without credentials.
 
