@@ -7,7 +7,7 @@ from typing import Any, Final, NamedTuple
 from konik.statemachine.registry import METHODS, Method
 from konik.statemachine.storage.tables import Table
 from konik.statemachine.storage.transaction import Readable
-from konik.statemachine.version import KNOWN, Change
+from konik.statemachine.version import FIRST, KNOWN, Change, active
 
 _ADDED_IN_2: Final = {
     "AbortWfRunRequest": "wf_run_id reason",
@@ -194,6 +194,10 @@ class Release(NamedTuple):
     """See `FIELDS`. A field is ignored until its version is active."""
     indexes: Mapping[bytes, NewIndex] = INDEXES
     """See `INDEXES`. An index has no entries until its version is active."""
+
+    def has_field(self, state: Readable, name: str) -> bool:
+        """Returns whether the active version has the request field with this full name."""
+        return self.fields.get(name, FIRST) <= active(state)
 
     def inactive_indexes(self, state: Readable) -> frozenset[bytes]:
         """Returns the indexes whose version is not active yet."""

@@ -8,13 +8,13 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import lru_cache, partial
 from types import FunctionType
-from typing import TYPE_CHECKING, Any, Final, cast
+from typing import TYPE_CHECKING, Any, cast
 from weakref import WeakKeyDictionary
 
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.standalone_pb2 import TaskOptions
 from konik.sdk.errors import PermissionDenied
-from konik.sdk.language.tasks import RepeatedTask, Task, TaskStart
+from konik.sdk.language.tasks import OPTION_FIELDS, RepeatedTask, Task, TaskStart
 from konik.sdk.logs import logger
 from konik.sdk.names import TASK_OPTIONS, TASK_PREFIX
 from konik.sdk.registration import standalone
@@ -31,19 +31,6 @@ if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import MetadataClient
 
 log = logger(__name__)
-
-_FIELDS: Final = {
-    "retries": ("retries", "unlimited_retries"),
-    "timeout": ("timeout_seconds",),
-    "backoff": ("exponential_backoff.base_interval_ms",),
-    "backoff_factor": ("exponential_backoff.multiplier",),
-    "max_delay": ("exponential_backoff.max_delay_ms",),
-    "jitter": ("exponential_backoff.jitter",),
-    "non_retryable": ("non_retryable",),
-}
-"""The options that can be given without changing a TaskNode. Any other option is known by the field that it sets."""
-
-_LISTED: Final = frozenset(path.partition(".")[0] for paths in _FIELDS.values() for path in paths)
 
 _PREPARED: "WeakKeyDictionary[MetadataClient, set[object]]" = WeakKeyDictionary()
 """The tasks and the names of the limits that each client has made sure of."""
@@ -127,8 +114,9 @@ def _options_of(task: Task[Any], masked: list[str]) -> bytes:
     if not task.given_options:
         return TaskOptions(masked=masked).SerializeToString()
     node = _only_given(task).node()
-    fields = {path for options in task.given_options for name in options for path in _FIELDS.get(name, ())}
-    fields.update(field.name for field, _ in node.ListFields() if field.name not in _LISTED)
+    fields = {path for options in task.given_options for name in options for path in OPTION_FIELDS[name]}
+    if not node.permits:  # A start's limits add to the registered ones, so `limit=[]` replaces nothing.
+        fields.discard("permits")
     return TaskOptions(task=node, fields=sorted(fields), masked=masked).SerializeToString(deterministic=True)
 
 
@@ -150,6 +138,7 @@ async def prepare(client: "MetadataClient", given: object) -> None:
     for limit in (each.limit for each in task.permits if each.limit.name not in prepared):
         with suppress(PermissionDenied):
             differs = await standalone.declare(client, limit) != limit.definition().settings
+            # A worker updates the limits of the decorator. No process updates one that only a start names.
             if differs and limit not in (x.limit for x in task.declared.permits):
                 log.warning(
                     "The limit %s keeps its settings, not those of %r. See `konik limit set`", limit.name, limit
@@ -161,7 +150,8 @@ async def _register(client: "MetadataClient", task: Task[Any]) -> None:
     workflow, latest = _workflow_of(task.plain), None
     with suppress(PermissionDenied):
         latest = await latest_version(client, workflow.name, workflow.fingerprint)
-    if latest is not None and (latest.id.major_version or not workflow.fingerprint):  # Workers have major version 1.
+    # A worker's registration has major version 1, and stays. A declaration does not replace another caller's either.
+    if latest is not None and (latest.id.major_version or not workflow.fingerprint):
         return
     await _register_structs(client, structs_in(task.types), unless_known=True)
     revision = await register_call(client, task, force=False, replaced=())

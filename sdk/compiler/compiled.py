@@ -46,7 +46,7 @@ from konik.sdk.errors import TaskSignatureError, ValueConversionError, WorkflowE
 from konik.sdk.language.class_paths import STANDARD
 from konik.sdk.language.primitives import Callee, Failure
 from konik.sdk.language.source_files import declares_workflow
-from konik.sdk.language.tasks import Task
+from konik.sdk.language.tasks import Task, needed_versions
 from konik.sdk.resources.machine_version import EXCEPTIONS, FACTORIES, LANGUAGE, LOCALS, MASKS, RESTARTS, with_language
 from konik.sdk.values import schema, transfers
 from konik.sdk.values.conversion import to_value
@@ -460,8 +460,8 @@ class Assembler:
                 self.needs["collect()"] = 3
             if node.external_event.drops_earlier:
                 self.needs["before_run=False"] = 4
-            if any(call.HasField("queue") for call in (node.task, *(x.task.task for x in node.user_task.actions))):
-                self.needs["queue="] = 3
+            for call in (node.task, *(action.task.task for action in node.user_task.actions)):
+                self.needs |= needed_versions(call)
             if node.run_child_wf.prefers_current:
                 self.needs["options(version='current')"] = 3
             self.has_masks |= node.nop.masked or any(argument.field.masked for argument in each.arguments)

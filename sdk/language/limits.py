@@ -146,6 +146,13 @@ class Permit(_Block):
                 raise InvalidOption(f"the {name} of {self.limit.name} must be a str of at most {TEXT_BYTES_MAX} bytes")
 
 
+def terms_of(permit: Permit) -> dict[str, int | str]:
+    """Returns the fields of its PermitRequest that differ from their defaults."""
+    plain = Permit(permit.limit)
+    differing = (name for name in ("key", "share", *RANGES) if getattr(permit, name) != getattr(plain, name))
+    return {name: (int if name in RANGES else str)(getattr(permit, name)) for name in differing}
+
+
 @dataclass(frozen=True, eq=False)
 class CallPermit(_Block):
     """A block that takes one of the permits of the task's own `limit=` again. Only the cluster knows its terms."""

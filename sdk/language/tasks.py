@@ -10,7 +10,7 @@ from contextlib import contextmanager, suppress
 from contextvars import copy_context
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
-from typing import Any, Generic, Literal, Self, TypedDict, TypeVar, Unpack, overload
+from typing import Any, Final, Generic, Literal, Self, TypedDict, TypeVar, Unpack, overload
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
@@ -22,7 +22,7 @@ from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import TaskSignatureError, ValueConversionError
 from konik.sdk.language import rehearsal, source_files
 from konik.sdk.language.class_paths import class_path
-from konik.sdk.language.limits import RANGES, Limits, Permit, checked_queue, permits_of
+from konik.sdk.language.limits import Limits, Permit, checked_queue, permits_of, terms_of
 from konik.sdk.language.retries import ExceptionClasses, InvalidOption, Retries, RetryPolicy, is_within
 from konik.sdk.language.task_context import TaskContext
 from konik.sdk.names import is_a_name, prefixed
@@ -53,6 +53,23 @@ class StepOptions(TypedDict, total=False):
     non_retryable: ExceptionClasses | None
     limit: Limits | None
     queue: str | None
+
+
+OPTION_FIELDS: Final = {
+    "retries": ("retries", "unlimited_retries"),
+    "timeout": ("timeout_seconds",),
+    "backoff": ("exponential_backoff.base_interval_ms",),
+    "backoff_factor": ("exponential_backoff.multiplier",),
+    "max_delay": ("exponential_backoff.max_delay_ms",),
+    "jitter": ("exponential_backoff.jitter",),
+    "non_retryable": ("non_retryable",),
+    "limit": ("permits",),
+    "queue": ("queue",),
+}
+"""The paths of the fields of a TaskNode that each option sets."""
+
+_SINCE: Final = {"queue": 3}
+"""The version of the state machine that an option needs, if version 2 lacks it. A `Limit` checks its own."""
 
 
 class StartOptions(StepOptions, total=False):
@@ -223,17 +240,13 @@ class Task(Generic[Function]):
             raise InvalidOption(
                 f"{self.name}: timeout is {self.timeout!r}; write a timedelta of up to {_TIMEOUT_MAX.days:,} days"
             )
-        node = TaskNode(timeout_seconds=0 if self.timeout is None else math.ceil(self.timeout.total_seconds()))
+        node = TaskNode()
         # A start can add retries, so the backoff is written even without any.
-        self.retry_policy.write(node, _path_in_report, are_retries_computed=True)
-        if self.queue is not None:
-            node.queue.literal_value.str = self.queue
+        write_options(self, node, _path_in_report, are_retries_computed=True)
         for permit in self.permits:
-            request, plain = node.permits.add(limit=permit.limit.name), Permit(permit.limit)
-            for name in ("key", "share", *RANGES):
-                if (value := getattr(permit, name)) != getattr(plain, name):
-                    kind = int if name in RANGES else str
-                    setattr(getattr(request, name).literal_value, kind.__name__, kind(value))
+            request = node.permits.add(limit=permit.limit.name)
+            for name, value in terms_of(permit).items():
+                setattr(getattr(request, name).literal_value, "int" if isinstance(value, int) else "str", value)
         return node
 
     @property
@@ -331,6 +344,31 @@ class RepeatedTask(Generic[Function]):
     id: str | None
     overlap: Literal["allow", "skip", "queue", "replace"]
     catch_up: timedelta | None
+
+
+def write_options(
+    task: Task[Any], node: TaskNode, name_of: Callable[[type[Exception]], str], *, are_retries_computed: bool
+) -> None:
+    """Writes a task's options into the node of a step or of a standalone start.
+
+    It leaves out the permits, which a workflow merges with those that it computes.
+    """
+    task.retry_policy.write(node, name_of, are_retries_computed=are_retries_computed)
+    node.timeout_seconds = 0 if task.timeout is None else math.ceil(task.timeout.total_seconds())
+    if task.queue is not None:
+        node.queue.literal_value.str = task.queue
+
+
+def needed_versions(node: TaskNode) -> dict[str, int]:
+    """Returns the options of a call that an older cluster would silently drop, each with the version that it needs."""
+    used = (name for name in _SINCE if any(_has_field(node, path) for path in OPTION_FIELDS[name]))
+    return {f"{name}=": _SINCE[name] for name in used}
+
+
+def _has_field(message: Any, path: str) -> bool:
+    first, _, rest = path.partition(".")
+    found = (value for field, value in message.ListFields() if field.name == first)
+    return any(not rest or _has_field(each, rest) for each in found)
 
 
 def _path_in_report(kind: type[Exception]) -> str:

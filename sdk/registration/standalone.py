@@ -22,11 +22,12 @@ from konik.sdk.errors import (
 )
 from konik.sdk.language.limits import Limit
 from konik.sdk.language.retries import InvalidOption
-from konik.sdk.language.tasks import Parameter, Task
+from konik.sdk.language.tasks import Parameter, Task, needed_versions
 from konik.sdk.logs import logger
 from konik.sdk.registration.limit_settings import put_for_tasks
 from konik.sdk.registration.signatures import Signature
-from konik.sdk.resources.machine_version import STANDALONE_TASKS, has_version
+from konik.sdk.registration.tasks import register_task
+from konik.sdk.resources.machine_version import STANDALONE_TASKS, has_version, require_version
 from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.schema import holds_envelope, is_masked
@@ -52,6 +53,8 @@ async def register_after_upgrade(client: ApiClient, tasks: Sequence[Task[Any]], 
     while True:
         try:
             if await has_version(client, STANDALONE_TASKS):
+                for task in tasks:  # Before the upgrade, the cluster could not mark their forced revisions.
+                    await register_task(client, task)
                 return await register_for_worker(client, tasks, revisions)
         except Unimplemented:
             return
@@ -86,6 +89,8 @@ async def declare(client: ApiClient, limit: Limit) -> LimitSettings:
 async def put(client: ApiClient, task: Task[Any], revision: int, *, is_of_caller: bool) -> WfSpec:
     """Registers a task whose TaskDef has its signature as that revision."""
     request = PutStandaloneTaskRequest(task=task.node(), fingerprint=fingerprint(task), is_of_caller=is_of_caller)
+    for option, needed in needed_versions(request.task).items():
+        await require_version(client, f"{option} in the task {task.name}", needed=needed)
     request.task.task_def_id.name, request.task.task_def_revision = task.name, revision
     for parameter in task.parameters:
         if not parameter.is_context:

@@ -17,6 +17,7 @@ from konik.statemachine.names import is_task_name
 from konik.statemachine.plan.batches import CollectCall, batches_of
 from konik.statemachine.plan.checks.references import node_outputs_used
 from konik.statemachine.plan.programs import Programs
+from konik.statemachine.plan.task_options import POLICY
 
 
 class EdgePlan(NamedTuple):
@@ -212,13 +213,10 @@ def _thread(wf_spec_id: WfSpecId, name: str, spec: ThreadSpec) -> ThreadPlan:
 
 def fresh_task_run(node: TaskNode, wf_spec_id: WfSpecId) -> TaskRun:
     """Returns the template of a TASK node's TaskRuns, with a first attempt that has not started."""
-    fresh = TaskRun(timeout_seconds=node.timeout_seconds, total_attempts=1 + node.retries)
+    policy = {field.name: value for field, value in node.ListFields() if field.name in POLICY}
+    attempts = limits.TASK_ATTEMPTS_MAX if node.unlimited_retries else 1 + node.retries
+    fresh = TaskRun(timeout_seconds=node.timeout_seconds, total_attempts=attempts, **policy)
     fresh.source.wf_spec_id.CopyFrom(wf_spec_id)
-    fresh.non_retryable.extend(node.non_retryable)
-    if node.unlimited_retries:
-        fresh.unlimited_retries, fresh.total_attempts = True, limits.TASK_ATTEMPTS_MAX
-    if node.HasField("exponential_backoff"):
-        fresh.exponential_backoff.CopyFrom(node.exponential_backoff)
     fresh.attempts.add()
     return fresh
 

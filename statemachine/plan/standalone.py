@@ -10,9 +10,10 @@ therefore survives a delay and a schedule like the others.
 """
 
 import json
+from collections.abc import Callable
 from contextlib import suppress
 from copy import deepcopy
-from typing import Any, Final, cast
+from typing import Any, Final
 
 from google.protobuf.field_mask_pb2 import FieldMask
 from google.protobuf.message import DecodeError
@@ -26,6 +27,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.names import TASK_OPTIONS, TASK_PREFIX
 from konik.statemachine.plan.intake import admitted
 from konik.statemachine.plan.nodes.task import apply_default_timeout, check_limits
+from konik.statemachine.plan.task_options import CALL
 from konik.statemachine.rejection import invalid
 from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.ingest import ingest
@@ -33,8 +35,6 @@ from konik.statemachine.values.struct_defs import StructDefs
 from konik.statemachine.values.walk import walk
 
 _THREAD: Final = "entrypoint"
-_CALL: Final = frozenset(("task_def_id", "dynamic_task", "task_def_revision", "variables"))
-"""The fields of a TaskNode that are not options."""
 
 _LANGUAGE: Final = [["language version (needs Konik 0.3.0)", version.STANDALONE_TASKS.version]]
 _MODULE: Final = json.dumps({"functions": {"%language": {"parameters": [], "body": _LANGUAGE}}, "exceptions": {}})
@@ -90,7 +90,7 @@ def call_of(spec: WfSpec) -> TaskNode:
 
 
 def has_same_options(one: TaskNode, other: TaskNode) -> bool:
-    options = (each.name for each in TaskNode.DESCRIPTOR.fields if each.name not in _CALL)
+    options = (each.name for each in TaskNode.DESCRIPTOR.fields if each.name not in CALL)
     return all(getattr(one, name) == getattr(other, name) for name in options)
 
 
@@ -104,13 +104,19 @@ def options_in(raw: bytes) -> TaskOptions:
         raise invalid(f"the variable {TASK_OPTIONS} does not hold TaskOptions") from None
 
 
-def with_options(registered: TaskNode, options: TaskOptions) -> TaskNode:
-    """Returns the call that a start with these options makes. Raises INVALID_ARGUMENT."""
+def with_options(
+    registered: TaskNode, options: TaskOptions, is_active: Callable[[str], bool] = lambda _: True
+) -> TaskNode:
+    """Returns the call that a start with these options makes. Raises INVALID_ARGUMENT.
+
+    `is_active` says whether the active version has the field with a full name. The check of a start must pass it,
+    because options arrive as bytes, from which the parser of requests cannot drop the fields of later versions.
+    """
     given, call = options.task, deepcopy(registered)
-    fields, known = sorted(set(options.fields)), cast(Any, TaskNode.DESCRIPTOR)
+    fields = sorted(set(options.fields))
     for field in fields:
         # An option of a later release is refused, because ignoring it would change what the caller has asked for.
-        if field.partition(".")[0] in _CALL or not FieldMask(paths=[field]).IsValidForDescriptor(known):
+        if not _is_option(field, is_active):
             raise invalid(f"a start of a task has no option {field[:100]}")
     if not call.HasField("exponential_backoff") and "exponential_backoff.base_interval_ms" in fields:
         call.exponential_backoff.CopyFrom(given.exponential_backoff)
@@ -127,6 +133,16 @@ def with_options(registered: TaskNode, options: TaskOptions) -> TaskNode:
             backoff.max_delay_ms = backoff.base_interval_ms
     _settle(call)
     return call
+
+
+def _is_option(path: str, is_active: Callable[[str], bool]) -> bool:
+    message: Any = TaskNode.DESCRIPTOR
+    for name in path.split("."):
+        field = None if message is None else message.fields_by_name.get(name)
+        if field is None or not is_active(field.full_name):
+            return False
+        message = None if field.is_repeated else field.message_type  # A path cannot lead into a list.
+    return path.partition(".")[0] not in CALL
 
 
 def _settle(call: TaskNode) -> None:

@@ -11,6 +11,7 @@ from google.protobuf.message import Message
 from konik.api.pb.enums_pb2 import TASK_RUNNING
 from konik.api.pb.permits_pb2 import Permit
 from konik.api.pb.retracing_pb2 import KeptRepair
+from konik.statemachine.plan.task_options import POLICY
 from konik.statemachine.runs.permits import waiters
 from konik.statemachine.runs.tasks.task_runs import ROUTE, copy_fields
 from konik.statemachine.runs.user_tasks import OPEN
@@ -56,7 +57,7 @@ PAST = _listed(
         "only a version with holds notes an abort": "ThreadRun.is_unwinding",
         "they are the options with which the step has run": "NodeRun.timeout NodeRun.deadline FailureHold.until "
         "SleepNodeRun.maturation_time GroupRun.limit TaskRun.timeout_seconds TaskRun.total_attempts "
-        "TaskRun.exponential_backoff TaskRun.unlimited_retries TaskRun.non_retryable TaskRun.permits TaskRun.queue",
+        "TaskRun.permits TaskRun.queue " + " ".join(f"TaskRun.{name}" for name in POLICY),
     }
 )
 """These may differ in a record that had finished at the time of the move."""

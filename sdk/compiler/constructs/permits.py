@@ -19,10 +19,8 @@ from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.operands import Computed, Known, Operand, type_of
 from konik.sdk.compiler.translator import Translator
 from konik.sdk.compiler.types import Annotation, class_of
-from konik.sdk.language.limits import LIMITS_PER_CALL_MAX, RANGES, Limit, Permit, permits_of
+from konik.sdk.language.limits import LIMITS_PER_CALL_MAX, RANGES, Limit, Permit, permits_of, terms_of
 from konik.sdk.language.retries import InvalidOption
-
-_OPTIONS = ("key", "cost", "priority", "share", "weight")
 
 
 def call(limit: Limit, node: ast.Call, to: Translator) -> Operand:
@@ -60,11 +58,10 @@ def _plain(name: str, code: Code) -> Code:
 
 def _of_constant(permit: Permit, node: ast.AST, to: Translator) -> dict[str, Code]:
     """Returns the options that differ from their defaults, and adds the limit to the workflow's definitions."""
-    limit, plain = permit.limit, Permit(permit.limit)
+    limit = permit.limit
     if to.definitions.limits.setdefault(limit.name, limit.definition()) != limit.definition():
         raise to.refuse(node, f"two limits are named {limit.name}, and their settings differ. Declare it once")
-    differing = (name for name in _OPTIONS if getattr(permit, name) != getattr(plain, name))
-    return {name: (int if name in RANGES else str)(getattr(permit, name)) for name in differing}
+    return {**terms_of(permit)}
 
 
 def is_permit(value: object) -> bool:

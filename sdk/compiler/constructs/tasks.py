@@ -2,7 +2,6 @@
 
 import ast
 import inspect
-import math
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
@@ -31,7 +30,7 @@ from konik.sdk.language.primitives import Callee, CurrentVersion
 from konik.sdk.language.rehearsal import problem_of_child_id
 from konik.sdk.language.retries import InvalidOption
 from konik.sdk.language.source_files import declares_workflow
-from konik.sdk.language.tasks import StartOptions, StepOptions, Task
+from konik.sdk.language.tasks import StartOptions, StepOptions, Task, write_options
 from konik.sdk.values import schema
 
 _COMPUTABLE = ("retries", "timeout", "queue")
@@ -74,6 +73,7 @@ def options(task: Task[Any], node: ast.Call, to: Translator) -> Operand:
     if isinstance(classes, Computed) and classes.code in (["list"], ["tuple"]):  # An empty literal counts as data.
         given = {**given, "non_retryable": Known(())}
     limit = given.pop("limit")
+    # The limits of a step are part of its node, so only their arguments can be computed.
     if not isinstance(limit, Known) and limit.code not in (["list"], ["tuple"]):
         raise to.refuse(node, "the limit must be known at compile time. Write limit=crm(key), and choose with `if`")
     asked = permits.read(limit.value, node, to) if isinstance(limit, Known) and limit.value is not None else ()
@@ -116,6 +116,7 @@ def task_call(called: object, arguments: Arguments, node: ast.AST, to: Translato
     )
     for name, annotation in annotations.items():
         operand, subject = bound[name], f"{name!r} of {task.name}"
+        # The run has skipped this value's validators, and a worker runs them only for the parameter's own class.
         if isinstance(operand, Computed) and operand.is_unvalidated and class_of(annotation) is not operand.type:
             raise to.refuse(
                 node, f"{subject} must be declared as {named(operand.type)}, so that the worker validates it"
@@ -135,18 +136,17 @@ def fill(step: ir.Step, node: TaskNode, call: TaskCall, at: ast.AST, to: Transla
     """Writes a call into the node of a task, a compensation or a reminder."""
     configured, task = call.configured, call.configured.task
     node.task_def_id.name = task.name
-    task.retry_policy.write(node, to.module.exception_name, are_retries_computed=configured.retries is not None)
-    node.timeout_seconds = 0 if task.timeout is None else math.ceil(task.timeout.total_seconds())
+    write_options(task, node, to.module.exception_name, are_retries_computed=configured.retries is not None)
     if configured.retries is not None:
         to.argument(step, node.retries_from, configured.retries, to.describe(int | None, at))
     if configured.timeout is not None:
         seconds = _unless_none(configured.timeout, whole_seconds(configured.timeout), node.timeout_seconds)
         to.argument(step, node.timeout_from, seconds, "int")
     if configured.queue is not None:
-        own = task.queue or DEFAULT_QUEUE
-        to.option(step, node.queue, ["choose", ["compare", "is", configured.queue, None], own, configured.queue], "str")
-    elif task.queue is not None:
-        to.option(step, node.queue, task.queue, "str")
+        node.ClearField("queue")
+        to.option(
+            step, node.queue, _unless_none(configured.queue, configured.queue, task.queue or DEFAULT_QUEUE), "str"
+        )
     asked = asked_permits(configured, at, to)
     permits.require_few(asked, at, to)
     to.request_permits(step, node.permits, asked)
@@ -178,7 +178,7 @@ def whole_seconds(duration: Code) -> Code:
     return ir.call("math.ceil", ir.method(duration, "total_seconds"))
 
 
-def _unless_none(option: Code, value: Code, default: int) -> Code:
+def _unless_none(option: Code, value: Code, default: int | str) -> Code:
     return ["choose", ["compare", "is", option, None], default, value]
 
 

@@ -5,6 +5,7 @@ from typing import Final
 from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SCHEDULED, TASK_TIMEOUT
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.statemachine import limits
+from konik.statemachine.plan.task_options import POLICY
 from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.tasks import attempts, holds, queue
 from konik.statemachine.runs.tasks.task_runs import ROUTE, Task, copy_fields
@@ -12,7 +13,6 @@ from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import TASK_RUNS
 
 _CALL: Final = ("task_def_id", "task_def_revision", "input_variables")
-_POLICY: Final = ("unlimited_retries", "non_retryable", "exponential_backoff")
 
 
 def is_unseen(task: Task) -> bool:
@@ -52,7 +52,7 @@ def _set_policy(task: Task, wanted: TaskRun) -> bool:
     """A retry that has been decided on is still made, after the new backoff. Returns whether that ends its wait."""
     task_run, start_ms = task.task_run, _start_of_backoff(task)
     old_ms = 0 if start_ms is None else attempts.backoff_ms(task, task.number - 1)
-    copy_fields(wanted, task_run, _POLICY)
+    copy_fields(wanted, task_run, POLICY)
     task_run.total_attempts = min(task_run.uncounted_attempts + wanted.total_attempts, limits.TASK_ATTEMPTS_MAX)
     if start_ms is not None and (new_ms := attempts.backoff_ms(task, task.number - 1)) != old_ms:
         if (left_ms := start_ms + new_ms - task.context.now_ms) > 0:

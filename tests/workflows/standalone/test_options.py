@@ -1,7 +1,9 @@
 """The options of a standalone task: its worker's, and those of one start."""
 
 import inspect
+import re
 from datetime import timedelta
+from pathlib import Path
 
 import pytest
 
@@ -10,13 +12,18 @@ from konik.api.pb.queries_pb2 import ListTaskRunsRequest, TaskRunList
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.standalone_pb2 import TaskOptions
 from konik.sdk import Limit, Rate, TaskSignatureError, WorkflowSyntaxError, task, undo, workflow
-from konik.sdk.language.tasks import StepOptions
+from konik.sdk.language.tasks import OPTION_FIELDS, StepOptions, needed_versions
 from konik.sdk.registration.workflows import register_served
-from konik.statemachine.rejection import Code
+from konik.sdk.resources.machine_version import PROGRAMS
+from konik.statemachine.plan.nodes.task import check_limits
+from konik.statemachine.plan.task_options import CALL, CONVERTED, POLICY
+from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.release import FIELDS
 from konik.testing import Cluster
 from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Engine
 
+ROOT = Path(__file__).parents[3]
 SECOND = timedelta(seconds=1)
 crm, mail = Limit("crm", concurrent=5), Limit("mail", rate=Rate(10, per=SECOND, strict=True))
 
@@ -64,12 +71,63 @@ def task_run(cluster, run):
 
 
 def options_of(call):
-    names = "timeout_seconds total_attempts unlimited_retries exponential_backoff permits queue".split()
+    names = sorted({*POLICY, "timeout_seconds", "total_attempts", "permits", "queue"} - {"non_retryable"})
     return [*(getattr(call, name) for name in names), [each.rpartition(".")[2] for each in call.non_retryable]]
 
 
 def test_the_cases_have_every_option():
     assert set(OF_WORKER) == {name for each in OF_START for name in each} == set(StepOptions.__annotations__)
+
+
+def values_in(node):
+    """Maps the path of each field that is set to its value."""
+    found = {f"exponential_backoff.{field.name}": value for field, value in node.exponential_backoff.ListFields()}
+    return found | {field.name: value for field, value in node.ListFields() if field.name != "exponential_backoff"}
+
+
+def field_at(path):
+    message = TaskNode().exponential_backoff if "." in path else TaskNode()
+    return message.DESCRIPTOR.fields_by_name[path.rpartition(".")[2]]
+
+
+@pytest.mark.parametrize("name", StepOptions.__annotations__)
+class TestEachOption:
+    """Each test fails for a new option until one of the places in CONTRIBUTING.md has it."""
+
+    def node(self, name):
+        return declaration().options(**{name: OF_WORKER[name]}).node()
+
+    def test_it_sets_the_fields_that_the_table_lists(self, name):
+        plain, given = values_in(declaration().node()), values_in(self.node(name))
+        assert {path for path in plain | given if plain.get(path) != given.get(path)} == set(OPTION_FIELDS[name])
+
+    def test_the_sdk_asks_for_the_version_that_has_its_fields(self, name):
+        since = max(PROGRAMS, *(FIELDS.get(field_at(path).full_name, 0) for path in OPTION_FIELDS[name]))
+        is_checked = since > PROGRAMS and name != "limit"  # The declaration of a Limit needs the same version.
+        assert needed_versions(self.node(name)) == ({f"{name}=": since} if is_checked else {})
+
+    def test_the_server_refuses_a_negative_number(self, name):
+        check_limits(self.node(name))
+        for field, path in ((field_at(path), path) for path in OPTION_FIELDS[name]):
+            if type(field.default_value) in (int, float) and field.type not in (field.TYPE_UINT32, field.TYPE_UINT64):
+                node = self.node(name)
+                setattr(node.exponential_backoff if "." in path else node, field.name, -1)
+                with pytest.raises(Rejection, match=field.name):
+                    check_limits(node)
+
+    def test_the_code_for_attempts_reads_its_fields(self, name):
+        code = "".join(path.read_text() for path in (ROOT / "statemachine/runs/tasks").glob("*.py"))
+        fields = [field_at(path).name for path in OPTION_FIELDS[name] if path != "retries"]  # It is total_attempts.
+        assert [each for each in fields if not re.search(rf"(task_run|policy)\.{each}\b", code)] == []
+
+    def test_the_docstring_and_a_guide_describe_it(self, name):
+        guides = "".join(path.read_text() for path in (ROOT / "docs/guides").glob("*.md"))
+        assert f"`{name}`" in task.__doc__ and re.search(rf"`(@task\()?{name}[`=]", guides)
+
+
+def test_every_option_of_a_node_reaches_its_task_run():
+    fields = TaskNode.DESCRIPTOR.fields_by_name
+    assert {*CALL, *CONVERTED, *POLICY} == set(fields), "Give TaskRun a field with the same name and type"
 
 
 @pytest.mark.parametrize("given", OF_START, ids=lambda given: "-".join(given))

@@ -24,7 +24,7 @@ from konik.statemachine.engines.python.live.steps import STEPS, task, waits
 from konik.statemachine.engines.python.retrace import alignment, findings, history, outcomes
 from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
 from konik.statemachine.engines.python.retrace.tracer import AT_STEP, BEFORE_STEP, Tracer
-from konik.statemachine.plan import reachability
+from konik.statemachine.plan import reachability, task_options
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.plan.labels import label
 from konik.statemachine.runs.failures import NodeFailed
@@ -51,10 +51,7 @@ _CHANGED: Final = (
     "task_def_revision user_task_def_version mask_correlation_key user_id user_group thread_spec_name group"
 )
 """`StepType.change` applies these and the options, but the report does not list them."""
-OPTIONS: Final = (
-    "retries retries_from unlimited_retries exponential_backoff non_retryable timeout_seconds timeout_from "
-    "permits queue"
-).split()
+OPTIONS: Final = (*task_options.CONVERTED, *task_options.POLICY)
 RECONCILED: Final = frozenset((*OPTIONS, *f"{_COMPARED} {_READ_AGAIN} {_CHANGED}".split()))
 """The fields of a request that a move handles. If any other differs, the run stays."""
 
