@@ -9,7 +9,9 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from konik.sdk.resources.machine_version import PROGRAMS, with_language
-from konik.sdk.values.narrowing import is_list
+from konik.sdk.values.type_json import (
+    verbatim_text,
+)
 
 _BRACKETS = {"list": "[]", "tuple": "()", "set": "{}", "dict": "{}", "generator": "()"}
 
@@ -22,14 +24,14 @@ def module_lines(text: str) -> Iterator[str]:
         yield f"class {id}: {entry['kind']} {json.dumps(details, ensure_ascii=False)}"
         for field in entry.get("fields", ()):
             others = {key: value for key, value in field.items() if key not in ("name", "type") and value is not True}
-            yield f"  {field['name']}: {_type(field['type'])}" + (f" {json.dumps(others)}" if others else "")
+            yield f"  {field['name']}: {verbatim_text(field['type'])}" + (f" {json.dumps(others)}" if others else "")
     for id, function in module["functions"].items():
         defaults = function.get("defaults", {})
         parameters = (
             f"{name}={expression(defaults[name])}" if name in defaults else name for name in function["parameters"]
         )
         yield from _block(f"def {id}({', '.join(parameters)})", function["body"], ())
-    yield from (f"input {name}: {_type(described)}" for name, described in module["variables"].items())
+    yield from (f"input {name}: {verbatim_text(described)}" for name, described in module["variables"].items())
 
 
 def statement_lines(statements: Sequence[Any], sinks: Sequence[str] = ()) -> Iterator[str]:
@@ -120,11 +122,11 @@ def expression(code: Any) -> str:
         case ["isinstance", value, names]:
             return f"isinstance({expression(value)}, {' | '.join(names)})"
         case ["constant", encoded, described]:
-            return f"<{_type(described)} {encoded}>"
+            return f"<{verbatim_text(described)} {encoded}>"
         case ["output", described]:
-            return f"<output as {_type(described)}>"
+            return f"<output as {verbatim_text(described)}>"
         case ["encode", value, described]:
-            return expression(value) + ("" if isinstance(described, str) else f" as {_type(described)}")
+            return expression(value) + ("" if isinstance(described, str) else f" as {verbatim_text(described)}")
         case [word, *operands]:
             return _call(word, operands, {}) if operands else f"<{word}>"
         case _:
@@ -153,9 +155,3 @@ def _comprehension(kind: str, element: Any, clauses: Sequence[Any]) -> str:
 def _field(value: Any, conversion: str | None, spec: Any) -> str:
     suffix = (f"!{conversion}" if conversion else "") + ("" if spec is None else f":{expression(spec)}")
     return f"{{{expression(value)}{suffix}}}"
-
-
-def _type(described: Any) -> str:
-    if is_list(described) and described:
-        return f"{_type(described[0])}[{', '.join(map(_type, described[1:]))}]"
-    return described if isinstance(described, str) else json.dumps(described)

@@ -10,8 +10,13 @@ from typing import NamedTuple
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import Node, SourceText, WfSpec
 from konik.sdk.cli.outline import policy_text
-from konik.sdk.registration.descriptions import type_text
 from konik.sdk.registration.specs import ANNOTATIONS, nodes_of, task_calls
+from konik.sdk.values.type_json import (
+    ModuleTypes,
+)
+from konik.sdk.values.type_tree import (
+    type_text,
+)
 
 Version = PutWfSpecRequest | WfSpec
 
@@ -101,11 +106,12 @@ def _sections(spec: Version) -> dict[str, list[str]]:
 
 def _classes(module: str) -> Iterator[tuple[str, list[str]]]:
     """Classes are written from their descriptions, because their source could show the default of a masked field."""
-    for id, entry in json.loads(module)["classes"].items():
+    types = ModuleTypes(table := json.loads(module)["classes"])
+    for id, entry in table.items():
         body = [f"{name} = {value!r}" for name, value in entry.get("members", {}).items()]
         for field in entry.get("fields", ()):
             default = f" = {field['default']!r}" if "default" in field else " = ..." if "factory" in field else ""
-            body.append(f"{field['name']}: {type_text(field['type'])}{default}")
+            body.append(f"{field['name']}: {type_text(types.parse(field['type']))}{default}")
         if body:
             yield f"class {id}", [f"class {id}:", *(f"    {line}" for line in body)]
 

@@ -21,11 +21,13 @@ from konik.sdk.client.async_client import Client
 from konik.sdk.errors import NotFound, PermissionDenied, ValueConversionError
 from konik.sdk.ids import wf_run_id
 from konik.sdk.registration.contracts import event_type
-from konik.sdk.registration.descriptions import UNKNOWN
 from konik.sdk.resources.input_types import InputType
 from konik.sdk.values.codec.times import parse_datetime
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.narrowing import is_dict, is_list
+from konik.sdk.values.type_tree import (
+    UNKNOWN,
+)
 
 _JSON_TYPES: dict[type, str] = {dict: "object", list: "array", str: "string"}
 _JSON_KINDS = (VariableType.JSON_OBJ, VariableType.JSON_ARR)
@@ -206,5 +208,5 @@ async def _readable_spec(client: Client, receiver: WfSpecId | str) -> WfSpec | N
 def _event_type(spec: WfSpec, event: str) -> InputType | None:
     """A `Stored` or `Sealed` content is marked in the text, as for `konik send`, which converts nothing."""
     described = event_type(spec, event)
-    found = InputType(described, json.loads(spec.module or "{}").get("classes", {}), allows_unknown_fields=True)
-    return found if found.enclosed is None and described != UNKNOWN else None
+    found = InputType(described, allows_unknown_fields=True)
+    return found if found.enclosed is None and described.type != UNKNOWN else None

@@ -4,7 +4,7 @@ A task that starts by itself has the WfSpec `task:NAME`. The prefix is optional,
 """
 
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.task_def_pb2 import TaskDef
@@ -15,11 +15,12 @@ from konik.sdk.client.async_client import Client
 from konik.sdk.client.marked_places import MarkedPlaces
 from konik.sdk.errors import InvalidArgument, PermissionDenied
 from konik.sdk.names import TASK_PREFIX
-from konik.sdk.registration.descriptions import UTF8_BYTES, Described, Record, is_marking, type_text
 from konik.sdk.registration.signatures import Signature
 from konik.sdk.registration.specs import latest_version, nodes_of, task_calls
 from konik.sdk.resources.input_types import InputType, input_types
-from konik.sdk.values.codec.shape import TypeJson
+from konik.sdk.values.type_tree import (
+    Described,
+)
 
 
 class Parameter(NamedTuple):
@@ -60,40 +61,5 @@ async def parameters_of(client: Client, spec: WfSpec) -> dict[str, Parameter]:
     if not revisions or not (text := revisions[max(0, call.task_def_revision - 1)].signature):
         return {}
     signature = Signature.parse(text).detailed or Signature.parse(text)
-    classes = {id: _class_entry(id, record) for id, record in signature.classes.items()}
-    return {
-        each["name"]: Parameter(
-            InputType(_module_type(each["type"]), classes),
-            [MarkedPlaces(Described.within(each["type"], signature.classes))],
-        )
-        for each in signature.parameters
-    }
-
-
-def _module_type(described: TypeJson) -> TypeJson:
-    """Translates a signature's type into the grammar of a module, which `InputType` reads."""
-    match described:
-        case ["choice", _, _, {"is_flag": True} | {"has_hook": True}] | ["back"]:
-            return "any"
-        case ["choice", _, values, *_]:
-            return ["literal", "str", values]
-        case ["opaque", name, content] if is_marking(name):
-            return ["opaque", f"{name}[{type_text(content)}]", ["typeddict", {}, [f"${name.lower()}"]]]
-        case ["typeddict", fields, required]:
-            return ["typeddict", {key: _module_type(each) for key, each in fields.items()}, required]
-        case ["checked", inner, _]:
-            return _module_type(inner)
-        case [str(kind), *parts] if kind not in ("record", "opaque"):
-            return [kind, *map(_module_type, parts)]
-        case _:
-            return "str" if described == UTF8_BYTES else described
-
-
-def _class_entry(id: str, record: Record) -> dict[str, Any]:
-    fields = [
-        {"name": each.get("attribute", each["name"]), "key": each["name"], "type": _module_type(each["type"])}
-        | ({"default": None} if each["has_default"] else {})
-        for each in record["fields"]
-    ]
-    form: dict[str, dict[str, Any]] = {"object": {}, "root": {"root": True}, "array": {"library": "namedtuple"}}
-    return {"name": id, "fields": fields, "tag": record["tag"], **form.get(record["form"], {"struct": True})}
+    described = {each.name: Described.within(each.type, signature.classes) for each in signature.parameters}
+    return {name: Parameter(InputType(each), [MarkedPlaces(each)]) for name, each in described.items()}

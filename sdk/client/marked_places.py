@@ -1,7 +1,7 @@
 """Finds plain data where a workflow's contract has a `Stored` or `Sealed` type.
 
 A client must refuse such data before it sends it, because even a command that the cluster refuses stays in its log.
-No message quotes a value. `deployment/descriptions.py` has the grammar of the types.
+No message quotes a value.
 """
 
 import re
@@ -13,11 +13,27 @@ import grpc
 
 from konik.sdk.errors import InvalidArgument
 from konik.sdk.registration.contracts import Contract, Key
-from konik.sdk.registration.descriptions import Classes, Described, Record, is_marking
 from konik.sdk.values.codec.classes import CLASS_KEY, FINAL_KEY
-from konik.sdk.values.codec.shape import Document, TypeJson
+from konik.sdk.values.codec.shape import Document
 from konik.sdk.values.narrowing import is_dict, is_list
 from konik.sdk.values.schema import holds_envelope
+from konik.sdk.values.type_tree import (
+    ArrayOf,
+    Checked,
+    Classes,
+    Described,
+    DictOf,
+    Marked,
+    OneOf,
+    Opaque,
+    Record,
+    RecordRef,
+    TupleOf,
+    Type,
+    TypedDictOf,
+    UnionOf,
+    parts_of,
+)
 
 if TYPE_CHECKING:
     from konik.sdk.workflow_function import WorkflowFunction
@@ -40,7 +56,7 @@ class MarkedPlaces:
 
     def field(self, name: str) -> "MarkedPlaces":
         """Returns the places in one field of a record."""
-        return MarkedPlaces(Described(["union", *self._inside(self._type, name)], self._classes))
+        return MarkedPlaces(Described(UnionOf(tuple(self._inside(self._type, name))), self._classes))
 
     def problem(self, path: str, document: Document) -> str | None:
         """Returns why the document cannot be sent. Marked parts may be envelopes, or `{"$sealed": {"value": …}}`."""
@@ -51,25 +67,24 @@ class MarkedPlaces:
         types = [self._type]
         for name in fields:
             types = [inner for each in types for inner in self._inside(each, name)]
-        return next(filter(None, (_marking(member) for each in types for member in _members(each))), None)
+        return next((each.marking.title for type in types for each in _members(type) if isinstance(each, Marked)), None)
 
-    def _inside(self, type: TypeJson, name: str) -> Iterator[TypeJson]:
+    def _inside(self, type: Type, name: str) -> Iterator[Type]:
         for member in _members(type):
             match member:
-                case ["record", id] if name in (types := _types(self._classes[id])):
+                case RecordRef(id) if name in (fields := _types(self._classes[id])):
+                    yield fields[name]
+                case TypedDictOf(types) if name in types:
                     yield types[name]
-                case ["typeddict", types, _] if name in types:
-                    yield types[name]
-                case ["dict", _, item]:
+                case DictOf(_, item):
                     yield item
                 case _:
-                    yield from [member] if _marking(member) else []
+                    yield from [member] if isinstance(member, Marked) else []
 
-    def _is_marked(self, type: TypeJson) -> bool:
-        records = Described.within(type, self._classes).classes.values()
-        return _names_marker([type, *(field["type"] for each in records for field in each["fields"])])
+    def _is_marked(self, type: Type) -> bool:
+        return any(isinstance(each, Marked) for each in Described.within(type, self._classes).nodes())
 
-    def _problems(self, path: str, document: Document, type: TypeJson) -> Iterator[str]:
+    def _problems(self, path: str, document: Document, type: Type) -> Iterator[str]:
         if document is None or not self._is_marked(type):
             return
         members = list(_members(type))
@@ -77,57 +92,55 @@ class MarkedPlaces:
         if not any(self._may_be(document, each) for each in members if each not in marked):
             yield from min((list(self._of_member(path, document, each)) for each in marked), key=len)
 
-    def _may_be(self, document: Document, type: TypeJson) -> bool:
+    def _may_be(self, document: Document, type: Type) -> bool:
         """Whether a member of a union that has no marked part can take the document."""
         match type:
-            case ["record", id]:
-                form = self._classes[id]["form"]
+            case RecordRef(id):
+                form = self._classes[id].form
                 has_its_keys = is_dict(document) and document.keys() <= _keys(self._classes[id])
                 return has_its_keys or form == "root" or (form == "array" and is_list(document))
-            case ["choice", _, values, *_]:
+            case OneOf(_, values):
                 return document in values
-            case ["dict" | "typeddict", *_]:
+            case DictOf() | TypedDictOf():
                 return is_dict(document)
-            case [*_]:
-                return is_list(document)
-            case _:
+            case str():
                 return type == "any" or _may_be_scalar(document, type)
+            case _:
+                return is_list(document)
 
-    def _of_member(self, path: str, document: Document, type: TypeJson) -> Iterator[str]:
-        if title := _marking(type):
-            if not _is_enclosed(document, key := f"${title.lower()}"):
-                yield f'{path} is {title}; write {{"{key}": {{"value": …}}}} in its place'
-            return
+    def _of_member(self, path: str, document: Document, type: Type) -> Iterator[str]:
         match type:
-            case ["record", id]:
+            case Marked(marking):
+                if not _is_enclosed(document, marking.key):
+                    yield f'{path} is {marking.title}; write {{"{marking.key}": {{"value": …}}}} in its place'
+            case RecordRef(id):
                 yield from self._of_record(path, document, self._classes[id])
-            case ["typeddict", types, _] if is_dict(document):
+            case TypedDictOf(types) if is_dict(document):
                 yield from self._of_fields(path, document, types, ())
-            case ["dict", keys, item] if is_dict(document) and not self._is_marked(keys):
+            case DictOf(keys, item) if is_dict(document) and not self._is_marked(keys):
                 for name, each in document.items():
                     yield from self._problems(f"{path}.{name}", each, item)
-            case ["list" | "set" | "frozenset" | "vartuple" | "deque", item] if is_list(document):
+            case ArrayOf(_, item) if is_list(document):
                 yield from self._of_items(path, document, [item] * len(document))
-            case ["tuple", *items]:
+            case TupleOf(items):
                 yield from self._of_items(path, document, items)
             case _:
                 yield _other_form(path)
 
     def _of_record(self, path: str, document: Document, record: Record) -> Iterator[str]:
-        types = [each["type"] for each in record["fields"]]
-        if record["form"] == "root":
-            yield from self._problems(path, document, *types)
-        elif record["form"] == "array" and is_list(document):
-            yield from self._of_items(path, document, types)
+        if record.form == "root":
+            yield from self._problems(path, document, *record.types)
+        elif record.form == "array" and is_list(document):
+            yield from self._of_items(path, document, record.types)
         elif not is_dict(document):
             yield _other_form(path)
         else:
-            if subclass := record.get("subclasses", {}).get(str(document.get(CLASS_KEY))):
+            if subclass := (record.subclasses or {}).get(str(document.get(CLASS_KEY))):
                 record = self._classes[subclass]
             yield from self._of_fields(path, document, _types(record), _keys(record))
 
     def _of_fields(
-        self, path: str, document: Document, types: Mapping[str, TypeJson], others: Iterable[str]
+        self, path: str, document: Document, types: Mapping[str, Type], others: Iterable[str]
     ) -> Iterator[str]:
         for key, each in document.items():
             if key in types:
@@ -135,7 +148,7 @@ class MarkedPlaces:
             elif key not in others:  # It may be a misspelt marked one.
                 yield f"{path} has no field {key!r}; it has {', '.join(types)}"
 
-    def _of_items(self, path: str, document: Document, types: Sequence[TypeJson]) -> Iterator[str]:
+    def _of_items(self, path: str, document: Document, types: Sequence[Type]) -> Iterator[str]:
         if not is_list(document) or len(document) > len(types):
             yield _other_form(path)
             return
@@ -161,30 +174,13 @@ def unsearchable(types: Mapping[Key, Described], paths: Iterable[str]) -> str | 
     return None
 
 
-def _members(type: TypeJson) -> Iterator[TypeJson]:
+def _members(type: Type) -> Iterator[Type]:
     """The alternatives of a type, without the wrappers that do not change its documents."""
     match type:
-        case ["union", *members]:
-            yield from (each for member in members for each in _members(member))
-        case ["checked", inner, _]:
-            yield from _members(inner)
-        case ["opaque", name, carrier] if not is_marking(name):
-            yield from _members(carrier)
+        case UnionOf() | Checked() | Opaque() if parts := parts_of(type):
+            yield from (each for part in parts for each in _members(part))
         case _:
             yield type
-
-
-def _marking(type: TypeJson) -> str | None:
-    match type:
-        case ["opaque", str(name), _] if is_marking(name):
-            return name
-        case _:
-            return None
-
-
-def _names_marker(type: TypeJson) -> bool:
-    parts = type.values() if is_dict(type) else type if is_list(type) else ()
-    return _marking(type) is not None or any(map(_names_marker, parts))
 
 
 def _is_enclosed(document: Document, key: str) -> bool:
@@ -198,14 +194,13 @@ def _may_be_scalar(document: Document, name: str) -> bool:
     return isinstance(document, int | float) if name in _NOT_TEXT else name != "none" and isinstance(document, str)
 
 
-def _types(record: Record) -> dict[str, TypeJson]:
+def _types(record: Record) -> dict[str, Type]:
     """The types of the fields, by their keys and by their names in Python. Readers accept both."""
-    fields = record["fields"]
-    return {key: each["type"] for each in fields for key in (each["name"], each.get("attribute", each["name"]))}
+    return {key: each.type for each in record.fields for key in (each.name, each.python_name)}
 
 
 def _keys(record: Record) -> set[str]:
-    return {*_types(record), *record["tag"], CLASS_KEY, FINAL_KEY}
+    return {*_types(record), *record.tag, CLASS_KEY, FINAL_KEY}
 
 
 def _other_form(path: str) -> str:

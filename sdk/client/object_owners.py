@@ -1,9 +1,6 @@
 """Asks the cluster about the owners and holders of objects, for the collector."""
 
-import json
-import re
 from contextlib import suppress
-from typing import Final
 
 from google.protobuf.message import Message
 
@@ -29,10 +26,9 @@ from konik.sdk.ids import PARENT_SEPARATOR
 from konik.sdk.registration.contracts import Contract
 from konik.sdk.registration.specs import nodes_of
 from konik.sdk.resources.searches import pages
+from konik.sdk.values.markers import Marking
 from konik.sdk.values.object_names import Owner
-
-_OPEN_TYPE: Final = re.compile(r'"(any|unknown|dict|Stored[^"]*)"')
-"""The types that can hold the envelope of an object."""
+from konik.sdk.values.type_tree import UNKNOWN, DictOf, Marked, Type, Unrecognized
 
 
 async def record_of(client: Client, owner: Owner) -> Message | None:
@@ -87,6 +83,12 @@ def open_events(spec: WfSpec) -> set[str]:
     return {
         name
         for name in sent
-        if (content := types.get(("event", name))) is None
-        or _OPEN_TYPE.search(json.dumps([content.type, content.classes]))
+        if (content := types.get(("event", name))) is None or any(map(_may_hold_object, content.nodes()))
     }
+
+
+def _may_hold_object(type: Type) -> bool:
+    """Whether a value of the type can be the envelope of an object."""
+    if isinstance(type, Marked):
+        return Marking.STORED in type.marking
+    return type in ("any", UNKNOWN) or isinstance(type, DictOf | Unrecognized)

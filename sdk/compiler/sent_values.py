@@ -17,6 +17,17 @@ from konik.sdk.compiler.types import Annotation, class_of, element_of, item_of
 from konik.sdk.values import schema
 from konik.sdk.values.losses import JSON_SCALARS, NATIVE, losses_in, lost_class
 from konik.sdk.values.records import is_record, record_of
+from konik.sdk.values.type_json import (
+    ModuleTypes,
+)
+from konik.sdk.values.type_tree import (
+    UNKNOWN,
+    ArrayOf,
+    DictOf,
+    RecordRef,
+    Type,
+    without_none,
+)
 
 _SENDING = frozenset({"task", "run_child_wf", "send_event", "throw_event", "exit"})
 
@@ -25,7 +36,11 @@ def check(source: Source, to: Translator) -> None:
     """The masks must be solved."""
     values = _Values(to)
     for step in (each for each in values.steps if each.node.WhichOneof("node") in _SENDING):
-        messages = [loss for each in step.arguments for loss in values.losses(each.code, each.type, set(), NATIVE)]
+        messages = [
+            loss
+            for each in step.arguments
+            for loss in values.losses(each.code, values.types.parse(each.type), set(), NATIVE)
+        ]
         if child := to.definitions.children.get(step.node.run_child_wf.wf_spec_name):
             hints = hints_of(child.function)
             messages += [
@@ -45,6 +60,7 @@ def check(source: Source, to: Translator) -> None:
 class _Values:
     def __init__(self, to: Translator) -> None:
         self._to = to
+        self.types = ModuleTypes(to.module.classes)
         self.steps: list[ir.Step] = []
         self._built = defaultdict[Variable | str, list[Code]](list)
         """What each variable is given, and each function returns. A mutation counts as a display of what it adds."""
@@ -95,16 +111,20 @@ class _Values:
             return code.type
         return type(code) if ir.is_literal(code) else self._to.types.get(id(code), (None, None))[1]
 
-    def losses(self, code: Code, wanted: Any, seen: set[tuple[int, str]], kept: tuple[type, ...] = ()) -> Iterator[str]:
-        """`wanted` describes the declared type."""
-        key, item = _parts(wanted := _without_none(wanted))
-        for each in self._origins(code, wanted, seen) if wanted == "any" or isinstance(wanted, list) else ():
+    def losses(
+        self, code: Code, wanted: Type, seen: set[tuple[int, str]], kept: tuple[type, ...] = ()
+    ) -> Iterator[str]:
+        """`wanted` is the declared type. A scalar other than `Any` loses nothing."""
+        key, item = _parts(wanted := without_none(wanted))
+        for each in self._origins(code, wanted, seen) if wanted == "any" or not isinstance(wanted, str) else ():
             if class_of(self._type_of(each)) not in kept:
                 yield from _losses_of_type(self._type_of(each), wanted)
-            parts: list[tuple[Code, Any]] = []
+            parts: list[tuple[Code, Type]] = []
             match each, wanted:
-                case ir.Constant(value=value), "any" | ["list", "any"] | ["dict", "any" | "str", "any"]:
-                    yield from losses_in(value, Any if wanted == "any" else list if key is None else dict)
+                case ir.Constant(value=value), "any" | ArrayOf("list", "any") | DictOf("any" | "str", "any"):
+                    yield from losses_in(
+                        value, Any if wanted == "any" else dict if isinstance(wanted, DictOf) else list
+                    )
                 case ["dict", *_] | ["comprehension", "dict", _, _], _:
                     for entry in each[1:] if each[0] == "dict" else [each[2]]:
                         if len(entry) == 2:
@@ -116,9 +136,11 @@ class _Values:
                     parts = [(element, item) for element in keywords.values()]
                 case ["comprehension", _, element, _], _:
                     parts = [(element, item)]
-                case _, ["record", kind]:
-                    given, fields = _fields_set_by(each), self._to.module.classes[kind]["fields"]
-                    parts = [(given[field["name"]], field.get("type")) for field in fields if field["name"] in given]
+                case _, RecordRef(id) if wanted == RecordRef(
+                    id
+                ):  # With type arguments or subclasses it is not followed.
+                    given, fields = _fields_set_by(each), self.types.classes[id].fields
+                    parts = [(given[field.python_name], field.type) for field in fields if field.python_name in given]
                 case _:
                     pass
             for part, declared in parts:
@@ -150,35 +172,27 @@ def _fields_set_by(code: Code) -> Mapping[str, Code]:
             return {}
 
 
-def _without_none(described: Any) -> Any:
-    match described:
-        case ["union", inner, "none"] | ["union", "none", inner]:
-            return inner
-        case _:
-            return described
-
-
-def _parts(described: Any) -> tuple[Any, Any]:
+def _parts(type: Type) -> tuple[Type, Type]:
     """The declared types of a collection's keys and items."""
-    match described:
+    match type:
         case "any":
             return "any", "any"
-        case ["dict", key, item]:
+        case DictOf(key, item):
             return key, item
-        case ["list" | "vartuple" | "set" | "frozenset", item]:
-            return None, item
+        case ArrayOf(_, item):
+            return UNKNOWN, item
         case _:
-            return None, None
+            return UNKNOWN, UNKNOWN
 
 
-def _lost_key(annotation: Annotation, wanted: Any) -> Iterator[str]:
+def _lost_key(annotation: Annotation, wanted: Type) -> Iterator[str]:
     if wanted == "any" and (kind := class_of(annotation)) not in (None, str):
         yield lost_class(kind, is_key=True)
 
 
-def _losses_of_type(annotation: Annotation, wanted: Any) -> Iterator[str]:
-    kind, (key, item) = class_of(annotation), _parts(wanted := _without_none(wanted))
-    if kind is None or kind in JSON_SCALARS or item is None:
+def _losses_of_type(annotation: Annotation, wanted: Type) -> Iterator[str]:
+    kind, (key, item) = class_of(annotation), _parts(wanted := without_none(wanted))
+    if kind is None or kind in JSON_SCALARS or item == UNKNOWN:
         return
     if issubclass(kind, Mapping):
         yield from _lost_key(element_of(annotation), key)

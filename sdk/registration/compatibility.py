@@ -8,24 +8,37 @@ A new worker must read every argument that an old run can send, and an old run m
 return. The opposite is not needed, because the cluster gives the calls of a new signature only to new workers.
 """
 
-import copy
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any, Final, NamedTuple
 
-from konik.sdk.registration.descriptions import (
+from konik.sdk.registration.overlaps import TEXT, Overlaps
+from konik.sdk.registration.signatures import Signature, comparable
+from konik.sdk.values.type_tree import (
     UNKNOWN,
     UTF8_BYTES,
+    ArrayOf,
+    Back,
+    Checked,
     Classes,
+    CounterOf,
     Described,
-    Member,
+    DictOf,
+    Field,
+    Marked,
     Members,
+    OneOf,
+    Opaque,
     Record,
-    is_marking,
+    RecordRef,
+    TupleOf,
+    Type,
+    TypedDictOf,
+    UnionOf,
+    members_of,
+    parts_of,
     type_text,
 )
-from konik.sdk.registration.overlaps import ARRAYS, TEXT, Overlaps
-from konik.sdk.registration.signatures import Signature, comparable
-from konik.sdk.values.codec.shape import TypeJson
 
 _LOWER_BOUNDS: Final = ("gt", "ge", "min_length")
 _UPPER_BOUNDS: Final = ("lt", "le", "max_length", "max_digits", "decimal_places")
@@ -94,14 +107,14 @@ def fits(old: Signature, new: Signature) -> bool:
 
 
 def _parameter_problems(old: Signature, new: Signature, by_meaning: bool = True) -> list[Problem]:
-    before, after = [each["name"] for each in old.parameters], [each["name"] for each in new.parameters]
+    before, after = [each.name for each in old.parameters], [each.name for each in new.parameters]
     if len(before) > len(after):
         return [Problem(f"the parameter {name!r} was removed") for name in before if name not in after]
     comparison = _Comparison(old.classes, new.classes, is_reader_new=True)
     moves = comparison.moves(old.parameters, new.parameters, "the parameter {!r}")
     if any(not each.is_guess for each in moves):
         return moves
-    added = [each["name"] for each in new.parameters[len(before) :] if not each["has_default"]]
+    added = [each.name for each in new.parameters[len(before) :] if not each.has_default]
     return [
         *moves,
         *_argument_problems(old, new, by_meaning),
@@ -117,7 +130,7 @@ def call_problems(called: Signature, new: Signature) -> list[Problem]:
 def _argument_problems(old: Signature, new: Signature, by_meaning: bool = True) -> Iterator[Problem]:
     comparison = _Comparison(old.classes, new.classes, is_reader_new=True, by_meaning=by_meaning)
     for written, read in zip(old.parameters, new.parameters, strict=False):
-        yield from comparison.problems(written["type"], read["type"], f"the parameter {read['name']!r}")
+        yield from comparison.problems(written.type, read.type, f"the parameter {read.name!r}")
 
 
 def _result_problems(old: Signature, new: Signature, by_meaning: bool = True) -> list[Problem]:
@@ -170,7 +183,7 @@ class _Comparison:
         """Returns the old one and the new one."""
         return (written, read) if self._is_reader_new else (read, written)
 
-    def problems(self, written: TypeJson, read: TypeJson, place: str) -> list[Problem]:
+    def problems(self, written: Type, read: Type, place: str) -> list[Problem]:
         """A problem inside a class names its field. Any other one shows both types."""
         found = self._compare(written, read)
         named = [each for each in found if each.text]
@@ -182,107 +195,113 @@ class _Comparison:
         text = self._wording.retyped.format(place=place, old=old, new=new, effect=effect)
         return [*named, Problem(text, _SILENT_MISFIT in found)]
 
-    def _compare(self, written: TypeJson, read: TypeJson) -> list[Problem]:
+    def _compare(self, written: Type, read: Type) -> list[Problem]:
         match written, read:
             case _ if UNKNOWN in (written, read):
                 return []
-            case ["checked", inner, given], ["checked", other, wanted]:
-                return self._compare(inner, other) + _unless(_is_within(_bounds(given), _bounds(wanted)))
-            case ["checked", inner, _], ["union", *members] if any(_kind(each) == "checked" for each in members):
-                return self._alternatives([written], members)
-            case ["checked", inner, _], _:
+            case Checked(inner, given), Checked(other, wanted):
+                return self._compare(inner, other) + _unless(_is_within(given, wanted))
+            case Checked(), UnionOf(members) if any(isinstance(each, Checked) for each in members):
+                return self._alternatives([written], members)  # A member may need the writer's constraints.
+            case Checked(inner), _:
                 return self._compare(inner, read)
-            case (["union", *_], _) | (_, ["union", *_]):
-                return self._alternatives(_members(written), _members(read))
-            case _, ["checked", other, _]:
+            case (UnionOf(), _) | (_, UnionOf()):
+                return self._alternatives(members_of(written), members_of(read))
+            case _, Checked(other):
                 return [*self._compare(written, other), _MISFIT]
-            case _ if _marking(written) != _marking(read):  # A reader of dicts would take an envelope for its content.
+            case Marked(marking, inner), Marked(wanted_marking, other) if marking == wanted_marking:
+                return self._compare(inner, other)
+            case (Marked(), _) | (_, Marked()):  # A reader of dicts would take an envelope for its content.
                 return [_SILENT_MISFIT if self._overlaps.exists(written, read) else _MISFIT]
             case _, "any":  # An old reader has always got plain JSON.
                 return self._as_json(written) if self._is_reader_new and self._by_meaning else []
-            case ["choice", name, _, given], ["choice", _, _, wanted]:
-                return list(self._member_problems(name, given, wanted))
-            case ["record", one], ["record", other]:
-                return self._class_problems(one, other)
-            case ["opaque", name, carrier], ["opaque", other, wanted]:
-                return self._compare(carrier, wanted) + _unless(name == other)
-            case (["opaque", _, carrier], wanted) | (carrier, ["opaque", _, wanted]):
-                return [*self._compare(carrier, wanted), _MISFIT]
+            case OneOf(name, _, Members() as one), OneOf(_, _, Members() as another):
+                return list(self._member_problems(name, one, another))
+            case RecordRef(id), RecordRef(other_id):
+                return self._class_problems(id, other_id)
+            case Opaque(name, carrier), Opaque(other_name, other_carrier) if carrier and other_carrier:
+                return self._compare(carrier, other_carrier) + _unless(name == other_name)
+            case Opaque(_, carrier), _ if carrier:
+                return [*self._compare(carrier, read), _MISFIT]
+            case _, Opaque(_, carrier) if carrier:
+                return [*self._compare(written, carrier), _MISFIT]
             case _:
                 found = self._compare_collections(written, read)
                 return self._compare_scalars(written, read) if found is None else found
 
-    def _compare_scalars(self, written: TypeJson, read: TypeJson) -> list[Problem]:
+    def _compare_scalars(self, written: Type, read: Type) -> list[Problem]:
         is_encoded = _is_encoded(written) or _is_encoded(read)
         match written, read:
-            case ["choice", _, values, *_], ["choice", _, allowed, *_] if not is_encoded:
+            case OneOf(_, values), OneOf(_, allowed) if not is_encoded:
                 return _unless(set(map(repr, values)) <= set(map(repr, allowed)))
-            case ["choice", _, values, *_], "str" | "int" | "bool" if not is_encoded:
+            case OneOf(_, values), "str" | "int" | "bool" if not is_encoded:
                 return _unless(all(type(value).__name__ == read for value in values))
             case _ if written == read or (written, read) == ("int", "float"):
                 return []
             case _:
+                # The reader accepts the document as another value: seconds as a Decimal, or a date as its midnight.
                 is_silent = is_encoded and (read == "decimal" or self._overlaps.exists(written, read))
                 return [_SILENT_MISFIT if is_silent or (written, read) == ("date", "datetime") else _MISFIT]
 
-    def _compare_collections(self, written: TypeJson, read: TypeJson) -> list[Problem] | None:
+    def _compare_collections(self, written: Type, read: Type) -> list[Problem] | None:
         """Returns None unless both are arrays or objects. Items are compared even if the collections do not fit."""
         match written, read:
-            case ["record", id], ["dict", key, item] if self._writer[id]["form"] not in ("array", "root"):
-                is_open = key in ("str", "any") and item == "any" and self._writer[id]["form"] == "object"
-                return self._each([each["type"] for each in self._writer[id]["fields"]], item) + _unless(is_open)
-            case ["typeddict", given, _], ["dict", key, item]:
-                return self._each(list(given.values()), item) + _unless(key in ("str", "any") and item == "any")
-            case ["typeddict" | "record", *_], ["typeddict" | "record", *_]:
-                one, other = _record(written, self._writer), _record(read, self._reader)
-                return [*self._field_problems(_TYPED_DICT, one, other), *_unless(written[0] == read[0])]
-            case ["dict", key, item], ["dict", wanted_key, wanted]:
-                return self._key_problems(key, wanted_key) + self._compare(item, wanted)
-            case ["counter", key], ["counter", wanted_key]:
+            case RecordRef(id), DictOf(key, item) if self._writer[id].form not in ("array", "root"):
+                is_open = key in ("str", "any") and item == "any" and self._writer[id].form == "object"
+                return self._each(self._writer[id].types, item) + _unless(is_open)
+            case TypedDictOf(), DictOf(key, item):
+                return self._each(parts_of(written), item) + _unless(key in ("str", "any") and item == "any")
+            case (TypedDictOf() | RecordRef() as one, TypedDictOf() | RecordRef() as other):
+                given, wanted = _record(one, self._writer), _record(other, self._reader)
+                return [*self._field_problems(_TYPED_DICT, given, wanted), *_unless(type(one) is type(other))]
+            case DictOf(key, item), DictOf(wanted_key, wanted_item):
+                return self._key_problems(key, wanted_key) + self._compare(item, wanted_item)
+            case CounterOf(key), CounterOf(wanted_key):
                 return self._key_problems(key, wanted_key)
-            case ["tuple", *items], ["tuple", *wanted]:
-                found = [each for pair in zip(items, wanted, strict=False) for each in self._compare(*pair)]
-                return found + _unless(len(items) == len(wanted))
-            case [kind, *items], [other, wanted] if kind in (*ARRAYS, "tuple") and other in ARRAYS:
-                return self._each(items, wanted) + _unless(other in (kind, "list", "vartuple"))
+            case TupleOf(items), TupleOf(wanted_items):
+                found = [each for pair in zip(items, wanted_items, strict=False) for each in self._compare(*pair)]
+                return found + _unless(len(items) == len(wanted_items))
+            case ArrayOf() | TupleOf(), ArrayOf(kind, item):
+                # A list or a tuple keeps every item and its position. A set fits only a set of the same kind.
+                is_kept = kind in ("list", "vartuple") or (isinstance(written, ArrayOf) and written.kind == kind)
+                return self._each(parts_of(written), item) + _unless(is_kept)
             case _:
                 return None
 
-    def _each(self, items: Sequence[TypeJson], wanted: TypeJson) -> list[Problem]:
+    def _each(self, items: Sequence[Type], wanted: Type) -> list[Problem]:
         return [problem for item in items for problem in self._compare(item, wanted)]
 
-    def _as_json(self, written: TypeJson) -> list[Problem]:
+    def _as_json(self, written: Type) -> list[Problem]:
         """`Any` reads plain JSON, in which a Decimal is a string."""
         match written:
-            case ["record", id]:
+            case RecordRef(id):
                 if (id, None) not in self._classes:
                     self._classes[id, None] = []  # A class may contain itself.
-                    self._classes[id, None] = self._each([each["type"] for each in self._writer[id]["fields"]], "any")
+                    self._classes[id, None] = self._each(self._writer[id].types, "any")
                 return self._classes[id, None]
-            case ["typeddict", fields, _]:
-                return self._each(list(fields.values()), "any")
-            case ["dict" | "counter", key, *items]:
-                return self._key_problems(key, "any") + self._each(items, "any")
-            case ["opaque", _, carrier]:
-                return [*self._compare(carrier, "any"), _MISFIT]
-            case [kind, *items] if kind in (*ARRAYS, "tuple", "back"):
-                return self._each(items, "any")
+            case DictOf(key) | CounterOf(key):
+                return self._key_problems(key, "any") + self._each(parts_of(written)[1:], "any")
+            case Opaque():
+                return [*self._each(parts_of(written), "any"), _MISFIT]
+            case ArrayOf() | TupleOf() | TypedDictOf() | Back():
+                return self._each(parts_of(written), "any")
             case _ if _is_encoded(written):
                 return [_SILENT_MISFIT]
             case _:
-                return _unless(written in _PLAIN or _kind(written) == "choice")
+                return _unless(written in _PLAIN or isinstance(written, OneOf))
 
-    def _key_problems(self, written: TypeJson, read: TypeJson) -> list[Problem]:
+    def _key_problems(self, written: Type, read: Type) -> list[Problem]:
         """A key that is not a string travels as its JSON text, which a reader of strings takes for one."""
-        given = _members(written)
-        gains_text = any(_is_text(each) and each not in given for each in _members(read))
+        given = members_of(written)
+        gains_text = any(_is_text(each) and each not in given for each in members_of(read))
         found = self._compare(written, read)
-        is_taken = gains_text and not any(map(_is_text, given)) and len(_members(read)) + (read == "any") > 1
+        # A reader of only strings is a plain misfit. With a choice of types, it picks the string without an error.
+        is_taken = gains_text and not any(map(_is_text, given)) and len(members_of(read)) + (read == "any") > 1
         return [*found, _SILENT_MISFIT] if is_taken and self._by_meaning else found
 
     # Unions
 
-    def _alternatives(self, given: Sequence[TypeJson], wanted: Sequence[TypeJson]) -> list[Problem]:
+    def _alternatives(self, given: Sequence[Type], wanted: Sequence[Type]) -> list[Problem]:
         return [
             problem
             for index, member in enumerate(given)
@@ -290,9 +309,7 @@ class _Comparison:
             for problem in self._alternative(part, index, given, wanted)
         ]
 
-    def _alternative(
-        self, written: TypeJson, index: int, given: Sequence[TypeJson], wanted: Sequence[TypeJson]
-    ) -> list[Problem]:
+    def _alternative(self, written: Type, index: int, given: Sequence[Type], wanted: Sequence[Type]) -> list[Problem]:
         """Finds the member that is meant to read one member of the writer, and then those that could take its place."""
         if written == UNKNOWN:
             return []
@@ -311,6 +328,7 @@ class _Comparison:
             return name in names or names[at] in old_names or is_contested
 
         def badness(at: int) -> tuple[bool, ...]:
+            """The meant member is the class of the same name, or else the one that fits best."""
             is_unrelated = not self._overlaps.exists(written, wanted[at])
             is_misfit = any(not each.text for each in found[at])
             return names[at] != name or not name, is_misfit, bool(found[at]), is_unrelated, written != wanted[at]
@@ -323,7 +341,7 @@ class _Comparison:
             others = (each for at, each in enumerate(wanted) if at not in found)
             return own + [_taken(written, each) for each in others if self._overlaps.exists(written, each)]
         is_same = _are_same(Described.within(written, self._writer), Described.within(wanted[meant], self._reader))
-        rivals = self._overlaps.rivals(written, wanted, meant, is_same or _kind(written) == "choice")
+        rivals = self._overlaps.rivals(written, wanted, meant, is_same or isinstance(written, OneOf))
         # A union that was ambiguous before has caused a warning, and is no worse now.
         known = Overlaps(self._writer, self._writer).rivals(written, given, index, is_exact=True)
         # A program's types describe no marked or converted member. The task's own signature is judged for those.
@@ -332,23 +350,24 @@ class _Comparison:
     # Enums
 
     def _member_problems(self, enum: str, written: Members, read: Members) -> Iterator[Problem]:
-        for name, text in written["names"].items():
-            found = [other for other, each in read["names"].items() if each == text]
-            if any(written["names"].get(other) == text for other in found) and read["names"].get(name, text) == text:
+        for name, text in written.names.items():
+            found = [other for other, each in read.names.items() if each == text]
+            # The value still has one of its old names, and this name has not moved to another value.
+            if any(written.names.get(other) == text for other in found) and read.names.get(name, text) == text:
                 continue
-            is_renamed = name not in read["names"] and not any(other in written["names"] for other in found)
+            is_renamed = name not in read.names and not any(other in written.names for other in found)
             if not found:
-                yield from _unless(read["has_hook"] and name not in read["names"])
+                yield from _unless(read.has_hook and name not in read.names)
             elif not is_renamed:
                 yield Problem(f"{enum}.{name} would arrive as {enum}.{found[0]}; keep each member's value", True)
-            elif not (written["is_textual"] and read["is_textual"]):
+            elif not (written.is_textual and read.is_textual):
                 advice = "give a new member a new value, and keep an old name as an alias"
                 yield Problem(f"{enum}.{name} would arrive as {enum}.{found[0]}; {advice}", is_silent=True)
-        if written["is_flag"] and not read["is_flag"]:  # Its combinations have the values of other members, or of none.
+        if written.is_flag and not read.is_flag:  # Its combinations have the values of other members, or of none.
             yield _SILENT_MISFIT
-        elif read["is_flag"] and not set(written["names"].values()) <= set(read["names"].values()):
-            yield _MISFIT if written["is_flag"] else _SILENT_MISFIT
-        yield from _unless(read["has_hook"] or not written["has_hook"])
+        elif read.is_flag and not set(written.names.values()) <= set(read.names.values()):
+            yield _MISFIT if written.is_flag else _SILENT_MISFIT
+        yield from _unless(read.has_hook or not written.has_hook)
 
     # Classes
 
@@ -359,51 +378,52 @@ class _Comparison:
             self._classes[written, read] = [
                 *self._field_problems(self._in_order(written, read)[1], one, other),
                 *self._subclass_problems(one, other),
-                *_unless((one["form"], one["tag"]) == (other["form"], other["tag"])),
+                *_unless((one.form, one.tag) == (other.form, other.tag)),
             ]
         return self._classes[written, read]
 
     def _subclass_problems(self, written: Record, read: Record) -> Iterator[Problem]:
-        if "subclasses" not in read:
+        if read.subclasses is None:
             return
-        for tag, id in written.get("subclasses", {}).items():
-            if tag in read["subclasses"]:
-                yield from self.problems(["record", id], ["record", read["subclasses"][tag]], tag)
+        for tag, id in (written.subclasses or {}).items():
+            if tag in read.subclasses:
+                yield from self.problems(RecordRef(id), RecordRef(read.subclasses[tag]), tag)
             elif self._is_reader_new:
                 yield Problem(self._wording.old_subclass.format(tag))
             else:
                 yield Problem(self._wording.new_subclass.format(tag))
 
     def _field_problems(self, name: str, written: Record, read: Record) -> Iterator[Problem]:
-        is_positional = written["form"] == read["form"] == "array"
+        is_positional = written.form == read.form == "array"
         given, wanted = _by_key(written, is_positional), _by_key(read, is_positional)
         for key in (key for key in wanted if key in given):
-            place = f"{name}.{wanted[key]['name']}"
-            yield from self.problems(given[key]["type"], wanted[key]["type"], place)
-            constraints = wanted[key].get("constraints", {})
-            if not _is_within(given[key].get("constraints", constraints), constraints):
+            place = f"{name}.{wanted[key].name}"
+            yield from self.problems(given[key].type, wanted[key].type, place)
+            had = given[key].constraints  # None if they were not stored, which proves no change.
+            if had is not None and not _is_within(had, wanted[key].constraints or {}):
                 yield Problem(self._wording.constrained.format(place, "tighter" if self._is_reader_new else "looser"))
         if is_positional and self._by_meaning:
-            yield from self.moves(written["fields"], read["fields"], f"{name}.{{}}")
+            yield from self.moves(written.fields, read.fields, f"{name}.{{}}")
         else:
             yield from _exchanged_keys(name, written, read)
-        dropped = [given[key]["name"] for key in given if key not in wanted]
+        dropped = [given[key].name for key in given if key not in wanted]
         absent = [wanted[key] for key in wanted if key not in given]
+        # One field gone and another one new is a rename, which loses its values.
         if dropped and absent and (self._by_meaning or name != _TYPED_DICT):
-            old, new = self._in_order(dropped[0], absent[0]["name"])
+            old, new = self._in_order(dropped[0], absent[0].name)
             # Only the keys of a TypedDict have `is_optional`, and no reader checks that the required ones are present.
-            is_silent = all(each["has_default"] or "is_optional" in each for each in absent)
+            is_silent = all(each.has_default or each.is_optional is not None for each in absent)
             yield Problem(self._wording.replaced.format(old=f"{name}.{old}", new=f"{name}.{new}"), is_silent)
             return
-        optional = [wanted[key] for key in wanted if key in given and given[key].get("is_optional")]
-        for field in (each for each in (*absent, *optional) if not each["has_default"]):
+        optional = [wanted[key] for key in wanted if key in given and given[key].is_optional]
+        for field in (each for each in (*absent, *optional) if not each.has_default):
             text = self._wording.not_passed if self._is_reader_new else self._wording.not_returned
-            yield Problem(text.format(f"{name}.{field['name']}"))
+            yield Problem(text.format(f"{name}.{field.name}"))
 
-    def moves(self, written: Sequence[Member], read: Sequence[Member], place: str) -> list[Problem]:
+    def moves(self, written: Sequence[Field], read: Sequence[Field], place: str) -> list[Problem]:
         """Values that travel by position may be renamed, but not moved. `place` formats a name."""
         old, new = self._in_order(written, read)
-        before, after = [each["name"] for each in old], [each["name"] for each in new]
+        before, after = [each.name for each in old], [each.name for each in new]
         for index, name in enumerate(after):
             if name in before and before.index(name) != index:
                 text = f"{place.format(name)} has moved from position {before.index(name) + 1} to {index + 1}"
@@ -412,8 +432,8 @@ class _Comparison:
             # With one more or one fewer, the renamed one may just as well have moved.
             later = [(written[index], each) for each in read[len(written) :]]
             later += [(each, read[index]) for each in written[len(read) :]]
-            overlaps = any(self._overlaps.exists(one["type"], other["type"]) for one, other in later)
-            if overlaps or (later and old[index]["has_default"] != new[index]["has_default"]):
+            overlaps = any(self._overlaps.exists(one.type, other.type) for one, other in later)
+            if overlaps or (later and old[index].has_default != new[index].has_default):
                 text = (
                     f"{place.format(before[index])} was renamed or removed, and the number of positions has changed "
                     f"too, so its values could arrive as {after[index]!r}; if it was renamed, deploy that by itself "
@@ -429,91 +449,74 @@ def _unless(is_fitting: bool) -> list[Problem]:
 
 def _are_same(one: Described, other: Described) -> bool:
     """A module does not describe constraints, so they count only if both sides have them."""
-    one, other = copy.deepcopy(one), copy.deepcopy(other)
-    for id in one.classes.keys() & other.classes.keys():
-        for pair in zip(one.classes[id]["fields"], other.classes[id]["fields"], strict=False):
-            for field in () if all("constraints" in each for each in pair) else pair:
-                field.pop("constraints", None)
-    return one == other
+
+    def trimmed(side: Described, opposite: Described) -> Described:
+        classes = dict(side.classes)
+        for id in classes.keys() & opposite.classes.keys():
+            lacking = {at for at, each in enumerate(opposite.classes[id].fields) if each.constraints is None}
+            fields = (
+                replace(each, constraints=None) if at in lacking else each for at, each in enumerate(classes[id].fields)
+            )
+            classes[id] = replace(classes[id], fields=tuple(fields))
+        return Described(side.type, classes)
+
+    return trimmed(one, other) == trimmed(other, one)
 
 
-def _taken(written: TypeJson, rival: TypeJson) -> Problem:
+def _taken(written: Type, rival: Type) -> Problem:
     one, other = type_text(written), type_text(rival)
     return Problem(f"{one} and {other} are written alike, so a {one} could arrive as a {other}", is_silent=True)
 
 
-def _kind(described: TypeJson) -> str:
-    return described if isinstance(described, str) else str(described[0])
-
-
-def _members(described: TypeJson) -> list[TypeJson]:
-    return list(described[1:]) if _kind(described) == "union" else [described]
-
-
-def _single_values(described: TypeJson) -> list[TypeJson]:
+def _single_values(type: Type) -> list[Type]:
     """The values of a Literal may each be read by another member of a union."""
-    match described:
-        case ["choice", name, values]:
-            return [["choice", name, [value]] for value in values]
-        case _:
-            return [described]
+    if isinstance(type, OneOf) and type.members is None:
+        return [OneOf(type.name, [value]) for value in type.values]
+    return [type]
 
 
-def _class_name(described: TypeJson, classes: Classes) -> str | None:
-    match described:
-        case ["record", id]:
-            return classes[id].get("name", id)
-        case ["choice", str(name), _, _] if not name.startswith("Literal["):
+def _class_name(type: Type, classes: Classes) -> str | None:
+    match type:
+        case RecordRef(id):
+            return classes[id].name or id
+        case OneOf(name, _, Members()) if not type.is_literal:
             return name
         case _:
             return None
 
 
-def _is_encoded(described: TypeJson) -> bool:
-    match described:
-        case ["choice", _, _, members]:
-            return not members["is_plain"]
-        case _:
-            return described in _ENCODED
+def _is_encoded(type: Type) -> bool:
+    return not type.members.is_plain if isinstance(type, OneOf) and type.members else type in _ENCODED
 
 
-def _is_text(described: TypeJson) -> bool:
-    match described:
-        case ["choice", _, values, *_]:
-            return all(isinstance(each, str) for each in values)
-        case _:
-            return described in (*TEXT, "any") and described != "timedelta"
+def _is_text(type: Type) -> bool:
+    if isinstance(type, OneOf):
+        return all(isinstance(each, str) for each in type.values)
+    return type in (*TEXT, "any") and type != "timedelta"
 
 
-def _record(described: TypeJson, classes: Classes) -> Record:
+def _record(type: TypedDictOf | RecordRef, classes: Classes) -> Record:
     """A TypedDict counts as a class whose optional keys have defaults."""
-    if described[0] == "record":
-        return classes[described[1]]
-    _, types, required = described
-    fields = [
-        Member(name=key, type=each, has_default=key not in required, is_optional=key not in required)
-        for key, each in types.items()
-    ]
-    return Record(form="object", tag={}, fields=fields)
+    if isinstance(type, RecordRef):
+        return classes[type.id]
+    fields = (
+        Field(key, each, has_default=key not in type.required, is_optional=key not in type.required)
+        for key, each in type.fields.items()
+    )
+    return Record("object", tag={}, fields=tuple(fields))
 
 
-def _by_key(record: Record, is_positional: bool) -> dict[str | int, Member]:
-    return {index if is_positional else field["name"]: field for index, field in enumerate(record["fields"])}
+def _by_key(record: Record, is_positional: bool) -> dict[str | int, Field]:
+    return {index if is_positional else field.name: field for index, field in enumerate(record.fields)}
 
 
 def _exchanged_keys(name: str, written: Record, read: Record) -> Iterator[Problem]:
     """A field may be renamed behind its alias, but not take over the key of another field."""
-    given, wanted = (
-        {field["name"]: field.get("attribute", field["name"]) for field in each["fields"]} for each in (written, read)
-    )
+    given, wanted = ({field.name: field.python_name for field in each.fields} for each in (written, read))
     for key, attribute in given.items():
         other = wanted.get(key, attribute)
         if other != attribute and (attribute in wanted.values() or other in given.values()):
             yield Problem(f"{name}.{attribute} would arrive as {name}.{other}, which has its key {key!r}", True)
-
-
-def _bounds(checks: Mapping[str, TypeJson]) -> dict[str, Any]:
-    return {name: bound for name, (_, bound) in checks.items()}
 
 
 def _is_within(given: Mapping[str, Any], wanted: Mapping[str, Any]) -> bool:
@@ -526,8 +529,3 @@ def _is_within(given: Mapping[str, Any], wanted: Mapping[str, Any]) -> bool:
         return bool(has == needs)
 
     return all(name in given and is_met(name) for name in wanted)
-
-
-def _marking(described: TypeJson) -> str | None:
-    """The markers of a `Stored` or `Sealed` type."""
-    return str(described[1]) if _kind(described) == "opaque" and is_marking(described[1]) else None

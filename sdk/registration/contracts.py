@@ -15,12 +15,24 @@ from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.external_event_pb2 import ExternalEventDef
 from konik.api.pb.wf_spec_pb2 import Node, ThreadSpec
-from konik.sdk.registration.descriptions import UNKNOWN, Described, DetailedDescriber, Member
+from konik.sdk.registration.descriptions import DetailedDescriber
 from konik.sdk.registration.program_types import ProgramTypes
 from konik.sdk.registration.signatures import Signature
 from konik.sdk.registration.specs import Spec, task_calls
 from konik.sdk.values.codec.shape import TypeJson
 from konik.sdk.values.narrowing import is_dict, is_list
+from konik.sdk.values.type_json import (
+    ModuleTypes,
+    classes_json,
+    parse_classes,
+    parse_type,
+    type_json,
+)
+from konik.sdk.values.type_tree import (
+    UNKNOWN,
+    Described,
+    Field,
+)
 
 Key = tuple[str, str]
 """A kind of value and its name. The kinds are input, result, event, reply, workflow event, form and failure."""
@@ -41,9 +53,9 @@ class Contract:
     @classmethod
     def declared(cls, annotations: Mapping[Key, Any], events: Sequence[PutExternalEventDefRequest] = ()) -> Self:
         describer = DetailedDescriber(with_subclasses=True)
-        types = [[*key, describer.annotation(each)] for key, each in sorted(annotations.items())]
+        types = [[*key, type_json(describer.annotation(each))] for key, each in sorted(annotations.items())]
         retention = {each.name: retention_of(each) for each in events}
-        return cls._parse(json.dumps([types, describer.classes, retention], default=repr))
+        return cls._parse(json.dumps([types, classes_json(describer.classes), retention], default=repr))
 
     @classmethod
     def of(cls, spec: Spec) -> Self:
@@ -57,13 +69,14 @@ class Contract:
 
     @classmethod
     def _parse(cls, text: str) -> Self:
-        types, classes, retention = json.loads(text)
-        return cls({(kind, name): Described.within(each, classes) for kind, name, each in types}, retention)
+        types, table, retention = json.loads(text)
+        classes = parse_classes(table)
+        return cls({(kind, name): Described.within(parse_type(each), classes) for kind, name, each in types}, retention)
 
     def added_to(self, module: str) -> str:
         classes = {id: record for each in self.types.values() for id, record in each.classes.items()}
-        types = [[*key, each.type] for key, each in self.types.items()]
-        text = json.dumps([types, classes, self.retention], separators=(",", ":"))
+        types = [[*key, type_json(each.type)] for key, each in self.types.items()]
+        text = json.dumps([types, classes_json(classes), self.retention], separators=(",", ":"))
         extended = json.dumps(json.loads(module) | {_MODULE_KEY: text}, separators=(",", ":"))
         return extended if len(extended) <= _MODULE_CHARACTERS_MAX else module
 
@@ -72,10 +85,11 @@ def retention_of(event: PutExternalEventDefRequest | ExternalEventDef) -> tuple[
     return event.correlated_event_config.queue_limit, event.correlated_event_config.ttl_seconds
 
 
-def event_type(spec: Spec, event: str) -> TypeJson:
-    """Returns the type as which the version's programs read an event, in the grammar of its module."""
-    exchanged = dict(_exchanged(spec, json.loads(spec.module))) if spec.module else {}
-    return exchanged.get(("event", event), UNKNOWN)
+def event_type(spec: Spec, event: str) -> Described:
+    """Returns the type as which the version's programs read an event, as its module has it."""
+    module = json.loads(spec.module or "{}")
+    types, exchanged = ModuleTypes(module.get("classes", {})), dict(_exchanged(spec, module)) if spec.module else {}
+    return Described(types.parse(exchanged.get(("event", event), UNKNOWN)), types.classes)
 
 
 def called_signatures(spec: Spec) -> dict[str, Signature]:
@@ -85,9 +99,10 @@ def called_signatures(spec: Spec) -> dict[str, Signature]:
         for node in thread.nodes.values():
             for call in task_calls(node):
                 name, output = call.task_def_id.name, _output(node, thread) if node.HasField("task") else UNKNOWN
+                # Any call gives the parameters, but only one whose output is read gives the result.
                 if name not in found or output != UNKNOWN:
                     given = (types.describe(_encoded(each)) for each in call.variables)
-                    parameters = [Member(name="", type=each, has_default=False) for each in given]
+                    parameters = [Field(name="", type=each, has_default=False) for each in given]
                     found[name] = Signature(parameters, types.describe(output), types.classes)
     return found
 

@@ -29,12 +29,15 @@ from konik.sdk.logs import logger
 from konik.sdk.registration import specs
 from konik.sdk.registration.compatibility import Problem, backward, call_problems, forward
 from konik.sdk.registration.contracts import Contract, Key, called_signatures, child_calls
-from konik.sdk.registration.descriptions import Described, DetailedDescriber
+from konik.sdk.registration.descriptions import DetailedDescriber
 from konik.sdk.registration.signatures import Signature
 from konik.sdk.registration.specs import InUse, nodes_of, task_calls, version_text
 from konik.sdk.registration.tasks import stored_revision
 from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.records import hints_of
+from konik.sdk.values.type_tree import (
+    Described,
+)
 
 log = logger(__name__)
 

@@ -5,25 +5,43 @@ towards an overlap. `sdk/values/codec/unions.py` asks the same of a program's cl
 """
 
 from collections.abc import Mapping, Sequence
-from typing import Final, NamedTuple
+from dataclasses import dataclass
+from typing import Final
 
-from konik.sdk.registration.descriptions import UNKNOWN, UTF8_BYTES, Classes, is_marking
-from konik.sdk.values.codec.shape import TypeJson
+from konik.sdk.values.type_tree import (
+    UNKNOWN,
+    UTF8_BYTES,
+    ArrayOf,
+    Back,
+    Checked,
+    Classes,
+    CounterOf,
+    DictOf,
+    Marked,
+    OneOf,
+    Opaque,
+    RecordRef,
+    TupleOf,
+    Type,
+    TypedDictOf,
+    UnionOf,
+    parts_of,
+)
 
 _FREE_TEXT: Final = ("str", "bytes", UTF8_BYTES, "run_id")
 TEXT: Final = (*_FREE_TEXT, "decimal", "uuid", "date", "time", "datetime", "timedelta")
 """The types that can be written as strings."""
-ARRAYS: Final = ("list", "vartuple", "set", "frozenset")
 
 _NUMBERS: Final = ("int", "float", "timedelta")
 
 
-class _Keys(NamedTuple):
+@dataclass(frozen=True)
+class _Keys:
     """The objects of a type."""
 
-    known: Mapping[str, TypeJson]
+    known: Mapping[str, Type]
     required: Sequence[str]
-    others: TypeJson | None = None
+    others: "Type | None" = None
     """The type under any other key, if there can be one."""
 
 
@@ -34,7 +52,7 @@ class Overlaps:
         self._writer, self._reader = writer, reader
         self._open = set[tuple[str, str]]()
 
-    def rivals(self, written: TypeJson, members: Sequence[TypeJson], meant: int, is_exact: bool) -> list[TypeJson]:
+    def rivals(self, written: Type, members: Sequence[Type], meant: int, is_exact: bool) -> list[Type]:
         """Returns the members of a union that could read a value before the member that is `meant` for it.
 
         Members are tried by how well their keys match, and then in their order. Unless the meant member reads the value
@@ -46,18 +64,18 @@ class Overlaps:
             for index, member in enumerate(members)
             if index != meant
             and (ranks[index], is_exact and index > meant) <= (ranks[meant], False)
-            and (written, member) != ("int", "float")
+            and (written, member) != ("int", "float")  # An int that arrives as a float keeps its meaning.
             and self.exists(written, member)
         ]
 
-    def _rank(self, written: TypeJson, member: TypeJson) -> tuple[int, int]:
+    def _rank(self, written: Type, member: Type) -> tuple[int, int]:
         """The numbers of unknown and of missing keys."""
         given, wanted = _form(written, self._writer), _form(member, self._reader)
-        if not (isinstance(given, _Keys) and isinstance(wanted, _Keys) and member[0] == "record"):
+        if not (isinstance(given, _Keys) and isinstance(wanted, _Keys) and isinstance(member, RecordRef)):
             return 0, 0
         return len(given.known.keys() - wanted.known.keys()), len(wanted.known.keys() - given.known.keys())
 
-    def exists(self, written: TypeJson, read: TypeJson) -> bool:
+    def exists(self, written: "Type | _Keys", read: "Type | _Keys") -> bool:
         """Whether the type `read` accepts a document of the type `written`."""
         pair = repr(written), repr(read)
         if pair in self._open:  # A class may contain itself.
@@ -67,27 +85,26 @@ class Overlaps:
         self._open.remove(pair)
         return found
 
-    def _compare(self, written: TypeJson, read: TypeJson) -> bool:
-        if isinstance(written, _Keys) and isinstance(read, _Keys):
-            return self._objects(written, read)
+    def _compare(self, written: "Type | _Keys", read: "Type | _Keys") -> bool:
         match written, read:
-            case ("any" | ["back"], _) | (_, "any" | ["back"]):
+            case _Keys() as given, _Keys() as wanted:
+                return self._objects(given, wanted)
+            case ("any" | Back(), _) | (_, "any" | Back()):
                 return True
-            case ["union", *members], _:
+            case UnionOf(members), _:
                 return any(self.exists(member, read) for member in members)
-            case _, ["union", *members]:
+            case _, UnionOf(members):
                 return any(self.exists(written, member) for member in members)
-            case ["choice", _, values, *details], ["choice", _, allowed, *others]:
-                is_open = any(each["is_flag"] or each["has_hook"] for each in (*details, *others))
-                return is_open or not set(map(str, values)).isdisjoint(map(str, allowed))
-            case (["choice", _, values, *_], str(scalar)) | (str(scalar), ["choice", _, values, *_]):
+            case OneOf() as one, OneOf() as other:
+                return one.is_open or other.is_open or not set(map(str, one.values)).isdisjoint(map(str, other.values))
+            case (OneOf(_, values), str(scalar)) | (str(scalar), OneOf(_, values)):
                 return any(_could_be(value, scalar) for value in values)
-            case str(), str():
-                return _scalars(written, read)
-            case ["tuple", *items], ["tuple", *wanted]:
-                return all(map(self.exists, items, wanted))
-            case ["tuple" | "list", *items], ["tuple" | "list", *wanted]:
-                return all(self.exists(item, each) for item in items for each in wanted)
+            case str(scalar), str(wanted_scalar):
+                return _scalars(scalar, wanted_scalar)
+            case TupleOf(items), TupleOf(wanted_items):
+                return all(map(self.exists, items, wanted_items))
+            case (TupleOf() | ArrayOf() as array, TupleOf() | ArrayOf() as wanted_array):
+                return all(self.exists(item, each) for item in parts_of(array) for each in parts_of(wanted_array))
             case _:
                 return False
 
@@ -99,33 +116,31 @@ class Overlaps:
         return all(one is None or other is None or self.exists(one, other) for one, other in pairs)
 
 
-def _form(described: TypeJson, classes: Classes) -> TypeJson:
-    """Reduces a type to what its documents show: `_Keys`, a list, a tuple, a union, a choice or a scalar."""
-    match described:
-        case ["opaque", name, _] if is_marking(name):
-            return _form(["typeddict", {f"${name}": "str"}, [f"${name}"]], classes)
-        case ["checked", inner, _] | ["opaque", _, inner]:
+def _form(type: "Type | _Keys", classes: Classes) -> "Type | _Keys":
+    """Reduces a type to what its documents show: `_Keys`, an array, a tuple, a union, a choice or a scalar."""
+    match type:
+        case Marked(marking):
+            return _Keys({marking.key: "str"}, [marking.key])
+        case Checked(inner):
             return _form(inner, classes)
-        case ["opaque", _]:
-            return "any"
-        case ["record", id] if classes[id]["form"] in ("array", "root"):
-            types = [each["type"] for each in classes[id]["fields"]]
-            return ["tuple", *types] if classes[id]["form"] == "array" else _form(types[0], classes)
-        case ["record", id]:
-            fields, tag = classes[id]["fields"], classes[id]["tag"]
-            known = {each["name"]: each["type"] for each in fields}
-            known |= {key: ["choice", key, [value]] for key, value in tag.items()}
-            return _Keys(known, [each["name"] for each in fields if not each["has_default"]])
-        case ["typeddict", fields, required]:
+        case Opaque(_, carrier):
+            return _form(carrier or "any", classes)
+        case RecordRef(id) if classes[id].form == "array":
+            return TupleOf(classes[id].types)
+        case RecordRef(id) if classes[id].form == "root":
+            return _form(classes[id].types[0], classes)
+        case RecordRef(id):
+            known = {each.name: each.type for each in classes[id].fields}
+            known |= {key: OneOf(key, [value]) for key, value in classes[id].tag.items()}
+            return _Keys(known, [each.name for each in classes[id].fields if not each.has_default])
+        case TypedDictOf(fields, required):
             return _Keys(fields, required)
-        case ["dict", _, item]:
+        case DictOf(_, item):
             return _Keys({}, (), item)
-        case ["counter", _]:
+        case CounterOf():
             return _Keys({}, (), "int")
-        case [kind, item] if kind in ARRAYS:
-            return ["list", item]
         case _:
-            return "any" if described == UNKNOWN else described
+            return "any" if type == UNKNOWN else type
 
 
 def _scalars(written: str, read: str) -> bool:

@@ -3,6 +3,7 @@
 import json
 import typing
 from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
 from typing import Any, Final
 
 from konik.api.pb.enums_pb2 import VariableType
@@ -12,12 +13,20 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.registration.compatibility import forward
 from konik.sdk.registration.contracts import Contract
-from konik.sdk.registration.descriptions import restricted
 from konik.sdk.registration.specs import Spec, latest_version, readable
 from konik.sdk.resources.schedule_ids import is_hidden
 from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.conversion import from_value
 from konik.sdk.values.envelopes import envelopes_in
+from konik.sdk.values.narrowing import is_list, is_plain_dict
+from konik.sdk.values.type_tree import (
+    Described,
+    Members,
+    OneOf,
+    Type,
+    UnionOf,
+    with_parts,
+)
 
 _TYPE_NAMES: Final = {"utc_timestamp": "TIMESTAMP"}
 
@@ -73,7 +82,7 @@ def _misread(schedule: ScheduledWfRun, writer: Contract, reader: Contract, hints
     """A value that was not read, because it is masked or its classes are unknown, must fit by its type."""
     for name, value in sorted(schedule.variables.items()):
         if (key := ("input", name)) in writer.types and key in reader.types:
-            written = writer.types[key] if _is_closed(value) else restricted(writer.types[key], from_value(value))
+            written = writer.types[key] if _is_closed(value) else _restricted(writer.types[key], from_value(value))
             was_read = name in hints and not _is_closed(value)
             for problem in forward(written, reader.types[key], "its type"):
                 if problem.is_silent or not was_read:
@@ -83,3 +92,37 @@ def _misread(schedule: ScheduledWfRun, writer: Contract, reader: Contract, hints
 def _is_closed(value: VariableValue) -> bool:
     """Whether only its type shows what the value may be. A deploy needs neither the keys nor the object store."""
     return is_hidden(value) or any(envelopes_in(value))
+
+
+def _restricted(described: Described, document: object) -> Described:
+    """Returns the type without the enum members, literals and None that a document of it does not contain."""
+    leaves = set(map(str, _leaves(document)))
+
+    def restrict(type: Type) -> Type:
+        match type:
+            case OneOf(members=Members(is_flag=True)):  # A combination uses members whose values it does not show.
+                return type
+            case OneOf(name, values, members):
+                if members is not None:
+                    members = replace(
+                        members, names={key: text for key, text in members.names.items() if text in leaves}
+                    )
+                return OneOf(name, [each for each in values if str(each) in leaves], members)
+            case UnionOf(options) if "None" not in leaves:
+                return UnionOf(tuple(restrict(each) for each in options if each != "none"))
+            case _:
+                return with_parts(type, restrict)
+
+    classes = {
+        id: replace(record, fields=tuple(replace(each, type=restrict(each.type)) for each in record.fields))
+        for id, record in described.classes.items()
+    }
+    return Described(restrict(described.type), classes)
+
+
+def _leaves(document: object) -> Iterator[object]:
+    if is_plain_dict(document) or is_list(document):
+        for part in [*document, *document.values()] if is_plain_dict(document) else document:
+            yield from _leaves(part)
+    else:
+        yield document

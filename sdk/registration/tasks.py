@@ -228,7 +228,7 @@ async def _misread_calls(client: ApiClient, task: Task[Any]) -> list[Problem]:
 def _type_problems(task: Task[Any], signature: Signature, revision: TaskDefRevision) -> list[str]:
     """Compares the VariableTypes, apart from the compatible changes: new optional inputs, and INT for DOUBLE."""
     local, count = task.definition(), len(revision.input_vars)
-    if all(each["has_default"] for each in signature.parameters[count:]):
+    if all(each.has_default for each in signature.parameters[count:]):
         del local.input_vars[count:]
     for mine, theirs in zip(local.input_vars, revision.input_vars, strict=False):
         if (mine.type_def.primitive_type, theirs.type_def.primitive_type) == (DOUBLE, INT):

@@ -1,8 +1,8 @@
 """Checks an input, or a value for a variable, against the Python type that a `@workflow` function declares for it.
 
 A TypeDefinition says only JSON_OBJ for a dataclass, and DOUBLE for a timedelta. The Python types are in
-`WfSpec.module`, in the grammar of `statemachine/programs/codec/linker.py`. The cluster decides whether a run can read
-an input. It keeps unknown fields for the sake of newer workers, so it cannot report a misspelt one.
+`WfSpec.module`, or in a task's signature. The cluster decides whether a run can read an input. It keeps unknown fields
+for the sake of newer workers, so it cannot report a misspelt one.
 
 `read` converts what a person has typed, and names the part that it cannot convert. `problems` also sees the classes of
 Python values, which the wire format loses. Both leave pydantic's constraints and validators, and the keys of dicts, to
@@ -12,7 +12,6 @@ the cluster.
 import difflib
 import json
 import math
-import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from copy import copy
@@ -26,9 +25,36 @@ from konik.api.inputs.quantities import parse_seconds
 from konik.sdk.resources import spellings
 from konik.sdk.resources.machine_version import LOCALS
 from konik.sdk.values.conversion import from_value, within_json
-from konik.sdk.values.markers import MARKINGS, Marking
+from konik.sdk.values.markers import Marking
 from konik.sdk.values.narrowing import class_of, is_dict, is_list
 from konik.sdk.values.records import is_record, record_of
+from konik.sdk.values.type_json import (
+    ModuleTypes,
+)
+from konik.sdk.values.type_tree import (
+    UTF8_BYTES,
+    ArrayOf,
+    Back,
+    Checked,
+    Classes,
+    Described,
+    DictOf,
+    EnumOf,
+    LiteralOf,
+    Marked,
+    OneOf,
+    Record,
+    RecordRef,
+    Recursive,
+    TupleOf,
+    Type,
+    TypedDictOf,
+    UnionOf,
+    parts_of,
+    type_text,
+    walk,
+    without_none,
+)
 
 _SCALARS: dict[str, tuple[str, tuple[type, ...]]] = {
     "none": ("null", (type(None),)),
@@ -37,6 +63,7 @@ _SCALARS: dict[str, tuple[str, tuple[type, ...]]] = {
     "float": ("a number", (int, float)),
     "str": ("a string", (str,)),
     "bytes": ("a string", (str,)),
+    UTF8_BYTES: ("a string", (str,)),
     "decimal": ("a decimal number", (str, int, float)),
     "uuid": ("a UUID", (str,)),
     "date": ("a date such as 2026-12-31", (str,)),
@@ -85,151 +112,151 @@ class Enclosed(NamedTuple):
 class InputType:
     """The Python type of one input of a workflow."""
 
-    def __init__(self, description: Any, classes: Mapping[str, Any], *, allows_unknown_fields: bool = False) -> None:
-        self._description, self._classes = description, classes
+    def __init__(self, described: Described, *, allows_unknown_fields: bool = False) -> None:
+        self._type, self._classes = described.type, described.classes
         self._allows_unknown_fields = allows_unknown_fields
 
     @property
     def is_duration(self) -> bool:
         """Whether the input is a timedelta, which may be optional or constrained."""
-        return _is_duration(self._description)
+        return _is_duration(self._type)
 
     @property
     def is_optional(self) -> bool:
         """Whether None is one of its values."""
-        return is_list(self._description) and self._description[0] == "union" and "none" in self._description
+        return isinstance(self._type, UnionOf) and "none" in self._type.members
 
     @property
     def enclosed(self) -> Enclosed | None:
         """None unless the input is `Stored` or `Sealed` as a whole. It may be optional."""
-        members = self._description[1:] if self.is_optional else [self._description]
-        return _enclosed(next(each for each in members if each != "none")) if len(members) <= 2 else None
+        marked = without_none(self._type)
+        return Enclosed(marked.marking, type_text(marked.content)) if isinstance(marked, Marked) else None
 
     def part(self, fields: Sequence[str]) -> "InputType":
         """Returns the type at a path of field names and keys. It is `any` where that is not known."""
-        return InputType(_part(self._description, fields, self._classes), self._classes)
+        return InputType(Described(_part(self._type, fields, self._classes), self._classes))
 
     def read(self, name: str, document: object) -> tuple[Any, list[str]]:
         """Returns the document as the cluster reads it, such as "1h30m" in seconds, and a message for each mismatch."""
         reader = _Reader(self._classes, self._allows_unknown_fields)
-        return reader.read(name, document, self._description), reader.problems
+        return reader.read(name, document, self._type), reader.problems
 
     @property
     def is_plain_json(self) -> bool:
         """Whether the type names no class that a value could be read as."""
-        return {"any", "dict", "list", "none", "str", "union"}.issuperset(re.findall(r"\w+", str(self._description)))
+        return all(map(_is_plain_json, walk(self._type)))
 
     def problems(self, name: str, value: object, declared: Any) -> list[str]:
         """Returns a message for each mismatch of a Python value that is sent as the type `declared`."""
         reader = _ValueReader(self._classes, self._allows_unknown_fields)
-        reader.read(name, _with_scalars(from_value(within_json(value, declared)), value), self._description)
+        reader.read(name, _with_scalars(from_value(within_json(value, declared)), value), self._type)
         return reader.problems
 
 
 def input_types(module: str) -> dict[str, InputType]:
     """Returns the types of a WfSpec's inputs by name. A WfSpec without a module has none."""
-    parts = json.loads(module or "{}")
-    return {name: InputType(each, parts.get("classes", {})) for name, each in parts.get("variables", {}).items()}
+    return _types_under("variables", module)
 
 
 def variable_types(module: str) -> dict[str, InputType]:
     """Like `input_types`, with the other variables whose types the compiler knows."""
+    return _types_under(LOCALS, module) | input_types(module)
+
+
+def _types_under(key: str, module: str) -> dict[str, InputType]:
     parts = json.loads(module or "{}")
-    local = {name: InputType(each, parts.get("classes", {})) for name, each in parts.get(LOCALS, {}).items()}
-    return local | input_types(module)
+    types = ModuleTypes(parts.get("classes", {}))
+    return {name: InputType(Described(types.parse(each), types.classes)) for name, each in parts.get(key, {}).items()}
 
 
-def _enclosed(description: Any) -> Enclosed | None:
-    match description:
-        case ["opaque", str(name), ["typeddict", _, [str(key)]]] if key in MARKINGS:
-            return Enclosed(MARKINGS[key], name.partition("[")[2].removesuffix("]"))
-        case _:
-            return None
-
-
-def _part(description: Any, fields: Sequence[str], classes: Mapping[str, Any]) -> Any:
+def _part(type: Type, fields: Sequence[str], classes: Classes) -> Type:
     if not fields:
-        return description
-    match description:
-        case ["checked", inner, _] | ["recursive", _, inner] | ["union", inner, "none"] | ["union", "none", inner]:
+        return type
+    match type:
+        case Checked(inner) | Recursive(_, inner) | UnionOf((inner, "none")) | UnionOf(("none", inner)):
             return _part(inner, fields, classes)
-        case ["dict", _, item]:
+        case DictOf(_, item):
             return _part(item, fields[1:], classes)
-        case ["typeddict", types, _]:
-            return _part(types.get(fields[0]), fields[1:], classes)
-        case ["record", class_id, *options]:
-            types = {each["name"]: each["type"] for each in classes[class_id]["fields"]}
-            types |= options[0].get("fields", {}) if options else {}
-            return _part(types.get(fields[0]), fields[1:], classes)
+        case TypedDictOf(types):
+            return _part(types.get(fields[0], "any"), fields[1:], classes)
+        case RecordRef(id, applied):
+            types = {**{each.python_name: each.type for each in classes[id].fields}, **applied}
+            return _part(types.get(fields[0], "any"), fields[1:], classes)
         case _:
             return "any"
 
 
-def _is_duration(description: Any) -> bool:
-    match description:
-        case ["checked", inner, _]:
-            return _is_duration(inner)
-        case ["union", *members]:
-            return all(each == "none" or _is_duration(each) for each in members)
+def _is_duration(type: Type) -> bool:
+    if isinstance(type, Checked | UnionOf):
+        return all(each == "none" or _is_duration(each) for each in parts_of(type))
+    return type == "timedelta"
+
+
+def _is_string(type: Type) -> bool:
+    return _is_string(type.inner) if isinstance(type, Checked) else type in ("str", UTF8_BYTES)
+
+
+def _is_plain_json(type: Type) -> bool:
+    match type:
+        case "any" | "none" | "str" | ArrayOf("list") | DictOf() | UnionOf():
+            return True
         case _:
-            return bool(description == "timedelta")
+            return False
 
 
 class _Reader:
     """Walks a document and its type together. `path` names the current part, as in `order.items[2].qty`."""
 
-    def __init__(self, classes: Mapping[str, Any], allows_unknown_fields: bool) -> None:
+    def __init__(self, classes: Classes, allows_unknown_fields: bool) -> None:
         self._classes, self._allows_unknown_fields = classes, allows_unknown_fields
-        self._recursive: dict[int, Any] = {}
-        self._records: tuple[Mapping[str, Any], ...] = ()
+        self._recursive: dict[int | None, Type] = {}
+        self._records: tuple[Record, ...] = ()
         """The classes of the records that enclose the current part."""
         self.problems: list[str] = []
 
-    def read(self, path: str, document: Any, description: Any) -> Any:
-        match description:
-            case str() if description in _SCALARS:
-                return self._scalar(path, document, description)
-            case ["list" | "set" | "frozenset" | "vartuple", item]:
+    def read(self, path: str, document: Any, type: Type) -> Any:
+        match type:
+            case str() if type in _SCALARS:
+                return self._scalar(path, document, type)
+            case ArrayOf(_, item):
                 return self._items(path, document, [item] * len(document) if is_list(document) else [])
-            case ["tuple", *items]:
+            case TupleOf(items):
                 return self._items(path, document, items)
-            case ["dict", _, item] if is_dict(document):
+            case DictOf(_, item) if is_dict(document):
                 return {key: self.read(f"{path}.{key}", each, item) for key, each in document.items()}
-            case ["dict", _, _]:
+            case DictOf():
                 self._mismatch(path, document, "a JSON object")
-            case ["typeddict", fields, required]:
+            case TypedDictOf(fields, required):
                 return self._fields(path, document, fields, required)
-            case ["record", class_id, *options]:
-                outer, self._records = self._records, (*self._records, self._classes[class_id])
-                document = self._record(path, document, self._classes[class_id], options[0] if options else {})
+            case RecordRef(id):
+                outer, self._records = self._records, (*self._records, self._classes[id])
+                document = self._record(path, document, type)
                 self._records = outer
-            case ["union", *members]:
+            case UnionOf(members):
                 return self._union(path, document, members)
-            case ["literal", "str" | "int" | "bool" | ["enum", _], values]:
+            case LiteralOf("str" | "int" | "bool" | EnumOf(), values) | OneOf(values=values, is_open=False):
                 self._choice(path, document, values)
-            case ["enum", class_id]:
-                entry = self._classes[class_id]
-                if not entry.get("flag") and not entry.get("missing_hook"):  # These have more values than members.
-                    self._choice(path, document, list(entry["members"].values()))
-            case ["checked", inner, _]:
+            case EnumOf(is_flag=False, has_hook=False):  # Any other enum has more values than members.
+                self._choice(path, document, list(type.values.values()))
+            case Checked(inner):
                 return self.read(path, document, inner)
-            case ["recursive", number, inner]:
+            case Recursive(number, inner):
                 enclosing, self._recursive = self._recursive, {**self._recursive, number: inner}
                 document, self._recursive = self.read(path, document, inner), enclosing
-            case ["back", number]:
-                return self.read(path, document, self._recursive.get(number))
-            case _ if (enclosed := _enclosed(description)) is not None:
-                return self._content(path, document, enclosed)
+            case Back(enclosing_number):
+                return self.read(path, document, self._recursive.get(enclosing_number, "any"))
+            case Marked():
+                return self._content(path, document, type)
             case _:  # Includes "any", opaque types, and types that a newer SDK has added.
                 pass
         return document
 
-    def _content(self, path: str, document: Any, enclosed: Enclosed) -> Any:
+    def _content(self, path: str, document: Any, marked: Marked) -> Any:
         """Marks the content of an envelope as the command line does, unless it is marked or is an envelope."""
-        key = enclosed.marking.key
+        key = marked.marking.key
         if is_dict(document) and list(document) == [key]:
             return document
-        if enclosed.content == "bytes" and isinstance(document, str):
+        if type_text(marked.content) == "bytes" and isinstance(document, str):
             document = document.encode()
         return {key: {"value": document}}
 
@@ -250,30 +277,30 @@ class _Reader:
         if name == "timedelta" and not text.lstrip("+-").startswith("P"):  # The cluster reads ISO 8601.
             return parse_seconds(text)
         if name == "datetime":
-            is_in_model = any(each.get("library") in ("pydantic", "msgspec") for each in self._records)
+            is_in_model = any(each.library in ("pydantic", "msgspec") for each in self._records)
             return spellings.of_datetime(text, may_be_naive=is_in_model)
         return _SPELLINGS.get(name, str)(text)
 
     def _number(self, number: object, name: str) -> object:
         """A Decimal becomes a string if a float would change its digits, and in a struct, whose field is a STR."""
         if not isinstance(number, WrittenFloat):
-            is_in_struct = any(each.get("struct") for each in self._records)
+            is_in_struct = any(each.is_struct for each in self._records)
             return str(number) if name == "decimal" and is_in_struct else number
         if name != "decimal" and not math.isfinite(number):
             raise OverflowError
         return number.text if name == "decimal" else float(number)
 
-    def _choice(self, path: str, document: object, values: list[object]) -> None:
+    def _choice(self, path: str, document: object, values: Sequence[object]) -> None:
         if document not in values and str(document) not in map(str, values):
             self._mismatch(path, document, f"one of {', '.join(map(str, values))}")
 
-    def _items(self, path: str, document: Any, types: list[Any]) -> Any:
+    def _items(self, path: str, document: Any, types: Sequence[Type]) -> Any:
         if not is_list(document) or len(document) != len(types):
             self._mismatch(path, document, f"a JSON array of {len(types)} items" if types else "a JSON array")
             return document
         return [self.read(f"{path}[{index}]", each, types[index]) for index, each in enumerate(document)]
 
-    def _union(self, path: str, document: Any, members: list[Any]) -> Any:
+    def _union(self, path: str, document: Any, members: Sequence[Type]) -> Any:
         """Reads the document as the member that fits it best, and reports the problems of that member."""
         if document is None and "none" in members:
             return None
@@ -285,38 +312,42 @@ class _Reader:
         # A member that takes the document unchanged wins: "5m" stays a string for `timedelta | str`.
         best, problems = min(outcomes, key=lambda outcome: (len(outcome[1]), outcome[0] != document))
         self.problems += problems
-        is_mistakable = isinstance(document, WrittenFloat) and isinstance(best, str) and "str" in members
+        is_mistakable = isinstance(document, WrittenFloat) and isinstance(best, str) and any(map(_is_string, members))
         return document if is_mistakable else best  # A Decimal in quotes could arrive as the union's string.
 
-    def _record(self, path: str, document: Any, entry: Mapping[str, Any], options: Mapping[str, Any]) -> Any:
+    def _record(self, path: str, document: Any, reference: RecordRef) -> Any:
+        record = self._classes[reference.id]
         given: dict[str, Any] = document if is_dict(document) else {}
-        types: dict[str, Any] = {}
+        types: dict[str, Type] = {}
         required: list[str] = []
-        for field in entry["fields"]:
-            key = field.get("key", field["name"])
-            if key not in given and field["name"] in given:  # The cluster accepts a field's name beside its alias.
-                key = field["name"]
-            types[key] = options.get("fields", {}).get(field["name"], field["type"])
-            if "default" not in field and "factory" not in field:
+        for field in record.fields:
+            # The cluster accepts a field's name beside its alias.
+            key = field.python_name if field.name not in given and field.python_name in given else field.name
+            types[key] = reference.field_types.get(field.python_name, field.type)
+            if not field.has_default:
                 required.append(key)
-        if entry.get("root"):
+        if record.form == "root":
             return self.read(path, document, *types.values())
-        if entry.get("library") == "namedtuple" and is_list(document):
+        if record.form == "array" and is_list(document):
             return self._items(path, document, list(types.values())[: max(len(document), len(required))])
         if "$class" in given:
-            subclasses = options.get("subclasses", {})
-            if str(given["$class"]) not in subclasses:
-                self._mismatch(f"{path}.$class", given["$class"], f"a subclass of {entry['name']}")
+            if str(given["$class"]) not in reference.subclasses:
+                self._mismatch(f"{path}.$class", given["$class"], f"a subclass of {record.name or reference.id}")
                 return document
             rest = {key: each for key, each in given.items() if key != "$class"}
-            return given | self._record(path, rest, self._classes[subclasses[given["$class"]]], {})
-        for key, tag in entry.get("tag", {}).items():
+            return given | self._record(path, rest, RecordRef(reference.subclasses[given["$class"]]))
+        for key, tag in record.tag.items():
             self._choice(f"{path}.{key}", given.get(key, tag), [tag])
-        ignored = given if entry.get("keeps_extra") else ["$final", *entry.get("tag", ()), *entry.get("computed", ())]
+        ignored = given if record.keeps_extra else ["$final", *record.tag, *record.computed]
         return self._fields(path, document, types, required, ignored)
 
     def _fields(
-        self, path: str, document: Any, types: Mapping[str, Any], required: list[str], ignored: Collection[str] = ()
+        self,
+        path: str,
+        document: Any,
+        types: Mapping[str, Type],
+        required: Sequence[str],
+        ignored: Collection[str] = (),
     ) -> Any:
         if not is_dict(document):
             self._mismatch(path, document, "a JSON object")
@@ -327,14 +358,14 @@ class _Reader:
                 hint = f"did you mean {similar[0]!r}?" if similar else f"it has {', '.join(types)}"
                 self.problems.append(f"{path} has no field {key!r}; {hint}")
         self.problems += [f"{path} lacks the field {key!r}" for key in required if key not in document]
-        return {key: self.read(f"{path}.{key}", each, types.get(key)) for key, each in document.items()}
+        return {key: self.read(f"{path}.{key}", each, types.get(key, "any")) for key, each in document.items()}
 
 
 class _ValueReader(_Reader):
     """Reads the result of `_with_scalars`. Its messages show no value, because the variable may be masked."""
 
-    def _content(self, path: str, document: Any, enclosed: Enclosed) -> Any:
-        self.problems.append(f"{path} is {enclosed.marking.title}, and this value would be sent as plain data")
+    def _content(self, path: str, document: Any, marked: Marked) -> Any:
+        self.problems.append(f"{path} is {marked.marking.title}, and this value would be sent as plain data")
         return document
 
     def _mismatch(self, path: str, document: object, expected: str) -> None:

@@ -8,7 +8,7 @@ MUTANTS = (
     Mutant(
         "a deploy keeps the name behind each value of an enum",
         "konik.sdk.registration.compatibility",
-        """if any(written["names"].get(other) == text for other in found) and read["names"].get(name, text) == text:""",
+        """if any(written.names.get(other) == text for other in found) and read.names.get(name, text) == text:""",
         "if found:",
         RANDOM + "[parameter_type]",
     ),
