@@ -121,7 +121,7 @@ async def register_workflows(
         known = versions.get(name)
         current = await _readable_version(client, name)
         if workflow.is_declaration and current is not None and declarations.has_code(current):
-            raise DeployError(f"{name} is only declared here, and its code was deployed at the same time. Try again")
+            raise DeployError(f"{name} is only declared, and its code was deployed at the same time. Try again")
         if known is not None and current is not None and known.id != current.id:
             log.warning(
                 "this process has the code of %s %s, and the current version stays %s. `konik deploy` changes it",
@@ -139,6 +139,8 @@ async def register_workflows(
         request = _pinned(workflow.request, revisions, await _children(client, workflow, specs, known))
         if workflow.is_declaration and current is None:
             request.allowed_updates = NO_UPDATES  # Its owner may deploy it at this moment.
+        elif workflow.is_declaration and current is not None:
+            request.if_latest.CopyFrom(current.id)
         request.module = await _with_zones(client, name, stored_module(workflow, language), known)
         request.fingerprint, request.unless_known = marks[name], not is_deploy
         specs[name] = await client.put_wf_spec(request)
