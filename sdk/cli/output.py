@@ -83,9 +83,14 @@ def console() -> Console:
     return _Console(highlight=False, emoji=False, width=None if sys.stdout.isatty() else PIPE_COLUMNS)
 
 
+def status_text(status: str) -> str:
+    """Returns a status for people. JSON and YAML keep the API's HALTED and HALTING."""
+    return status.replace("HALT", "PAUS")
+
+
 def coloured(status: str) -> str:
     """Returns a run's or step's status in rich's markup."""
-    return f"[{COLOURS.get(status, 'white')}]{status}[/]"
+    return f"[{COLOURS.get(status, 'white')}]{status_text(status)}[/]"
 
 
 def as_dict(found: Message) -> dict[str, Any]:

@@ -2,13 +2,14 @@
 
 import difflib
 import shlex
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import AsyncIterable, Callable, Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
 from konik.api.pb import bulk_migration_pb2 as pb
 from konik.api.pb.bulk_job_pb2 import BulkJob
-from konik.api.pb.ids_pb2 import WfSpecId
+from konik.api.pb.ids_pb2 import WfRunId, WfSpecId
 from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest, PutWfSpecRequest
 from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.wf_run_pb2 import WfRun
@@ -47,6 +48,7 @@ _UNCHECKED: Final = "unchecked"
 
 
 OnProgress = Callable[[MigrationReport], object]
+_Totals = dict[tuple[str, bool, tuple[Finding, ...]], MigrationGroup]
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,6 +167,19 @@ async def migrate_run(client: "ApiClient", run: WfRun, accept: Sequence[str], *,
     return _concluded([group_of(destination.id.name, result.verdict, 1, [run.id])], accept)
 
 
+async def preview_runs(
+    client: "ApiClient", action: RepairAction.Migrate, runs: AsyncIterable[WfRunId]
+) -> MigrationReport:
+    """Returns what the migration would do to these runs. It asks for each run in turn."""
+    await require_migrations(client)
+    totals: _Totals = {}
+    async for id in runs:
+        request = pb.PreviewMigrationRequest(migrate=action, wf_run_id=id)
+        with suppress(NotFound):  # It was deleted meanwhile.
+            await _preview(client, request, lambda groups: None, totals)
+    return _concluded(_ordered(totals.values()), action.accept)
+
+
 async def _follow_job(
     client: "ApiClient", action: RepairAction.Migrate, show: Callable[[list[MigrationGroup]], None]
 ) -> list[MigrationGroup]:
@@ -176,9 +191,13 @@ async def _follow_job(
 
 
 async def _preview(
-    client: "ApiClient", request: pb.PreviewMigrationRequest, show: Callable[[list[MigrationGroup]], None]
+    client: "ApiClient",
+    request: pb.PreviewMigrationRequest,
+    show: Callable[[list[MigrationGroup]], None],
+    totals: _Totals | None = None,
 ) -> list[MigrationGroup]:
-    totals: dict[tuple[str, bool, tuple[Finding, ...]], MigrationGroup] = {}
+    """`totals` has the groups of earlier requests, and gets those of this one."""
+    totals = {} if totals is None else totals
     async for page in pages(client, "PreviewMigration", request, pb.MigrationPreview):
         for group in _groups(request.migrate.wf_spec_id.name, page.report):
             if (group.verdict, group.moves, group.findings) not in totals and len(totals) >= _GROUPS_MAX:

@@ -35,10 +35,11 @@ Page = TypeVar("Page", bound=Message)
 
 _INT_BITS: Final = 64
 
-Status: TypeAlias = Literal["running", "halted", "completed", "failed", "error", "exception"]
+Status: TypeAlias = Literal["running", "paused", "halted", "completed", "failed", "error", "exception"]
 
 STATUSES: Final[Mapping[str, tuple[LHStatus, ...]]] = {
     "running": (RUNNING,),
+    "paused": (HALTED,),
     "halted": (HALTED,),
     "completed": (COMPLETED,),
     "failed": (ERROR, EXCEPTION),

@@ -136,7 +136,7 @@ def test_a_run_that_waits_says_for_what_and_can_be_stopped_and_go_on(shell: Shel
     assert "konik resume patient" in shell.type("show", "patient")
     shell.type("resume", "patient")
     shell.type("pause", "patient")
-    assert "HALTED" in shell.type("show", "patient")
+    assert "PAUSED" in shell.type("show", "patient")
     shell.type("resume", "patient")
     shell.type("send", "go", "k", "41")
     eventually(lambda: "COMPLETED" in shell.type("show", "patient"), "it has its event")

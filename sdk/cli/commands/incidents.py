@@ -18,7 +18,7 @@ from konik.api.pb.incidents_pb2 import IncidentRun
 from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.cli.arguments import Yes, confirmed
-from konik.sdk.cli.commands.migrate import Accept, checked
+from konik.sdk.cli.commands.migrate import Accept, DryRun, checked, conclude
 from konik.sdk.cli.commands.repair import Compensate, To, Values, assignment, step_of
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
@@ -32,6 +32,7 @@ from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCou
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.registration.specs import version_text
 from konik.sdk.resources import migrations, repairs
+from konik.sdk.resources.migration_reports import MigrationReport
 
 
 class _ListsByDefault(TyperGroup):
@@ -208,6 +209,7 @@ def rewind(
 @app.command()
 def migrate(
     id: Id,
+    dry_run: DryRun = False,
     accept: Accept = None,
     workflow: OfWorkflow = None,
     yes: Yes = False,
@@ -217,12 +219,20 @@ def migrate(
     """Move every run of an incident to the current version, if that would have taken the same steps.
 
     A failed or held run continues if the new code gets past its failure. A run that stays is counted as refused. The
-    cluster does the work, and continues after Ctrl-C.
+    cluster does the work, and continues after Ctrl-C. With --dry-run, the exit code is 3 if a run would stay.
     """
     consents = checked(accept)
     incident = ask_cluster(server, certificates, lambda client: _find(client, id, workflow))
     action = ask_cluster(server, certificates, lambda client: incidents.migration(client, incident, consents))
-    if yes or confirmed(f"move {_runs_of(incident)} to version {version_text(action.migrate.wf_spec_id)}?"):
+
+    async def preview(client: Client) -> MigrationReport:
+        action.migrate.failed = incident.state == "failed"  # As in the cluster's job.
+        ids = (each.wf_run_id async for each in incidents.members(client, incident))
+        return await migrations.preview_runs(client, action.migrate, ids)
+
+    if dry_run:
+        conclude(ask_cluster(server, certificates, preview), Format.TABLE, dry_run=True)
+    elif yes or confirmed(f"move {_runs_of(incident)} to version {version_text(action.migrate.wf_spec_id)}?"):
         _follow("moved", lambda client, show: incidents.repair(client, incident, action, show), server, certificates)
 
 

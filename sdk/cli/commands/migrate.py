@@ -33,6 +33,7 @@ Accept = Annotated[
         "runs need. May be repeated.",
     ),
 ]
+DryRun = Annotated[bool, typer.Option("--dry-run", help="Show what would happen, and move nothing.")]
 FromNowOn = Annotated[
     bool,
     typer.Option(
@@ -45,7 +46,7 @@ _PAGE: Final = 1_000
 
 def migrate(
     what: Annotated[str, typer.Argument(metavar="WORKFLOW|RUN", help="A workflow's name, or the id of one run.")],
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Show what would happen, and move nothing.")] = False,
+    dry_run: DryRun = False,
     from_now_on: FromNowOn = False,
     accept: Accept = None,
     failed: Annotated[

@@ -18,7 +18,18 @@ from konik.sdk.cli.commands.start import request_of
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.filters import equalities, input_values, period, refuse_doubled_equals
-from konik.sdk.cli.output import REFRESH_S, Format, Output, Watch, as_dict, coloured, print_all, watch
+from konik.sdk.cli.output import (
+    REFRESH_S,
+    Format,
+    Output,
+    Watch,
+    as_dict,
+    coloured,
+    is_terminal,
+    print_all,
+    status_text,
+    watch,
+)
 from konik.sdk.cli.parameters import current_spec, spec_name
 from konik.sdk.cli.values import moment, shortened, took
 from konik.sdk.client.async_client import Client
@@ -37,7 +48,7 @@ ENDED = (COMPLETED, ERROR, EXCEPTION)
 
 
 Status = Annotated[
-    str | None, typer.Option(help="Only this status: running, completed, failed, exception, error or halted.")
+    str | None, typer.Option(help="Only this status: running, paused, completed, failed, exception or error.")
 ]
 Where = Annotated[
     list[str] | None,
@@ -147,7 +158,9 @@ def tail(
                 if known.get(name) != run.status:
                     known[name] = run.status
                     at = moment(run.end_time if run.status in ENDED else run.start_time)
-                    typer.echo(f"{at}  {name}  {run.wf_spec_id.name}  {LHStatus.Name(run.status)}")
+                    # This command has no JSON output, so scripts read these lines.
+                    status = status_text(LHStatus.Name(run.status)) if is_terminal() else LHStatus.Name(run.status)
+                    typer.echo(f"{at}  {name}  {run.wf_spec_id.name}  {status}")
             await client.clock.sleep(REFRESH_S)
 
     with suppress(KeyboardInterrupt):

@@ -6,7 +6,7 @@ from rich.console import RenderableType
 from rich.markup import escape
 from rich.table import Table
 
-from konik.api.pb.enums_pb2 import COMPLETED, RUNNING, LHStatus
+from konik.api.pb.enums_pb2 import COMPLETED, HALTED, RUNNING, LHStatus
 from konik.api.pb.node_run_pb2 import FailureHold, Repair
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.cli.output import coloured
@@ -60,8 +60,9 @@ def _position(step: Step) -> str:
 def _status(step: Step, page: Page) -> str:
     if is_held(step.node_run):
         return "HELD"
-    if _was_rewound(step):
-        return "HALTED"
+    # A migration ends the step that it replaces as HALTED. A paused step has not ended.
+    if _was_rewound(step) or (step.node_run.status == HALTED and step.node_run.HasField("end_time")):
+        return "ABANDONED"
     if step.node.compensates or step.node_run.HasField("hold") or not page.is_caught(step.node_run):
         return LHStatus.Name(step.node_run.status)
     return "TIMED OUT" if step.node_run.failures[-1].failure_name in ("TIMEOUT", "not-answered") else "CAUGHT"

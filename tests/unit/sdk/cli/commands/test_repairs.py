@@ -154,6 +154,32 @@ def test_the_runs_of_an_incident_are_migrated(monkeypatch):
     assert "move 1 held run of share to version 0.1?" in shown and "1 of 1 run moved" in shown
 
 
+def test_a_dry_run_covers_the_runs_of_the_incident_and_moves_none(monkeypatch):
+    desk, id = desk_with(monkeypatch, incidents.share, 0, 0, 3)
+    desk.deploy(incidents.checked_share)
+    refused = konik("incidents", "migrate", id, "--dry-run", code=3).stdout
+    assert "2 runs stay" in refused and "skip:check" in refused
+    assert "2 runs move" in konik("incidents", "migrate", id, "--dry-run", "--accept", "skip:check", "--yes").stdout
+    assert "2 of 2 runs moved" in konik("incidents", "migrate", id, "--accept", "skip:check", "--yes").stdout
+
+
+@pytest.mark.thorough
+def test_a_dry_run_covers_failed_runs(monkeypatch):
+    desk, _ = desk_with(monkeypatch, incidents.share, 0)
+    konik("fail", "run-0", "--yes")
+    desk.deploy(incidents.checked_share)
+    ((id, state),) = [(each.id, each.state) for each in desk.incidents()]
+    shown = konik("incidents", "migrate", id, "--dry-run", "--accept", "skip:check", code=3).stdout
+    assert state == "failed" and "1 run stays: it has already compensated" in shown
+
+
+def test_a_paused_run_is_halted_only_in_json(cluster):
+    konik("pause", "fee-0")
+    for shown in (konik("show", "fee-0").stdout, konik("list", "--status", "paused").stdout):
+        assert "PAUSED" in shown and "HALTED" not in shown
+    assert json.loads(konik("list", "--status", "halted", "-o", "json").stdout)["status"] == "HALTED"
+
+
 def test_business_errors_are_listed_last_and_not_as_failed(monkeypatch):
     desk, id = desk_with(monkeypatch, incidents.share, -1, -1, 0)
     shown = konik("incidents").stdout
