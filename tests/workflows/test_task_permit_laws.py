@@ -84,7 +84,7 @@ def test_the_task_of_a_handler_cannot_wait_for_a_block_that_waits_for_the_handle
     office = Office(flow)
     run = office.start(flow)
     office.interrupt(office.runs(poked)[0], poke, "a")
-    with pytest.raises(RunFailed, match="already holds the limit lock"):
+    with pytest.raises(RunFailed, match="already uses the limit lock"):
         _ = run.result
 
 

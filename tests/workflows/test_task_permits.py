@@ -214,8 +214,8 @@ async def without_context_beside_a_wait(office, name):
 @pytest.mark.parametrize(
     ("flow", "body", "message"),
     [
-        (locked, None, "already holds the limit lock"),
-        (plain, nesting((lock, lock)), "already holds the limit lock"),
+        (locked, None, "already uses the limit lock"),
+        (plain, nesting((lock, lock)), "already uses the limit lock"),
         (plain, nesting((lock("a"), lock("b")), (lock("b"), lock("a"))), "in sorted order"),
         (plain, nesting((lock, other), (other, lock)), "nested in a cycle"),
         (plain, nesting((lock, Limit("new", concurrent=1))), "the limit new is not declared"),

@@ -91,16 +91,16 @@ def _changed_definitions(old: Loop, source: str, new: Loop, name: str, subject: 
     olds, news = (each.version.plan.programs.module.definitions.classes for each in (old, new))
     for class_id in sorted(held(old, source, "class") & olds.keys()):
         before, after = olds[class_id], news.get(class_id)
-        holds = f"{subject} can hold a {before.name}"
+        contains = f"{subject} can contain a {before.name}"
         if after is None:
-            yield Remark(f"{holds}, and the new code does not use that class. Keep the class and its name")
+            yield Remark(f"{contains}, and the new code does not use that class. Keep the class and its name")
         elif problem := next(class_changes.incompatibilities({class_id: before}, {class_id: after}), None):
-            yield Remark(f"{holds}, and {problem}. Only add members, or fields that have defaults")
+            yield Remark(f"{contains}, and {problem}. Only add members, or fields that have defaults")
     for function in sorted(held(old, source, "table function") - held(new, name, "table function")):
-        yield Remark(f"{subject} can hold the function {function}, which has left its table. Keep it in the table")
+        yield Remark(f"{subject} can contain the function {function}, which has left its table. Keep it in the table")
     had, has = held(old, source, "shared"), held(new, name, "shared")
     if has - had and (had - has or not any(old.version.objects.constants.values())):
-        text = f"{subject} can hold an object of the module that is another object in the new code"
+        text = f"{subject} can contain an object of the module that is another object in the new code"
         yield Remark(f"{text}, so `is` would not recognise it. Compare with `==`, and change only copies of it")
 
 

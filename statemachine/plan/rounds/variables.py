@@ -284,7 +284,7 @@ class Variables:
             elif old and old.iterator:
                 targets = names_in(old.target)
                 for name in sorted(each for each in new.live - old.live if self._sources.get(each) in targets):
-                    text = f"`{plain_name(name)}` holds the previous item of `{old.source}`, so `{new.source}`"
+                    text = f"`{plain_name(name)}` is the previous item of `{old.source}`, so `{new.source}`"
                     self._refuse(name, f"{text} would repeat a round. Keep the `for` loop, and leave it with `break`")
                 self.remarks.append(Remark(f"a run that switches drops the rest of `{old.source}`", new.place))
 

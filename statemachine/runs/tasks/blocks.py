@@ -24,7 +24,7 @@ from konik.statemachine.runs.tasks import block_claims, closures, task_runs
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.values import work
 
-_TOO_MANY = f"an attempt can hold and await {limits.BLOCKS_PER_ATTEMPT_MAX:,} permits at once; use a semaphore"
+_TOO_MANY = f"an attempt can use and await {limits.BLOCKS_PER_ATTEMPT_MAX:,} permits at once; use a semaphore"
 
 
 def record_number(task: Task, block: int) -> bool:
@@ -54,7 +54,7 @@ def outer_limits(task: Task, wanted: LimitId, within: Iterable[int]) -> list[str
     around = [*closures.of_blocks(task, past_handlers=True), *_permits(task, within)]
     if any(each.limit == wanted for each in around):
         raise failed_precondition(
-            f"a block around this one, in the task or in its workflow, already holds the limit {name} with this key, "
+            f"a block around this one, in the task or in its workflow, already uses the limit {name} with this key, "
             "so it could wait for itself forever. Remove one of the two blocks"
         )
     if _own_permit(task, wanted) is not None:

@@ -74,7 +74,7 @@ def test_an_unchecked_move_that_takes_the_lock_away_is_an_incident():
     assert run.migrate(accept=["unchecked"]).moved == 1
     cluster.skip(DAY)
     assert holders(cluster) == ["ada", "bob"]
-    assert "others may have held the lock" in cluster.incidents()[0].error
+    assert "others may have taken the lock" in cluster.incidents()[0].error
 
 
 @pytest.mark.parametrize("old", ["if True", "with lock(user)"])

@@ -100,7 +100,7 @@ def may_resume(run: Run, thread: ThreadRun, step: NodePlan) -> bool:
     for name in () if is_decided else sorted(around(run, step) & _lost(run, thread)):
         if has_relied_on(run, thread, name, thread.current_node_position):
             reason = (
-                f"others may have held the lock {name} since the run lost it, so what it has read may be stale. "
+                f"others may have taken the lock {name} since the run lost it, so what it has read may be stale. "
                 "It is paused: rewind it to the start of the block if that matters, and resume it"
             )
             membership.on_stall(run, run.node_run(thread), reason, cause)
