@@ -13,7 +13,7 @@ from konik.sdk.values.schema import has_sealed_default
 
 def factory_digests(module: Module) -> dict[str, str]:
     """The keys are `CLASS_ID.FIELD`."""
-    found = {}
+    found: dict[str, str] = {}
     for kind, id in module.class_ids.items():
         for entry in module.classes.get(id, {}).get("fields", ()):
             field = record_of(kind).fields[entry["name"]]

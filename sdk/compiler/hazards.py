@@ -77,7 +77,7 @@ def _is_work(statement: object) -> bool:
     return isinstance(statement, ir.Step) and not statement.node.HasField("exit") and not statement.node.compensates
 
 
-def _is_undo(statement: object) -> bool:
+def _is_undo(statement: ir.Code) -> bool:
     match statement:
         case ["do", ["method", ir.Variable(thread=ir.Thread() as thread) as stack, "append", *_]]:
             return stack is thread.undo_stack

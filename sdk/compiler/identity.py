@@ -106,7 +106,7 @@ class Identities:
                 pass
         for each in kept:
             self._contained |= (objects := self._objects(each))
-            if not isinstance(node, Constant) and node[0] not in ("call", "method"):
+            if not isinstance(node, Constant | ir.For) and node[0] not in ("call", "method"):
                 self._placed |= objects
 
     def _store(self, target: Code, objects: Objects) -> None:

@@ -17,7 +17,12 @@ _PATH_LENGTH_MAX = 8
 _PATHS_MAX = 32
 """The most aliases that one value keeps. Each `node = node.next` under a condition would double them."""
 
-_ENCODER = json.JSONEncoder(default=lambda variable: ["var", variable.name])
+
+def _as_json(variable: Variable) -> list[str]:
+    return ["var", variable.name]
+
+
+_ENCODER = json.JSONEncoder(default=_as_json)
 
 
 @dataclass(frozen=True)
@@ -261,7 +266,8 @@ class Flow:
             return _Value()
         function = self._to.module.functions[id]
         bound = [*zip(function["parameters"], given, strict=False), *((x, self._located(named[x])) for x in named)]
-        outer, self._values, self._results[id] = self._values, {(name, None): each for name, each in bound}, []
+        parameters: _Values = {(name, None): each for name, each in bound}
+        outer, self._values, self._results[id] = self._values, parameters, []
         self._run(function["body"], self._site.thread)
         self._values, (found, *others) = outer, self._results.pop(id) or [_Value()]
         for each in others:

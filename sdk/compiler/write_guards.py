@@ -232,7 +232,10 @@ def _guard(site: Site, path: Path, watch: _Watch, edits: "_Edits", to: Translato
     name = f"%write-{next(to.numbers)}"
     is_lost, present = (to.bind(Variable(f"{name}-{each}", site.thread), watch.seen) for each in ("lost", "present"))
     found: Block = [["assign", present, watch.value()], ["assign", is_lost, True]]
-    before = [["assign", is_lost, False], _quietly(ir.If(["and", watch.is_at(path), watch.has_changed()], found))]
+    before: Block = [
+        ["assign", is_lost, False],
+        _quietly(ir.If(["and", watch.is_at(path), watch.has_changed()], found)),
+    ]
     if (augend := _augend(site, watch.source)) is not None:
         is_as_read = ["or", ["compare", "is", watch.seen, None], ["compare", "==", augend, watch.seen]]
         is_untouched = ["and", ["unary", "not", watch.is_changed], is_as_read]

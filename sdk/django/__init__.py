@@ -54,9 +54,12 @@ class TaskBackend(BaseTaskBackend):
     """
 
     supports_defer = supports_async_task = supports_get_result = True
+    # The framework's annotations lack type arguments, for these two and for the methods that are extended below.
+    queues: set[str]
+    options: dict[str, Any]
 
     def __init__(self, alias: str, params: dict[str, Any]) -> None:
-        super().__init__(alias, params)
+        super().__init__(alias, params)  # pyright: ignore[reportUnknownMemberType]
         self.supports_priority = self.options.get("concurrent") is not None  # Only a limit orders its waiters.
         self._prefix = self.options.get("prefix", "django" if alias == "default" else f"django-{_slug(alias)}")
 
@@ -66,7 +69,7 @@ class TaskBackend(BaseTaskBackend):
                 f"a priority needs the option 'concurrent' in TASKS[{self.alias!r}]['OPTIONS']. Set it to the number "
                 "of tasks that the workers of one queue can run together"
             )
-        super().validate_task(task)
+        super().validate_task(task)  # pyright: ignore[reportUnknownMemberType]
 
     def enqueue(self, task: "base.Task[..., Any]", args: Any, kwargs: Any) -> "base.TaskResult[Any]":
         self.validate_task(task)
@@ -142,5 +145,7 @@ def _imported(path: str) -> "base.Task[..., Any]":
         with suppress(ModuleNotFoundError):
             import_module(module)
     if (task := declared(path)) is None:
-        raise InvalidTask(f"the result is one of {path}, which is not a task here; import its module, or restore it")
+        raise InvalidTask(
+            f"the result is one of {path}, which is not a task in this process; import its module, or restore it"
+        )
     return task

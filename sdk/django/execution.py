@@ -41,13 +41,14 @@ def execute(function: str, call: str) -> str:
             "tasks.py, or pass its module to `konik worker`"
         )
     task_run = client.wait_for(client.client.call("GetTaskRun", context.task_run_id, TaskRun))
-    result = results.result_of(context.wf_run_id, task, Call.loads(call), task_run)
+    given = Call.loads(call)
+    result = results.result_of(context.wf_run_id, task, given, task_run)
     sender = type(task_backends[result.backend])
     try:
         with _heartbeats(context):
             signals.task_started.send(sender, task_result=result)
             first = [base.TaskContext(task_result=result)] if task.takes_context else []
-            returned = results.dumps(task.call(*first, *result.args, **result.kwargs))
+            returned = results.dumps(task.call(*first, *given.args, **given.kwargs))
         _require_size(function + call + returned, context)
     except BaseException as error:
         path, trace = results.class_path(type(error)), "".join(traceback.format_exception(error))

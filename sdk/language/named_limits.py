@@ -22,7 +22,7 @@ def named_limits(function: object) -> list[Limit]:
     seen = set[tuple[int, tuple[str, ...]]]()
     own_package = _package(getattr(function, "__module__", ""))
     for value, names in pending:
-        kind: Any = type(value)  # `isinstance` would evaluate a lazy proxy.
+        kind = _class_of(value)
         if (identity := (id(value), () if kind is FunctionType else names)) in seen:
             continue
         seen.add(identity)
@@ -43,6 +43,11 @@ def named_limits(function: object) -> list[Limit]:
     return list(dict.fromkeys(found)) if has_block else []
 
 
+def _class_of(value: object) -> Any:
+    """The callers compare classes, because `isinstance` would evaluate a lazy proxy."""
+    return type(value)
+
+
 def _variables(function: FunctionType, names: tuple[str, ...]) -> Iterator[object]:
     yield from (function.__globals__[name] for name in names if name in function.__globals__)
     yield from function.__defaults__ or ()
@@ -53,7 +58,7 @@ def _variables(function: FunctionType, names: tuple[str, ...]) -> Iterator[objec
 
 def _attributes(value: Any, names: tuple[str, ...], own_package: str) -> Iterator[object]:
     """Yields what a decorator has wrapped, and the named attributes of the application's own objects."""
-    kind: Any = type(value)
+    kind = _class_of(value)
     module = value.__name__ if kind is ModuleType else (value if issubclass(kind, type) else kind).__module__
     for name in ("__wrapped__", *(names if _is_own(module, own_package) else ())):
         attribute: Any = inspect.getattr_static(value, name, None)

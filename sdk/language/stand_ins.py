@@ -5,7 +5,7 @@ classes, the attributes and the source lines of the original, so that code can s
 """
 
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from traceback import walk_tb
 from types import BuiltinFunctionType, FunctionType, TracebackType
@@ -59,8 +59,7 @@ def stand_in(error: BaseException, outer: tuple[int, ...] = ()) -> BaseException
         return stand_in(other, path) if other is not None and is_followed else None
 
     path = (*outer, id(error))
-    group = cast("BaseExceptionGroup[BaseException]", error) if isinstance(error, BaseExceptionGroup) else None
-    made = _blank(error, [linked(each) or Exception() for each in group.exceptions] if group else [])
+    made = _blank(error, [linked(each) or Exception() for each in _members(error)])
     vars(made)[_ORIGINAL] = lambda: error
     is_explicit = error.__suppress_context__
     for name, value in (
@@ -71,6 +70,10 @@ def stand_in(error: BaseException, outer: tuple[int, ...] = ()) -> BaseException
     ):
         BaseException.__setattr__(made, name, value)  # The class may be frozen.
     return made
+
+
+def _members(error: BaseException) -> Sequence[BaseException]:
+    return cast("BaseExceptionGroup[BaseException]", error).exceptions if isinstance(error, BaseExceptionGroup) else ()
 
 
 def _blank(error: BaseException, members: list[BaseException]) -> BaseException:

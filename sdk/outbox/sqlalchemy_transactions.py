@@ -7,6 +7,7 @@ from functools import cache
 from typing import Any, Final, NamedTuple
 
 import sqlalchemy as sa
+from sqlalchemy import event
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import Session
 
@@ -53,7 +54,7 @@ class Database:
         self._engine, self._table, self._address = engine, table, _address(engine)
         if self._address.backend == "sqlite":
             if not _FILES:  # On the class, because the application may have another engine for the same file.
-                sa.event.listen(sa.Engine, "savepoint", _on_savepoint)
+                event.listen(sa.Engine, "savepoint", _on_savepoint)
             _FILES.add(str(self._address.database))
 
     def connection_of(self, session: Session | sa.Connection, table: sa.Table) -> sa.Connection:

@@ -155,7 +155,7 @@ async def request_of(
     for name, text in inputs_of(inputs).items():
         if name not in declared:
             raise UsageError(f"{workflow} has no input {name!r}; it has {', '.join(asked or declared) or 'none'}")
-        python_type, places = parameters.get(name, (None, []))
+        python_type, places = parameters.get(name, (None, ()))
         value = await typed(client, name, text, declared[name].type_def, python_type)
         require_markers(places, name, value)
         request.variables[name].CopyFrom(value)
