@@ -14,7 +14,7 @@ from weakref import WeakKeyDictionary
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.standalone_pb2 import TaskOptions
 from konik.sdk.errors import PermissionDenied
-from konik.sdk.language.tasks import OPTION_FIELDS, RepeatedTask, Task, TaskStart
+from konik.sdk.language.tasks import OPTION_FIELDS, RepeatedTask, StepOptions, Task, TaskStart
 from konik.sdk.logs import logger
 from konik.sdk.names import TASK_OPTIONS, TASK_PREFIX
 from konik.sdk.registration import standalone
@@ -106,7 +106,7 @@ def _only_given(task: Task[Any]) -> Task[Any]:
     """Returns the task with the options of `.options(…)`, but not those of its decorator."""
     found = task.plain
     for options in task.given_options:
-        found = found.options(**options)
+        found = found.options(**cast(StepOptions, options))
     return found
 
 

@@ -28,7 +28,7 @@ from konik.sdk.registration.limit_settings import put_for_tasks
 from konik.sdk.registration.signatures import Signature
 from konik.sdk.registration.tasks import register_task
 from konik.sdk.resources.machine_version import STANDALONE_TASKS, has_version, require_version
-from konik.sdk.transport.interfaces import ApiClient
+from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.schema import holds_envelope, is_masked
 
@@ -44,7 +44,7 @@ async def is_possible(client: ApiClient) -> bool:
     return False
 
 
-async def register_after_upgrade(client: ApiClient, tasks: Sequence[Task[Any]], revisions: Sequence[int]) -> None:
+async def register_after_upgrade(client: MetadataClient, tasks: Sequence[Task[Any]], revisions: Sequence[int]) -> None:
     """Registers a running worker's tasks once the cluster has standalone tasks, so that it needs no restart.
 
     A new cluster has them after a moment, and one that is being upgraded after its last node.

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import timedelta
 from types import NoneType
-from typing import Any, TypeGuard
+from typing import Any, TypeGuard, cast
 from uuid import UUID
 
 from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
@@ -88,7 +88,7 @@ def options(task: Task[Any], node: ast.Call, to: Translator) -> Operand:
         if name not in known and name not in _COMPUTABLE:
             raise to.refuse(node, f"{name} must be a constant here. Only retries, timeout and queue can be computed")
     try:
-        task = task.options(**known)
+        task = task.options(**cast(StepOptions, known))
     except InvalidOption as error:
         raise to.refuse(node, str(error)) from None
     computed = {
