@@ -114,7 +114,8 @@ class SyncClient:
     @parameters_of(Client.deploy)
     def deploy(self, *args: Any, **kwargs: Any) -> list[WfSpec] | MigrationReport:
         """Makes these workflows and their children the current versions, like `Client.deploy`."""
-        return cast(list[WfSpec] | MigrationReport, self.wait_for(self._client.deploy(*args, **kwargs)))
+        client: Any = self._client  # No overload of `deploy` can be chosen for these arguments.
+        return cast(list[WfSpec] | MigrationReport, self.wait_for(client.deploy(*args, **kwargs)))
 
     migrate = _of_client(Client.migrate)
     bulk_jobs = _of_client(Client.bulk_jobs)

@@ -117,20 +117,20 @@ def revealing_program():
 
 def by_mypy(file):
     said = subprocess.run([sys.executable, "-m", "mypy", file], cwd=ROOT, capture_output=True, text=True).stdout
-    types = re.findall(r'Revealed type is "(.*)"', said)
-    # mypy leaves out a result of None, and gives the type variable of a derived method's result another name.
-    return [
-        re.sub(r"\b[RTV]\b", "T", each if re.search(r"\) -> [^(]*$", each) else f"{each} -> None") for each in types
-    ]
+    return re.findall(r'Revealed type is "(.*)"', said)
 
 
 def by_pyright(file):
     (file.parent / "pyrightconfig.json").write_text(json.dumps({"extraPaths": [str(ROOT / ".mypy")]}))
     command = [sys.executable, "-m", "basedpyright", "--pythonpath", sys.executable, "--outputjson"]
     said = json.loads(subprocess.run(command, cwd=file.parent, capture_output=True, text=True).stdout)
-    return re.findall(
-        r'Type of "[ab]\.\w+" is "(.*)"', "\n".join(each["message"] for each in said["generalDiagnostics"])
-    )
+    messages = "\n".join(each["message"] for each in said["generalDiagnostics"])
+    return re.findall(r'Type of "[ab]\.\w+" is "(.*)"', messages)
+
+
+def normalized(revealed):
+    """mypy leaves out a result of None and renames a result's type variable. pyright puts a union in parentheses."""
+    return re.sub(r"\b[RV]\b", "T", re.sub(r"[()]| -> None$", "", revealed))
 
 
 @pytest.mark.thorough
@@ -139,4 +139,6 @@ def test_type_checkers_show_the_types_of_the_async_method(revealed, tmp_path):
     (file := tmp_path / "program.py").write_text(revealing_program())
     types = revealed(file)
     assert len(types) == 2 * (len(DERIVED) + 1)
-    assert types[::2] == [re.sub(r"-> [\w.]*Coroutine\w*\[Any, Any, (.*)\]$", r"-> \1", each) for each in types[1::2]]
+    for derived, original in zip(types[::2], types[1::2], strict=True):
+        awaited = re.sub(r"-> [\w.]*Coroutine\w*\[Any, Any, (.*)\]$", r"-> \1", original)
+        assert normalized(derived) == normalized(awaited)
