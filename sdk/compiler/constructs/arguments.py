@@ -62,7 +62,7 @@ def bind(signature: inspect.Signature, arguments: Arguments, node: ast.AST, to: 
         bound = signature.bind(*arguments.positional, **arguments.keywords).arguments
     except TypeError as error:
         called = f"{ast.unparse(node.func)}(): " if isinstance(node, ast.Call) else ""
-        raise to.refuse(node, f"{called}{error}") from None
+        raise to.refuse(node, f"{called}{error}{_keyword_hint(signature, arguments)}") from None
     order = {name: index for index, name in enumerate(arguments.keywords, start=1)}
     found: dict[str, Operand] = {}
     for name in sorted(signature.parameters, key=lambda name: order.get(name, 0) if name in bound else len(order) + 1):
@@ -125,3 +125,13 @@ def _is_path(code: Code) -> bool:
             return _is_path(owner)
         case _:
             return isinstance(code, ir.Variable) or ir.is_literal(code)
+
+
+def _keyword_hint(signature: inspect.Signature, arguments: Arguments) -> str:
+    """Lists the keywords that the function takes, if the call has another one."""
+    parameters = signature.parameters.values()
+    known = [each.name for each in parameters if each.kind in (each.POSITIONAL_OR_KEYWORD, each.KEYWORD_ONLY)]
+    takes_any = any(each.kind is each.VAR_KEYWORD for each in parameters)
+    if takes_any or not known or set(arguments.keywords) <= set(known):
+        return ""
+    return f"; its keywords are {', '.join(known)}"
