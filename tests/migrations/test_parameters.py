@@ -8,6 +8,8 @@ from tests.migrations import edits
 from tests.migrations.parameters import CALLEES, names
 from tests.migrations.programs import Author
 
+LANGUAGE = ("konik.sdk.language", "konik.sdk.workflow_function")
+
 NOT_IN_WORKFLOWS = {
     "only tasks use it": "CompleteLater RetryAfter Stream TaskContext",
     "only clients and workers use it": "Interceptor Task.arguments Task.invoke Task.run WorkflowFunction.every "
@@ -22,7 +24,7 @@ NOT_IN_WORKFLOWS = {
 
 def public_callees():
     for name in sdk.__all__:
-        if name == "Var" or getattr(getattr(sdk, name), "__module__", "").startswith("konik.sdk.language"):
+        if name == "Var" or getattr(getattr(sdk, name), "__module__", "").startswith(LANGUAGE):
             if inspect.isfunction(public := getattr(sdk, name)):
                 yield name
                 continue
