@@ -95,6 +95,8 @@ class Activation:
     """None for a function of the module."""
     result: Variable | None = None
     returns: Annotation = None
+    site: tuple[ast.AST, Source] | None = None
+    """The call of an inlined function."""
 
 
 @dataclass(frozen=True)

@@ -160,6 +160,10 @@ async def count_later() -> int: ...
 def count_if_any() -> int | None: ...
 
 
+def counted():
+    return count()
+
+
 def test_a_parent_that_ignores_its_result_or_expects_none_continues():
     @workflow
     async def careless(is_needed: bool) -> int | None:
@@ -168,8 +172,13 @@ def test_a_parent_that_ignores_its_result_or_expects_none_continues():
         is_needed and count()
         count() if is_needed else None
         [count() for each in parallel([1, 2])]
-        first(lambda: count(), lambda: count())
+        first(lambda: count(), count)
+        first(*(lambda each=each: count() for each in [1, 2]))
+        counted()
         await count_later()
+        await asyncio.wait_for(count_later(), 5)
+        async with asyncio.TaskGroup() as group:
+            group.create_task(count_later())
         await asyncio.gather(*(count_later() for each in [1, 2]))
         return count_if_any() if is_needed else count()
 
@@ -208,6 +217,18 @@ def uses():
         update()
         return number
 
+    def returned_by_a_helper():
+        counted()
+        return [counted()]
+
+    def raced_by_name():
+        return first(count, count)
+
+    async def awaited_later():
+        async with asyncio.TaskGroup() as group:
+            started = group.create_task(count_later())
+        return started.result()
+
     def branched():
         with parallel():
             one = count()
@@ -217,10 +238,11 @@ def uses():
     async def gathered():
         return await asyncio.gather(count_later(), count_later())
 
-    return stored, tested, tested_for_a_step, collected, appended, raced, set_by_a_helper, branched, gathered
+    yield from (stored, tested, tested_for_a_step, collected, appended, raced, raced_by_name, branched, gathered)
+    yield from (set_by_a_helper, returned_by_a_helper, awaited_later)
 
 
-@pytest.mark.parametrize("function", sample(uses(), every=5))
+@pytest.mark.parametrize("function", sample(uses(), every=6))
 def test_no_use_of_a_missing_result_is_silent(function):
     parent = workflow(function)
     with pytest.raises(RunFailed, match="only declared, so it returned None instead of int"):
@@ -248,17 +270,17 @@ def misfits():
     @workflow(name="ship")
     def lacks_field(parcel: Weight) -> str: ...
 
-    yield lacks_field, r"Parcel\.address has no default there, and is missing here"
+    yield lacks_field, r"Parcel\.address has no default in the workflow, and is missing from the declaration"
 
     @workflow(name="ship")
     def other_input(parcel: Parcel, carrier: int = 0) -> str: ...
 
-    yield other_input, "'carrier' is int here and str there"
+    yield other_input, "'carrier' is int in the declaration and str in the workflow"
 
     @workflow(name="ship")
     def other_result(parcel: Parcel) -> int: ...
 
-    yield other_result, "the result is int here and str there"
+    yield other_result, "the result is int in the declaration and str in the workflow"
 
     @workflow(name="ship")
     def optional(parcel: Parcel | None = None) -> str: ...

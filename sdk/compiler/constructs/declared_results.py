@@ -6,12 +6,13 @@ write `...` for "do nothing", so a parent that ignores the result continues.
 
 import ast
 import asyncio
+from collections.abc import Sequence
 from typing import Any
 
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.operands import Computed, Operand
 from konik.sdk.compiler.source import Source
-from konik.sdk.compiler.translator import Translator
+from konik.sdk.compiler.translator import Activation, Translator
 from konik.sdk.compiler.types import named
 from konik.sdk.language.primitives import Callee, first
 from konik.sdk.language.source_files import declares_workflow
@@ -22,7 +23,9 @@ def checked(result: Operand, child: Callee, call: ast.Call, to: Translator) -> O
     """Returns the result of a call, after a check if it may be the None of an empty body."""
     if not isinstance(result, Computed) or not declares_workflow(child.function):
         return result
-    if result.type in (None, Any, object) or may_be_none(result.type) or _is_ignored(call, to.context.scope.source):
+    if result.type in (None, Any, object) or may_be_none(result.type):
+        return result
+    if _is_ignored(call, to.context.scope.source, to.context.calls):
         return result
     message = (
         f"the workflow {child.name} is only declared, so it returned None instead of {named(result.type)}. "
@@ -34,32 +37,51 @@ def checked(result: Operand, child: Callee, call: ast.Call, to: Translator) -> O
     return saved
 
 
-def _is_ignored(call: ast.Call, source: Source) -> bool:
-    """Whether the syntax shows that nothing reads the value. A value that a helper function returns counts as read."""
+def _is_ignored(call: ast.AST, source: Source, calls: Sequence[Activation]) -> bool:
+    """Whether the syntax shows that nothing reads the value of a call inside the last of `calls`."""
+    if not isinstance(call, ast.Call):  # Python calls a special method itself, and may test its result.
+        return False
     nodes = list(ast.walk(source.tree))
     parents = {child: each for each in nodes for child in ast.iter_child_nodes(each)}
-    read = {each.id for each in nodes if isinstance(each, ast.Name) and isinstance(each.ctx, ast.Load)}
-    read |= {name for each in nodes if isinstance(each, ast.Nonlocal) for name in each.names}
-    value: ast.AST = call
-    while (parent := parents.get(value)) is not None and _only_passes_on(parent, value, source):
+    # The compiler makes up some calls, as in `first(child)`, and gives them the span of the code that they replace.
+    value = next((each for each in nodes if isinstance(each, ast.expr) and _span(each) == _span(call)), call)
+    while isinstance(parent := parents.get(value), ast.expr) and _only_passes_on(parent, value, source):
         value = parent
     match parent:
+        case ast.Return() | ast.Lambda():
+            return (site := calls[-1].site) is not None and _is_ignored(*site, calls[:-1])
         case ast.Assign(targets=[ast.Name(id=name)]) | ast.AnnAssign(target=ast.Name(id=name)):
-            return name not in read
+            return not any(_may_read(each, name) for each in nodes)
         case _:
             return isinstance(parent, ast.Expr)
 
 
-def _only_passes_on(parent: ast.AST, value: ast.AST, source: Source) -> bool:
+def _span(node: ast.expr) -> tuple[int | None, ...]:
+    return node.lineno, node.col_offset, node.end_lineno, node.end_col_offset
+
+
+def _may_read(node: ast.AST, name: str) -> bool:
+    match node:
+        case ast.Name(id=found, ctx=ast.Load()) | ast.AugAssign(target=ast.Name(id=found)):
+            return found == name
+        case _:
+            return isinstance(node, ast.Nonlocal) and name in node.names
+
+
+def _only_passes_on(parent: ast.expr, value: ast.expr, source: Source) -> bool:
     match parent:
-        case ast.Await() | ast.List() | ast.Tuple() | ast.Starred() | ast.Lambda():
+        case ast.Await() | ast.List() | ast.Tuple() | ast.Starred():
             return True
         case ast.ListComp(elt=last) | ast.GeneratorExp(elt=last) | ast.BoolOp(values=[*_, last]):
             return value is last
         case ast.IfExp(test=test):
             return value is not test
-        case ast.Call(func=function):
-            return any(_global(function, source) is each for each in (first, asyncio.gather))
+        case ast.Call(func=ast.Attribute(attr="create_task"), args=[coroutine]):
+            return value is coroutine
+        case ast.Call(func=function, args=[awaited, *_]) if _global(function, source) is asyncio.wait_for:
+            return value is awaited
+        case ast.Call(func=function, args=options):
+            return value in options and any(_global(function, source) is each for each in (first, asyncio.gather))
         case _:
             return False
 

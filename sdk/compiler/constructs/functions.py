@@ -143,7 +143,7 @@ def _inline(
         to.masking.declared.add(result)
         to.masking.names[result] = f"{function}()"
     scope = new_scope(source, tree, parent, thread, prefix=f"{result.name}.")
-    activation = Activation(tree, inlined, result)
+    activation = Activation(tree, inlined, result, site=(node, to.context.scope.source))
     for name, operand in bound.items():
         if isinstance(operand, Known) and _stays_known(operand, name, scope, tree, to):
             scope.names[name] = operand
@@ -198,7 +198,7 @@ def _inline_expression(
         else:
             scope.variable(name).type = type_of(operand)
             assignments.append(to.let(scope.variable(name), to.code(operand, node)))
-    calls = (*to.context.calls, Activation(closure.tree))
+    calls = (*to.context.calls, Activation(closure.tree, site=(node, to.context.scope.source)))
     is_raced = node in to.context.raced and not isinstance(closure.tree, ast.AsyncFunctionDef)
     with to.collecting(scope=scope, calls=calls, awaited=None, raced=_alternatives(value) if is_raced else ()) as steps:
         found = expression(value, to)
