@@ -9,9 +9,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from konik.sdk.resources.machine_version import PROGRAMS, with_language
-from konik.sdk.values.type_json import (
-    verbatim_text,
-)
+from konik.sdk.values.type_json import verbatim_text
 
 _BRACKETS = {"list": "[]", "tuple": "()", "set": "{}", "dict": "{}", "generator": "()"}
 

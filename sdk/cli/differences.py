@@ -11,12 +11,8 @@ from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import Node, SourceText, WfSpec
 from konik.sdk.cli.outline import policy_text
 from konik.sdk.registration.specs import ANNOTATIONS, nodes_of, task_calls
-from konik.sdk.values.type_json import (
-    ModuleTypes,
-)
-from konik.sdk.values.type_tree import (
-    type_text,
-)
+from konik.sdk.values.type_json import ModuleTypes
+from konik.sdk.values.type_tree import type_text
 
 Version = PutWfSpecRequest | WfSpec
 

@@ -25,9 +25,7 @@ from konik.sdk.resources.input_types import InputType
 from konik.sdk.values.codec.times import parse_datetime
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.narrowing import is_dict, is_list
-from konik.sdk.values.type_tree import (
-    UNKNOWN,
-)
+from konik.sdk.values.type_tree import UNKNOWN
 
 _JSON_TYPES: dict[type, str] = {dict: "object", list: "array", str: "string"}
 _JSON_KINDS = (VariableType.JSON_OBJ, VariableType.JSON_ARR)

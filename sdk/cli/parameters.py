@@ -18,9 +18,7 @@ from konik.sdk.names import TASK_PREFIX
 from konik.sdk.registration.signatures import Signature
 from konik.sdk.registration.specs import latest_version, nodes_of, task_calls
 from konik.sdk.resources.input_types import InputType, input_types
-from konik.sdk.values.type_tree import (
-    Described,
-)
+from konik.sdk.values.type_tree import Described
 
 
 class Parameter(NamedTuple):

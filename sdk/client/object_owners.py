@@ -79,7 +79,9 @@ async def founded_s(client: Client, tenant: str) -> float:
 def open_events(spec: WfSpec) -> set[str]:
     """Returns the events with which a workflow can send objects. The compiler refuses only those that declare one."""
     sent = {node.send_event.external_event_def_id.name for node in nodes_of(spec) if node.HasField("send_event")}
-    types = Contract.of(spec).types if sent else {}
+    if not sent:
+        return set()
+    types = Contract.of(spec).types
     return {
         name
         for name in sent

@@ -14,20 +14,11 @@ from konik.sdk.compiler.masking import is_masked_whole
 from konik.sdk.compiler.source import Source
 from konik.sdk.compiler.translator import Translator
 from konik.sdk.compiler.types import Annotation, class_of, element_of, item_of
-from konik.sdk.values import schema
+from konik.sdk.values import narrowing, schema
 from konik.sdk.values.losses import JSON_SCALARS, NATIVE, losses_in, lost_class
 from konik.sdk.values.records import is_record, record_of
-from konik.sdk.values.type_json import (
-    ModuleTypes,
-)
-from konik.sdk.values.type_tree import (
-    UNKNOWN,
-    ArrayOf,
-    DictOf,
-    RecordRef,
-    Type,
-    without_none,
-)
+from konik.sdk.values.type_json import ModuleTypes
+from konik.sdk.values.type_tree import UNKNOWN, ArrayOf, DictOf, RecordRef, Type, without_none
 
 _SENDING = frozenset({"task", "run_child_wf", "send_event", "throw_event", "exit"})
 
@@ -109,7 +100,7 @@ class _Values:
     def _type_of(self, code: Code) -> Annotation:
         if isinstance(code, Variable):
             return code.type
-        return type(code) if ir.is_literal(code) else self._to.types.get(id(code), (None, None))[1]
+        return narrowing.class_of(code) if ir.is_literal(code) else self._to.types.get(id(code), (None, None))[1]
 
     def losses(
         self, code: Code, wanted: Type, seen: set[tuple[int, str]], kept: tuple[type, ...] = ()
@@ -121,10 +112,10 @@ class _Values:
                 yield from _losses_of_type(self._type_of(each), wanted)
             parts: list[tuple[Code, Type]] = []
             match each, wanted:
-                case ir.Constant(value=value), "any" | ArrayOf("list", "any") | DictOf("any" | "str", "any"):
-                    yield from losses_in(
-                        value, Any if wanted == "any" else dict if isinstance(wanted, DictOf) else list
-                    )
+                case ir.Constant() as constant, "any":
+                    yield from losses_in(constant.value, Any)
+                case ir.Constant() as constant, ArrayOf("list", "any") | DictOf("any" | "str", "any"):
+                    yield from losses_in(constant.value, list if key == UNKNOWN else dict)
                 case ["dict", *_] | ["comprehension", "dict", _, _], _:
                     for entry in each[1:] if each[0] == "dict" else [each[2]]:
                         if len(entry) == 2:

@@ -64,9 +64,9 @@ class Problem(NamedTuple):
 class _Wording(NamedTuple):
     """The texts of the problems that name a side. The old side is a declaration, if there is one."""
 
-    retyped: str = "{place} has changed from {old} to {new}, which {effect}"
-    refused: str = "does not take all values of older runs"
-    unreadable: str = "older runs cannot read"
+    retyped: str = "{place} has changed from {old} to {new}, {effect}"
+    refused: str = "which does not accept every value that older runs can send"
+    unreadable: str = "which older runs cannot read"
     replaced: str = "{old} was replaced by {new}, so its values would be lost"
     not_passed: str = "{} has no default, and older runs do not pass it"
     not_returned: str = "{} was removed, and older runs need it"
@@ -77,15 +77,15 @@ class _Wording(NamedTuple):
 
 _OF_CHANGE: Final = _Wording()
 _OF_DECLARATION: Final = _Wording(
-    retyped="{place} is {old} here and {new} there, which {effect}",
-    refused="does not take all declared values",
-    unreadable="the declared type cannot hold",
-    replaced="{old} here is {new} there, so its values would be lost",
-    not_passed="{} has no default there, and is missing here",
-    not_returned="{} has no default here, and is missing there",
-    old_subclass="the subclass {} exists only here",
-    new_subclass="the subclass {} is missing here, or is not imported",
-    constrained="{} has {} constraints there",
+    retyped="{place} is {old} in the declaration and {new} in the workflow, {effect}",
+    refused="which does not accept every value of the declared type",
+    unreadable="which can return values that the declared type does not accept",
+    replaced="{old} in the declaration is named {new} in the workflow, so its values would be lost",
+    not_passed="{} has no default in the workflow, and is missing from the declaration",
+    not_returned="{} has no default in the declaration, and is missing from the workflow",
+    old_subclass="the subclass {} exists only in the declaration",
+    new_subclass="the subclass {} is missing from the declaration, or is not imported",
+    constrained="{} has {} constraints in the workflow than in the declaration",
 )
 
 # The types themselves do not fit. The nearest enclosing field or parameter gives these their texts.
@@ -191,7 +191,7 @@ class _Comparison:
             return found
         old, new = self._in_order(type_text(written), type_text(read))
         effect = self._wording.refused if self._is_reader_new else self._wording.unreadable
-        effect = "reads the same data as other values" if _SILENT_MISFIT in found else effect
+        effect = "so a value would be misread as another value without an error" if _SILENT_MISFIT in found else effect
         text = self._wording.retyped.format(place=place, old=old, new=new, effect=effect)
         return [*named, Problem(text, _SILENT_MISFIT in found)]
 
@@ -361,7 +361,7 @@ class _Comparison:
             elif not is_renamed:
                 yield Problem(f"{enum}.{name} would arrive as {enum}.{found[0]}; keep each member's value", True)
             elif not (written.is_textual and read.is_textual):
-                advice = "give a new member a new value, and keep an old name as an alias"
+                advice = "give a new member an unused value, or keep the old name of a renamed member as an alias"
                 yield Problem(f"{enum}.{name} would arrive as {enum}.{found[0]}; {advice}", is_silent=True)
         if written.is_flag and not read.is_flag:  # Its combinations have the values of other members, or of none.
             yield _SILENT_MISFIT
@@ -435,9 +435,9 @@ class _Comparison:
             overlaps = any(self._overlaps.exists(one.type, other.type) for one, other in later)
             if overlaps or (later and old[index].has_default != new[index].has_default):
                 text = (
-                    f"{place.format(before[index])} was renamed or removed, and the number of positions has changed "
-                    f"too, so its values could arrive as {after[index]!r}; if it was renamed, deploy that by itself "
-                    "first"
+                    f"{place.format(before[index])} was renamed or removed, and another one was added or removed, "
+                    f"so its values could arrive as {after[index]!r}; if it was renamed, deploy only the new name "
+                    "first, and the other change afterwards"
                 )
                 return [Problem(text, is_silent=True, is_guess=True)]
         return []
@@ -465,7 +465,8 @@ def _are_same(one: Described, other: Described) -> bool:
 
 def _taken(written: Type, rival: Type) -> Problem:
     one, other = type_text(written), type_text(rival)
-    return Problem(f"{one} and {other} are written alike, so a {one} could arrive as a {other}", is_silent=True)
+    text = f"{one} and {other} can have the same JSON, so a value of type {one} could arrive as type {other}"
+    return Problem(text, is_silent=True)
 
 
 def _single_values(type: Type) -> list[Type]:
@@ -516,7 +517,8 @@ def _exchanged_keys(name: str, written: Record, read: Record) -> Iterator[Proble
     for key, attribute in given.items():
         other = wanted.get(key, attribute)
         if other != attribute and (attribute in wanted.values() or other in given.values()):
-            yield Problem(f"{name}.{attribute} would arrive as {name}.{other}, which has its key {key!r}", True)
+            text = f"{name}.{attribute} would arrive as {name}.{other}, because both use the JSON key {key!r}"
+            yield Problem(text, is_silent=True)
 
 
 def _is_within(given: Mapping[str, Any], wanted: Mapping[str, Any]) -> bool:

@@ -21,18 +21,8 @@ from konik.sdk.registration.signatures import Signature
 from konik.sdk.registration.specs import Spec, task_calls
 from konik.sdk.values.codec.shape import TypeJson
 from konik.sdk.values.narrowing import is_dict, is_list
-from konik.sdk.values.type_json import (
-    ModuleTypes,
-    classes_json,
-    parse_classes,
-    parse_type,
-    type_json,
-)
-from konik.sdk.values.type_tree import (
-    UNKNOWN,
-    Described,
-    Field,
-)
+from konik.sdk.values.type_json import ModuleTypes, classes_json, parse_classes, parse_type, type_json
+from konik.sdk.values.type_tree import UNKNOWN, Described, Field
 
 Key = tuple[str, str]
 """A kind of value and its name. The kinds are input, result, event, reply, workflow event, form and failure."""

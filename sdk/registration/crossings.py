@@ -32,7 +32,8 @@ async def _of_workflow(client: ApiClient, destination: Destination) -> list[str]
         # A plain deploy needs fewer permissions than this check, and has wider limits.
         spec = await specs.readable(client, destination.id)
         is_exposed = spec is not None and _takes_current_code(spec, ())
-        return [f"{name} was not checked for a step that has crossed a wait: {error}"] if is_exposed else []
+        text = f"{name} was not checked for steps that were moved across a wait, which live runs could repeat or skip"
+        return [f"{text}: {error}"] if is_exposed else []
     if not (crossed := [each for each in preview.switches if each.refusals]):
         return []
     live = [

@@ -22,18 +22,8 @@ from konik.sdk.values.codec.libraries import Delegated
 from konik.sdk.values.codec.shape import Dialect, Shape, TypeJson
 from konik.sdk.values.codec.wrappers import Converted
 from konik.sdk.values.records import STRUCTS, validation_of
-from konik.sdk.values.type_json import (
-    parse_type,
-    type_json,
-)
-from konik.sdk.values.type_tree import (
-    UTF8_BYTES,
-    Field,
-    Members,
-    OneOf,
-    Record,
-    Type,
-)
+from konik.sdk.values.type_json import parse_type, type_json
+from konik.sdk.values.type_tree import UTF8_BYTES, Field, Members, OneOf, Record, Type
 
 _CHECKED_CLASSES: Final = ("Str", "Date", "Datetime")
 _MSGSPEC_CONSTRAINTS: Final = ("gt", "ge", "lt", "le", "multiple_of", "pattern", "min_length", "max_length", "tz")

@@ -26,7 +26,7 @@ async def sufficient(
     own, needed = retention_of(event), _longest(declared)
     stored = await stored_event(client, event.name)
     if stored is not None and _longest([needed, present := retention_of(stored)]) != needed:
-        for version in await in_use(client, replaced, f"workflows that need the event {event.name} kept"):
+        for version in await in_use(client, replaced, f"other workflows that queue the event {event.name}"):
             if ("event", event.name) in (contract := Contract.of(version.spec)).types:
                 queue, seconds = contract.retention.get(event.name, present)
                 if version.spec.id.name in replaced:  # Its runs need a queue, but their workflow has chosen the rest.
@@ -36,8 +36,8 @@ async def sufficient(
         return event
     queue, seconds = needed
     log.warning(
-        "the event %s gets queue=%s and expires=%s, because another workflow or live runs need that. "
-        "Declare it alike in all workflows",
+        "the event %s gets queue=%s and expires=%s, because another workflow or live runs need these settings. "
+        "Declare the event with the same `queue` and `expires` in all workflows",
         *(event.name, queue or None, f"{seconds} s" if seconds else None),
     )
     widened = copy.deepcopy(event)

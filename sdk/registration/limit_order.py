@@ -41,8 +41,9 @@ def _kept_with_locks(new: Sequence[PutWfSpecRequest], settings: Mapping[str, Lim
         for shared, lock in combinations(sorted(_names(node.acquire.permits)), 2):
             if settings[shared].concurrent > settings[lock].concurrent == 1:
                 yield (
-                    f"a held failure keeps the limit {shared} with the lock {lock} {_place(spec.name, node)}, so a few "
-                    f"failures can block all its users. Give {shared} a `with` of its own inside that of {lock}"
+                    f"the limit {shared} is taken together with the lock {lock} {_place(spec.name, node)}. A run with "
+                    f"a held failure keeps both, so a few failures can use up all permits of {shared}. "
+                    f"Take {shared} in a separate `with` block inside the block of {lock}"
                 )
 
 
@@ -58,7 +59,8 @@ def _shared_blocks(new: Sequence[PutWfSpecRequest], settings: Mapping[str, Limit
                     found.setdefault((outer.limit, inner), _place(spec.name, node))
     return [
         f"a block has taken the limit {outer} and waits for a key of {inner} {place}, so one key's backlog can take "
-        f"all permits of {outer} and block the other keys. Put {inner} outside, or take both in one `with` or one call"
+        f"all permits of {outer} and block the other keys. Take {inner} before {outer}, "
+        "or take both in one `with` statement or one task call"
         for (outer, inner), place in found.items()
     ]
 
@@ -82,8 +84,8 @@ def _refuse_cycle(nestings: Nestings) -> None:
             f"{inner} inside {outer} {nestings[outer, inner]}" for outer, inner in pairwise(error.args[1])
         )
         raise DeployError(
-            f"limits are nested in a cycle, so runs could wait for each other forever: {links}. Nest them in one "
-            "order, or take them together: `with a(x), b(y):`"
+            f"limits are nested in a cycle, so runs could wait for each other forever: {links}. Nest them in the same "
+            "order everywhere, or take them together: `with a(x), b(y):`"
         ) from None
 
 

@@ -24,6 +24,8 @@ from konik.sdk.transport.interfaces import ApiClient
 
 log = logger(__name__)
 
+_WAY_OUT = "Declare the limit with the same settings everywhere, or give one of the declarations another name"
+
 Declarations = Mapping[str, Sequence[PutLimitRequest]]
 """The limits that each workflow declares, by the workflow's name."""
 
@@ -47,7 +49,7 @@ def agreed(declarations: Declarations) -> dict[str, tuple[str, LimitSettings]]:
             if settings != limit.settings:
                 raise DeployError(
                     f"two limits are named {limit.name}, and their settings differ: {first} has {_text(settings)}, "
-                    f"and {workflow} has {_text(limit.settings)}. Declare it once"
+                    f"and {workflow} has {_text(limit.settings)}. Declare the limit once, and import it in both"
                 )
     return found
 
@@ -58,7 +60,8 @@ async def restore(client: ApiClient, workflow: str, limit: PutLimitRequest, *, f
     users = {each.spec.id.name for each in versions if _expects_other(each.spec, limit.name, limit.settings)}
     if others := sorted(users - {workflow}):
         log.warning(
-            "the rollback of %s does not restore %s for the limit %s, because of %s. `konik limit set` changes it",
+            "the rollback of %s does not restore %s for the limit %s, because other workflows expect different "
+            "settings: %s. To change the limit anyway, run `konik limit set`",
             *(workflow, _text(limit.settings), limit.name, abridged(", ".join(others))),
         )
     else:
@@ -84,16 +87,16 @@ async def refusals(client: ApiClient, declarations: Declarations, together: Coll
         if not (doubtful := {other: each for other, each in agreements.items() if not (each and all(each))}):
             continue
         conflict = (
-            f"{workflow} declares the limit {name} with {_text(wanted)}, but it has {_text(stored)} for "
+            f"{workflow} declares the limit {name} with {_text(wanted)}, but the cluster has {_text(stored)} for "
             f"{abridged(', '.join(doubtful))}"
         )
         # A workflow that already shares the limit may be the first of several programs to get the new settings.
         is_user = await _is_used_by(client, declarations, name, wanted)
         if all(any(each) if each else is_user for each in doubtful.values()):
-            log.warning("%s. The new settings apply to all of them. Declare it alike, or rename one limit", conflict)
+            log.warning("%s. The new settings apply to all these workflows. %s", conflict, _WAY_OUT)
         else:
             found.append(
-                f"{conflict}. Declare it once and deploy these workflows together, give one limit "
+                f"{conflict}. Declare the limit once and deploy these workflows together, give one limit "
                 "another name, or force the change for all of them"
             )
     return found
@@ -110,9 +113,8 @@ async def put_for_tasks(
         await client.call("PutLimit", limit, LimitDef)
     elif uncalled := sorted(set(tasks) - _called_tasks(users)):  # A deploy brings the settings of a called task.
         log.warning(
-            "The limit %s keeps %s for the workflow %s, although the task %s declares %s. Declare it alike, or rename "
-            "one limit",
-            *(limit.name, _text(stored), users[0].id.name, uncalled[0], _text(limit.settings)),
+            "The limit %s keeps %s for the workflow %s, although the task %s declares %s. %s",
+            *(limit.name, _text(stored), users[0].id.name, uncalled[0], _text(limit.settings), _WAY_OUT),
         )
 
 
@@ -128,8 +130,8 @@ async def _warn_of_other_tasks(
                 others.append(task)
     if others:
         log.warning(
-            "The limit %s changes from %s to %s, also for the tasks %s. Declare it alike, or rename one limit",
-            *(name, _text(stored), _text(wanted), abridged(", ".join(others))),
+            "The limit %s changes from %s to %s, also for the tasks %s. %s",
+            *(name, _text(stored), _text(wanted), abridged(", ".join(others)), _WAY_OUT),
         )
 
 

@@ -35,9 +35,7 @@ from konik.sdk.registration.specs import InUse, nodes_of, task_calls, version_te
 from konik.sdk.registration.tasks import stored_revision
 from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.records import hints_of
-from konik.sdk.values.type_tree import (
-    Described,
-)
+from konik.sdk.values.type_tree import Described
 
 log = logger(__name__)
 
@@ -105,7 +103,7 @@ async def _warn_of_failed_runs(client: ApiClient, change: "_Change", refused: Co
             if (spec := await specs.readable(client, id)) is not None:
                 found.update(change.against(InUse(spec, f"failed runs of {name} {version_text(id)}")))
     for key in (key for key in found if key not in refused):
-        log.warning("in case of a rescue, %s", found[key].warning)
+        log.warning("this change matters if a failed run is rescued: %s", found[key].warning)
 
 
 async def warn_of_registered(client: ApiClient, candidate: Candidate) -> None:
@@ -152,6 +150,7 @@ class _Change:
         old, new = self._before.types.get(key), self._types[key]
         if old is None:
             return False
+        # A recovered type lacks details, so it never equals a declared one.
         return not _both_ways(old, new, "") if self._before.is_recovered else old == new
 
     async def concerns_others(self, client: ApiClient) -> bool:
@@ -160,6 +159,7 @@ class _Change:
             loses_input = any(key[0] == "input" and key not in self._types for key in self._before.types)
             if self._calls or loses_input or self.candidate.required - specs.required_inputs(current):
                 return True
+            # A new input with a default is the only change that no other version can notice.
             return any(key in self._before.types or key[0] != "input" for key in self.keys)
         return any([await stored_event(client, name) for kind, name in self.keys if kind == "event"])
 
@@ -179,6 +179,7 @@ class _Change:
                     found = _both_ways(old, new, place)
                 case "reply" | "workflow event":
                     found = forward(old, new, place)
+                # A client reads the result of an old run with the new type. None and Any promised it nothing.
                 case "result" if is_own and version.has_root_runs and old.type not in ("none", "any"):
                     found = forward(old, new, place)
                 case "input" if is_own and version.has_root_runs:
@@ -201,13 +202,16 @@ class _Change:
         own = {version_text(each.spec.id): each.spec for each in in_use if each.spec.id.name == self.candidate.name}
         for version in in_use:
             for restart in specs.restarts_of(version.spec) if version.spec.id.name == self.candidate.name else ():
-                yield from self._against_start(f"{version.subject}, which restart", version.spec, restart.inputs)
+                yield from self._against_start(
+                    f"{version.subject}, which restart with the new version", version.spec, restart.inputs
+                )
             starts = (node.run_child_wf for node in nodes_of(version.spec))
             for start in (each for each in starts if each.wf_spec_name == self.candidate.name):
                 if (known := own.get(f"{start.major_version}.{start.revision}")) is None:
                     continue
                 if start.prefers_current:
-                    yield from self._against_start(f"{version.subject}, which start it", known, start.inputs)
+                    yield from self._against_start(f"{version.subject}, which start it as a child", known, start.inputs)
+                # The parent gets the new version's result if it starts that version, or if its child restarts with it.
                 if not start.detached and (start.prefers_current or specs.restarts_of(known)):
                     yield from self._against_parent(version, known)
             yield from self._against_calls(version)
@@ -216,7 +220,7 @@ class _Change:
         for key, used in child_calls(parent.spec, self.candidate.name):
             if key in self.keys:
                 found = (forward if key[0] == "input" else backward)(used, self._types[key], _place(key))
-                yield from self._refusal(key, f"{parent.subject}, which start it", found)
+                yield from self._refusal(key, f"{parent.subject}, which start it as a child", found)
 
     def _against_start(self, subject: str, known: WfSpec, passed: Collection[str]) -> Iterator[tuple[Key, Refusal]]:
         """The cluster would start the known version instead, so no value is misread."""
@@ -240,7 +244,9 @@ class _Change:
         read |= {} if result is None or result.type in ("none", "any") else {("result", ""): result}
         for key in (key for key in self.keys if key in read):
             found = backward(read[key], self._types[key], _place(key))
-            yield from self._refusal(key, f"{parent.subject}, which wait for it", found, is_stored=not parent.is_idle)
+            yield from self._refusal(
+                key, f"{parent.subject}, which wait for it as a child", found, is_stored=not parent.is_idle
+            )
 
     def _had(self, key: Key, described: Described) -> bool:
         return key in self._before.types and not _both_ways(self._before.types[key], described, "")
@@ -254,14 +260,14 @@ class _Change:
             async for writer in _writers(client, self.candidate.name, key[1]):
                 if (old := Contract.of(writer).types.get(key)) is not None:
                     found = forward(old, self._types[key], _place(key))
-                    for pair in self._refusal(key, "the events that wait for a run", found, is_stored=True):
+                    for pair in self._refusal(key, "sent events that no run has received yet", found, is_stored=True):
                         yield pair
 
     def against_current(self) -> Iterator[tuple[Key, Refusal]]:
         """Compares with the code that clients and workers have until they are deployed too."""
         if (current := self.candidate.current) is None:
             return
-        subject = f"programs with the code of {current.id.name} {version_text(current.id)}"
+        subject = f"clients and workers that still have the code of {current.id.name} {version_text(current.id)}"
         called = called_signatures(current)
         for key in (key for key in self.keys if key in self._before.types):
             old, new, place = self._before.types[key], self._types[key], _place(key)
@@ -304,7 +310,7 @@ class _Change:
 
 
 def _place(key: Key) -> str:
-    return "its type" if key[0] in ("input", "result", "form", "reply") else "its content"
+    return "its type" if key[0] in ("input", "result", "form", "reply") else "the type of its content"
 
 
 def _both_ways(old: Described, new: Described, place: str) -> list[Problem]:

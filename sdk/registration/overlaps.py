@@ -112,8 +112,8 @@ class Overlaps:
         if written.others is None and not set(read.required) <= written.known.keys():
             return False
         pairs = [(each, read.known.get(key, read.others)) for key, each in written.known.items()]
-        pairs.append((written.others, read.others))
-        return all(one is None or other is None or self.exists(one, other) for one, other in pairs)
+        rest = (written.others, read.others)
+        return all(one is None or other is None or self.exists(one, other) for one, other in (*pairs, rest))
 
 
 def _form(type: "Type | _Keys", classes: Classes) -> "Type | _Keys":

@@ -5,9 +5,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from konik.sdk.values.codec.shape import Dialect, TypeJson
-from konik.sdk.values.type_json import (
-    ModuleTypes,
-)
+from konik.sdk.values.type_json import ModuleTypes
 from konik.sdk.values.type_tree import (
     UNKNOWN,
     UTF8_BYTES,

@@ -19,14 +19,7 @@ from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.conversion import from_value
 from konik.sdk.values.envelopes import envelopes_in
 from konik.sdk.values.narrowing import is_list, is_plain_dict
-from konik.sdk.values.type_tree import (
-    Described,
-    Members,
-    OneOf,
-    Type,
-    UnionOf,
-    with_parts,
-)
+from konik.sdk.values.type_tree import Described, Members, OneOf, Type, UnionOf, with_parts
 
 _TYPE_NAMES: Final = {"utc_timestamp": "TIMESTAMP"}
 
@@ -75,7 +68,11 @@ def _misfit(value: VariableValue, declared: VariableDef, hints: Mapping[str, Any
     if case is None or not declared.type_def.HasField("primitive_type"):
         return None
     given, wanted = _TYPE_NAMES.get(case, case.upper()), VariableType.Name(declared.type_def.primitive_type)
-    return None if given == wanted or (given, wanted) == ("INT", "DOUBLE") else f"it is {given}, not {wanted}"
+    return (
+        None
+        if given == wanted or (given, wanted) == ("INT", "DOUBLE")
+        else f"the value has the type {given}, but the input needs {wanted}"
+    )
 
 
 def _misread(schedule: ScheduledWfRun, writer: Contract, reader: Contract, hints: Mapping[str, Any]) -> Iterator[str]:

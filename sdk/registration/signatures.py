@@ -7,20 +7,8 @@ from typing import Any, Self
 
 from konik.sdk.language.tasks import Task
 from konik.sdk.registration.descriptions import Describer, DetailedDescriber
-from konik.sdk.values.type_json import (
-    classes_json,
-    field_json,
-    parse_classes,
-    parse_field,
-    parse_type,
-    type_json,
-)
-from konik.sdk.values.type_tree import (
-    Classes,
-    Field,
-    Type,
-    type_text,
-)
+from konik.sdk.values.type_json import classes_json, field_json, parse_classes, parse_field, parse_type, type_json
+from konik.sdk.values.type_tree import Classes, Field, Type, type_text
 
 
 @dataclass(frozen=True)

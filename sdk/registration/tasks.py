@@ -143,7 +143,7 @@ async def register_call(client: MetadataClient, task: Task[Any], *, force: bool,
         refusal = _unserved(task, stored).refusal
         if not force and not (await _change(client, task, Signature.of(task), stored)).fits:
             raise AlreadyExists("PutTaskDef", grpc.StatusCode.ALREADY_EXISTS, refusal)
-        log.warning("Unless a Python worker follows, %s", refusal)
+        log.warning("%s. Ignore this warning if you are about to start a Python worker for the task", refusal)
     return await register_task(client, task, force=force, replaced=replaced)
 
 
@@ -271,7 +271,7 @@ def _misfits(task: Task[Any], revision: TaskDefRevision) -> list[str]:
     # The run masks its own arguments. A result is masked by the TaskDef in the task, and by the stub in the run.
     is_mergeable = revision.fingerprint or (local.merge_masks and not _type_differences(task.definition(), revision))
     if result.masked != served.masked and not is_mergeable and task.returns not in (None, NoneType):
-        return [f"the result is masked only {'here' if result.masked else 'in the cluster'}"]
+        return [f"the result is masked only {'in the declaration' if result.masked else 'in the cluster'}"]
     # A run checks the type of each result, so the TaskDef need not have one.
     if is_ignored or _takes(result, served) or served.WhichOneof("defined_type") is None:
         local.return_type.CopyFrom(revision.return_type)

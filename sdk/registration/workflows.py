@@ -121,10 +121,11 @@ async def register_workflows(
         known = versions.get(name)
         current = await _readable_version(client, name)
         if workflow.is_declaration and current is not None and declarations.has_code(current):
-            raise DeployError(f"{name} is only declared, and its code was deployed at the same time. Try again")
+            raise DeployError(f"{name} is only declared, and another process has just deployed its code. Try again")
         if known is not None and current is not None and known.id != current.id:
             log.warning(
-                "this process has the code of %s %s, and the current version stays %s. `konik deploy` changes it",
+                "this process has the code of %s %s, and the current version stays %s. "
+                "To make this code current, run `konik deploy`",
                 *(name, version_text(known.id), version_text(current.id)),
             )
             specs[name] = known
@@ -162,8 +163,8 @@ def _log_replacement(old: WfSpec, new: WfSpec, *, is_deploy: bool) -> None:
         log.info("deployed %s %s, which replaces %s for new runs", *versions)
     else:
         log.warning(
-            "this process has made %s %s the current version instead of %s. Live runs keep their code: `konik deploy` "
-            "shows the difference, and how to reach them. To review a change first, start workers with "
+            "this process has made %s %s the current version instead of %s. Live runs keep their code; `konik deploy` "
+            "shows the difference, and how to give them the new code. To review a change first, start workers with "
             "`konik worker --no-register`, or without register()",
             *versions,
         )
@@ -176,7 +177,7 @@ async def _with_zones(client: ApiClient, name: str, module: str, known: WfSpec |
     module = with_latest(module, known or await _readable_version(client, name))
     if known is not None and (changed := changed_zones(known.module, module)):
         log.warning(
-            "%s %s keeps its rules for %s. `konik deploy` gives its new runs those of tzdata %s",
+            "%s %s keeps its stored time zone rules for %s. Run `konik deploy` to give new runs the rules of tzdata %s",
             *(name, version_text(known.id), abridged(", ".join(changed)), Zones.of(module).tzdata),
         )
     return module

@@ -28,9 +28,7 @@ from konik.sdk.values.conversion import from_value, within_json
 from konik.sdk.values.markers import Marking
 from konik.sdk.values.narrowing import class_of, is_dict, is_list
 from konik.sdk.values.records import is_record, record_of
-from konik.sdk.values.type_json import (
-    ModuleTypes,
-)
+from konik.sdk.values.type_json import ModuleTypes
 from konik.sdk.values.type_tree import (
     UTF8_BYTES,
     ArrayOf,

@@ -68,7 +68,7 @@ class ModuleTypes:
             case ["record", id, options]:
                 types = {name: self.parse(each) for name, each in options.get("fields", {}).items()}
                 return RecordRef(id, types, options.get("subclasses", {}))
-            case ["enum", id]:
+            case ["enum", id] if id in self._table:
                 entry = self._table[id]
                 has_hook = entry.get("missing_hook", False)
                 return EnumOf(entry["name"], entry["members"], entry["mixin"], entry["flag"], has_hook)
@@ -137,8 +137,8 @@ def _parse_shared(stored: TypeJson, parse: Callable[[TypeJson], Type]) -> Type:
         case ["union", *members]:
             return UnionOf(tuple(map(parse, members)))
         case ["checked", inner, checks]:
-            bounds = {name: bound for name, (_, bound) in checks.items()}
-            return Checked(parse(inner), bounds, {name: parse(each) for name, (each, _) in checks.items()})
+            bounds = {name: check[1] for name, check in checks.items()}
+            return Checked(parse(inner), bounds, {name: parse(check[0]) for name, check in checks.items()})
         case ["record", id]:
             return RecordRef(id)
         case ["opaque", name, carrier]:

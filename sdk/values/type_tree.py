@@ -273,10 +273,14 @@ def with_parts(type: Type, change: Callable[[Type], Type]) -> Type:
     match type:
         case ArrayOf():
             return replace(type, item=parts[0])
-        case TupleOf() | UnionOf():
-            return type.__class__(parts)
-        case DictOf() | CounterOf():
-            return type.__class__(*parts)
+        case TupleOf():
+            return TupleOf(parts)
+        case UnionOf():
+            return UnionOf(parts)
+        case DictOf():
+            return DictOf(*parts)
+        case CounterOf():
+            return CounterOf(*parts)
         case TypedDictOf(fields, required):
             return TypedDictOf(dict(zip(fields, parts, strict=True)), required)
         case Checked() | Recursive():
@@ -312,9 +316,13 @@ def type_text(type: Type) -> str:
         case ArrayOf("vartuple"):
             return f"tuple[{parts[0]}, ...]"
         case ArrayOf(kind) | Unrecognized(kind):
-            return f"{kind}[{', '.join(parts)}]"
-        case TupleOf() | DictOf() | CounterOf():
-            return f"{type.__class__.__name__.removesuffix('Of').lower()}[{', '.join(parts)}]"
+            return f"{kind}[{', '.join(parts)}]" if parts else kind
+        case TupleOf():
+            return f"tuple[{', '.join(parts)}]"
+        case DictOf():
+            return f"dict[{', '.join(parts)}]"
+        case CounterOf():
+            return f"counter[{parts[0]}]"
         case TypedDictOf(fields):
             return "{" + ", ".join(f"{key!r}: {text}" for key, text in zip(fields, parts, strict=True)) + "}"
         case UnionOf() | Recursive():

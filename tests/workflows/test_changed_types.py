@@ -351,7 +351,7 @@ def test_a_rollback_does_not_misread_the_events_that_wait(load):
     cluster = Cluster(load(DECIDE).decide)
     cluster.deploy(new.decide)
     cluster.send(new.decided, "k", new.Action.DELETE)
-    with pytest.raises(DeployError, match="the event decided has changed incompatibly for the events that wait"):
+    with pytest.raises(DeployError, match="the event decided has changed incompatibly for sent events that no run"):
         cluster.rollback(new.decide)
 
 
@@ -368,7 +368,7 @@ def test_an_event_that_has_waited_through_two_deploys_keeps_its_meaning(load, se
     cluster.deploy(second.audit)
     cluster.skip(timedelta(minutes=1))
     if sent_by == "first":
-        with pytest.raises(DeployError, match=r"the events that wait for a run: Scope\.days has changed from int to"):
+        with pytest.raises(DeployError, match=r"no run has received yet: Scope\.days has changed from int to"):
             cluster.deploy(third.audit)
     else:
         cluster.send(second.decided, "other", second.Scope("north"))

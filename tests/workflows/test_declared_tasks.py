@@ -113,7 +113,7 @@ def test_an_incompatible_difference_from_a_foreign_task_is_refused(theirs, mine,
         ((int, str), (float, str), "is DOUBLE here, INT in the cluster"),
         ((str, float), (str, int), "the result is INT here, DOUBLE in the cluster"),
         ((str, Masked), (str, str), "masked only in the cluster"),
-        ((str, Any), (str, Masked), "masked only here"),
+        ((str, Any), (str, Masked), "masked only in the declaration"),
     ],
 )
 def test_a_difference_that_only_a_python_worker_can_serve_is_reported(theirs, mine, reason, caplog):
@@ -135,7 +135,7 @@ def test_a_declaration_with_a_further_parameter_may_precede_its_python_worker(ca
         return salute("Ada")
 
     with_foreign_task(implemented(str, str)).sync_client().deploy(greet)
-    assert "Unless a Python worker follows" in caplog.text and "'title' is missing in the cluster" in caplog.text
+    assert "about to start a Python worker" in caplog.text and "'title' is missing in the cluster" in caplog.text
 
     cluster = with_python_task(implemented(str, str))
     cluster.sync_client().deploy(greet)

@@ -185,7 +185,7 @@ def test_a_migration_says_whether_the_runs_that_stay_could_switch(new, could_swi
 @pytest.mark.parametrize(
     ("use", "message"),
     [
-        (lambda cluster: cluster.deploy(repriced, migrate=True, from_now_on=True), "either migrate=True"),
+        (lambda cluster: cluster.deploy(repriced, migrate=True, from_now_on=True), "cannot be combined"),
         (lambda cluster: cluster.deploy(repriced, from_now_on=True, accept=["rest:x"]), "did you mean reset:x"),
         (lambda cluster: cluster.migrate(old, failed=True, from_now_on=True), "no next round"),
         (lambda cluster: cluster.rollback(old, dry_run=True), "pass from_now_on=True"),

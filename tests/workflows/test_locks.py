@@ -237,7 +237,7 @@ def test_a_permit_that_is_kept_with_a_lock_is_reported(caplog, capsys):
 
     desk = failing(flow)
     (warning,) = (each for each in caplog.messages if "a held failure" in each)
-    assert "keeps the limit inner with the lock lock" in warning
+    assert "the limit inner is taken together with the lock lock" in warning
     desk.begin(flow, *"abcdef")
     Console(width=300).print(_incident_table(desk.incidents()))
     assert "waiting for its permits: c, d, e and more" in capsys.readouterr().out

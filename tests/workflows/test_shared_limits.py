@@ -240,7 +240,10 @@ def test_all_users_change_a_limit_together_and_a_rollback_restores_it(caplog):
     desk.deploy(user("books", 5), user("reports", 5))
     desk.api.register(old)  # A process with the old code restarts.
     desk.api.rollback("books")
-    assert "does not restore concurrent=1 for the limit ledger, because of reports" in caplog.text
+    assert (
+        "does not restore concurrent=1 for the limit ledger, because other workflows expect different settings: reports"
+        in caplog.text
+    )
     assert desk.api.limit("ledger").concurrent == 5
     desk.api.rollback("reports")
     assert desk.api.limit("ledger").concurrent == 1

@@ -169,7 +169,7 @@ def test_only_a_deploy_with_later_and_other_rules_makes_a_version(with_tzdata, c
     assert result() == (0, "21 JST")
     run_blocking(later.register(EngineClient(cluster.engine)))
     assert result() == (0, "21 JST")
-    assert "keeps its rules for Asia/Tokyo" in caplog.text
+    assert "keeps its stored time zone rules for Asia/Tokyo" in caplog.text
     cluster.deploy(later)
     cluster.deploy(first)
     assert result() == (1, "17 IST")

@@ -19,8 +19,9 @@ async def refusals(client: ApiClient, restored: WfSpec, current: WfSpec) -> list
     for version, child in reversed((await _descendants(client, restored)).items()):
         if version not in unchanged and (target := await _target(client, child)) is not None:
             found.append(
-                f"the restored code starts {version}, whose runs would still switch to {version_text(target.id)}. "
-                f"Run `konik rollback {version}` first, with --from-now-on to bring back those that have switched"
+                f"the restored code starts the child workflow {version}, whose runs would still switch to "
+                f"{version_text(target.id)}. Run `konik rollback {version}` first. "
+                "Add --from-now-on to also bring back the runs that have already switched"
             )
     return found
 

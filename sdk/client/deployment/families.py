@@ -25,7 +25,10 @@ def in_order(workflows: Iterable[Function]) -> list[Function]:
             _require_fit(workflow, defined[workflow.name])
             workflow = defined[workflow.name]
         if workflow in callers:
-            raise WorkflowError(f"{workflow.name} calls itself through a declaration; deploy one workflow at a time")
+            raise WorkflowError(
+                f"{workflow.name} calls itself through a declaration, so the workflows of this cycle cannot be "
+                "deployed together. Deploy one workflow at a time"
+            )
         if workflow not in found:
             for child in with_children(workflow)[:-1]:
                 add(child, (*callers, workflow))

@@ -167,7 +167,8 @@ def _pins_older_child(
 async def _warn_if_older(client: ApiClient, child: PutWfSpecRequest, current: WfSpec) -> None:
     if (known := await latest_version(client, child.name, child.fingerprint)) is not None:
         log.warning(
-            "this deploy replaces the child workflow %s %s with the older code of %s, which its parent imports",
+            "this deploy replaces the child workflow %s %s with the older code of %s, because the parent imports "
+            "that code. To keep the newer code, update the parent's copy and deploy again",
             *(child.name, version_text(current.id), version_text(known.id)),
         )
 

@@ -36,7 +36,10 @@ class Options:
     def consents(self, choices: str) -> list[str]:
         """Returns the consents. Raises WorkflowError if one is malformed, or the options contradict each other."""
         if self.migrate and self.from_now_on:
-            raise WorkflowError("pass either migrate=True, if the old code was wrong, or from_now_on=True")
+            raise WorkflowError(
+                "migrate=True and from_now_on=True cannot be combined. Pass migrate=True if the old code was wrong, "
+                "or from_now_on=True if only the future steps of live runs should change"
+            )
         consents = migrations.consents(self.accept)
         if (self.dry_run or consents) and not self.has_report:
             raise WorkflowError(f"accept and dry_run apply only when live runs get the new code; pass {choices} too")
