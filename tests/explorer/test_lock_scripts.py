@@ -27,6 +27,8 @@ SCRIPTS = [
     ),
     "[Beside('calls'), Pooled([Locked([Undo(), Task()])])], [Start(), Interrupt('calls'), Fail(1)]",
     "[LockedHandler('blocks'), OnInterrupt('compensates'), Task()], [Interrupt('blocks'), Start()]",
+    "[Finally([Locked([First([Undo(), Task()], [LimitedTask()])])], [LockedRoom([Task()])])], [Start(), Fail(0), "
+    "Expire(), BackOff(1), Fail(0), Pause(), Rescue(), Resume()], Holding",
 ]
 
 
@@ -34,3 +36,14 @@ SCRIPTS = [
 def test_the_laws_hold(text):
     script = parse(f"Script({text})")
     assert not script.replay()[1], script.described()
+
+
+@pytest.mark.thorough
+def test_a_compensation_that_is_rescued_in_the_pause_after_a_rewind_has_its_lock():
+    stimuli = "Start(), Succeed(0), Fail(0), Rewind(1, True), Fail(0), Rescue(), Resume()"
+    script = parse(f"Script([Repairable(), Locked([Task(), Undo(), Task()])], [{stimuli}], Holding)")
+    history, violations = script.replay()
+    ledgers = [each.node.ledger for each in history]
+    retrying = [each for each in ledgers if any(attempt.number for attempt in each.open_attempts)]
+    assert not violations
+    assert {(len(each.open_attempts), len(each.lock_holders)) for each in retrying} == {(1, 1)}

@@ -96,7 +96,7 @@ MUTANTS = (
     Mutant(
         "locks: a retried compensation takes its locks",
         "konik.statemachine.runs.incidents.compensations",
-        "_take_locks(run, task.task_run)",
+        "_take_locks(task.task_run)",
         "pass",
         TEST + "the_retry_of_a_failed_compensation_waits_for_its_lock",
     ),

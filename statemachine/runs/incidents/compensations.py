@@ -9,7 +9,7 @@ and no such incident.
 from itertools import islice
 from typing import Final
 
-from konik.api.pb.enums_pb2 import COMPLETED, HALTED, TASK_SUCCESS
+from konik.api.pb.enums_pb2 import COMPLETED, TASK_SUCCESS
 from konik.api.pb.ids_pb2 import NodeRunId, TaskRunId
 from konik.api.pb.incidents_pb2 import Incident, IncidentRun, ResolveIncidentRequest, Step
 from konik.api.pb.internal_pb2 import IncidentAction
@@ -21,7 +21,6 @@ from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import repairs, wf_runs
 from konik.statemachine.runs.incidents import patterns, records, steps
 from konik.statemachine.runs.node_type import At
-from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.tasks import attempts, task_runs
 from konik.statemachine.runs.tasks.task_runs import OPEN, Task
 from konik.statemachine.runs.wf_runs import Run
@@ -155,7 +154,7 @@ def _on_retry(context: Context, id: TaskRunId) -> None:
     # The message may arrive after another retry has reopened the TaskRun, or after the run was deleted.
     if run is not None and task is not None and task.task_run.is_failed_compensation and _has_failed(task):
         records.leave(context, run.prefix, _CAUSE + keys.rare_text(id.task_guid))
-        _take_locks(run, task.task_run)
+        _take_locks(task.task_run)
         attempts.reopen(task)
         task.save()
         task_runs.review_incident(context, id)
@@ -163,13 +162,11 @@ def _on_retry(context: Context, id: TaskRunId) -> None:
             repairs.record(run, node_run, Repair(kind=Repair.RESCUE))
 
 
-def _take_locks(run: Run, task_run: TaskRun) -> None:
-    """The retry needs no lock that the paused run holds: a rewind pauses inside its block to wait for this retry."""
-    claim = claims.find(run.context, run.id_of(run.threads[0])) if run.wf_run.status == HALTED else None
-    lent = [] if claim is None else [each.limit for each in claim.permits if each.is_granted]
+def _take_locks(task_run: TaskRun) -> None:
+    """A paused run cannot lend its locks to the retry, because that starts only when the run continues too."""
     own = [each for each in task_run.permits if each not in task_run.locks]
     task_run.ClearField("permits")
-    task_run.permits.extend([*(each for each in task_run.locks if each.limit not in lent), *own])
+    task_run.permits.extend([*task_run.locks, *own])
 
 
 @messages.on("DismissFailedCompensation", TaskRunId)
