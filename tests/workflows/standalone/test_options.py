@@ -3,6 +3,7 @@
 import inspect
 import re
 from datetime import timedelta
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -12,13 +13,15 @@ from konik.api.pb.queries_pb2 import ListTaskRunsRequest, TaskRunList
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.standalone_pb2 import TaskOptions
 from konik.sdk import Limit, Rate, TaskSignatureError, WorkflowSyntaxError, task, undo, workflow
+from konik.sdk.errors import InvalidArgument
 from konik.sdk.language.tasks import OPTION_FIELDS, StepOptions, needed_versions
 from konik.sdk.registration.workflows import register_served
 from konik.sdk.resources.machine_version import PROGRAMS
 from konik.statemachine.plan.nodes.task import check_limits
 from konik.statemachine.plan.task_options import CALL, CONVERTED, POLICY
 from konik.statemachine.rejection import Code, Rejection
-from konik.statemachine.release import FIELDS
+from konik.statemachine.release import FIELDS, THIS
+from konik.statemachine.version import KNOWN
 from konik.testing import Cluster
 from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Engine
@@ -245,6 +248,17 @@ def test_invalid_options_are_refused_at_the_start(options, code, text):
     request = RunWfRequest(wf_spec_name="task:work", variables={"%options": {"bytes": options}})
     result = cluster.engine.answer("RunWf", request)
     assert (result.code, text in result.message, cluster.runs(work)) == (code, True, []), result
+
+
+@pytest.mark.parametrize("given", [{"jitter": 0.5}, {"non_retryable": KeyError}], ids=lambda given: "-".join(given))
+def test_a_start_with_an_option_of_an_inactive_version_is_refused_as_an_older_replica_would(given, monkeypatch):
+    (path,) = (path for name in given for path in OPTION_FIELDS[name])
+    later = THIS._replace(known=KNOWN + 1, fields=FIELDS | {field_at(path).full_name: KNOWN + 1})
+    monkeypatch.setattr("konik.testing.cluster.Engine", partial(Engine, later))
+    with pytest.raises(InvalidArgument, match=f"has no option {path}"):
+        Cluster(tasks=[work := implementation()]).start(work.options(**given))
+    monkeypatch.setattr("konik.testing.cluster.Engine", partial(Engine, later, KNOWN + 1))
+    assert Cluster(tasks=[work]).start(work.options(**given)).status == "COMPLETED"
 
 
 work = declaration()

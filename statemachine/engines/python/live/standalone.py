@@ -6,6 +6,7 @@ It has no code around its step, and therefore no heap. `plan/standalone.py` desc
 from collections.abc import Iterable, Mapping
 from copy import deepcopy
 from dataclasses import replace
+from functools import partial
 
 from konik.api.pb.expressions_pb2 import TaskNode
 from konik.api.pb.values_pb2 import VariableValue
@@ -34,7 +35,7 @@ def check_start(context: Context, plan: Plan, given: Mapping[str, VariableValue]
     call = call_of(plan.spec)
     if TASK_OPTIONS in given:
         options = options_in(given[TASK_OPTIONS].bytes)
-        call = with_options(call, options)
+        call = with_options(call, options, partial(context.release.has_field, context.txn))
         _require_masks(context, call, options.masked)
     for permit in call.permits:
         if context.definition(LIMIT_DEFS, limit_def_key(context.tenant, permit.limit)) is None:
