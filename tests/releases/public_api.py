@@ -44,7 +44,7 @@ import konik.sdk
 from konik.cluster.config import Config
 from konik.sdk.cli.main import app
 
-MODULES = ("konik.sdk", "konik.sdk.builder", "konik.sdk.workflow", "konik.testing")
+MODULES = ("konik.sdk", "konik.sdk.builder", "konik.sdk.django", "konik.sdk.workflow", "konik.testing")
 INTERNAL_PROTOS = ("courier_pb2", "forks_pb2", "internal_pb2", "routing_pb2", "shares_pb2")
 PROTOCOLS = {
     f"__{name}__"
