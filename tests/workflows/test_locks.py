@@ -281,7 +281,7 @@ def test_a_rescue_pauses_if_another_run_has_had_the_lock(shape):
     rescue(desk)
     (incident,) = desk.incidents()
     assert (run.status, incident.state, desk.texts) == ("HALTED", "stuck", ["read", "fails", "b"])
-    assert "may have held the lock lock" in incident.error
+    assert "may have taken the lock lock" in incident.error
     desk.resume(run)
     assert (run.status, desk.incidents()) == ("COMPLETED", [])
 
