@@ -111,9 +111,9 @@ class Schemas:
     def _choice(self, shape: Enumeration | Choice) -> Schema:
         if isinstance(shape, Enumeration) and shape.is_flag:
             return self._of(shape.compile(int if shape.is_raw else str, shape.dialect))
+        is_open = isinstance(shape, Enumeration) and has_missing_hook(shape.kind)
         writer = shape.compile(bytes, Dialect.JSON) if shape.kind is bytes and shape.dialect.is_native else shape
         documents = [untagged(writer.dump(each)) for each in shape.values]
-        is_open = isinstance(shape, Enumeration) and has_missing_hook(shape.kind)
         return {"examples" if is_open else "enum": documents}
 
     def _tuple(self, items: Iterable[Shape]) -> Schema:

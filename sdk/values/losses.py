@@ -122,7 +122,7 @@ def _changed_attributes(model: Any) -> list[str]:
     # `model_construct` runs neither validators nor `__init__`, which may set them.
     if private and not model.__pydantic_decorators__.model_validators and not model.__pydantic_custom_init__:
         with suppress(Exception):  # `model_post_init` and `!=` are the user's code.
-            new = model.model_construct(**deepcopy(vars(model))).__pydantic_private__
+            new = model.model_construct(**deepcopy(model.__dict__)).__pydantic_private__
             data = (name for name, each in private.items() if shape_of(type(each), Dialect.JSON).is_sendable)
             return [name for name in data if private[name] != new.get(name)]
     return []

@@ -263,7 +263,8 @@ def _typed_dicts(annotation: Any) -> Iterator[tuple[Any, dict[Any, Any]]]:
     """A TypedDict and its ancestors, each with the values of its type variables. Their MRO has only `dict`."""
     kind = typing.get_origin(annotation) or annotation
     yield kind, (bindings := type_bindings(annotation, kind))
-    for base in vars(kind).get("__orig_bases__", ()):
+    bases: tuple[Any, ...] = kind.__dict__.get("__orig_bases__", ())
+    for base in bases:
         if hasattr(typing.get_origin(base) or base, "__required_keys__"):
             yield from _typed_dicts(substituted(base, bindings))
 

@@ -236,7 +236,8 @@ def _base_arguments(annotation: Any) -> tuple[Any, ...]:
     if not declares_sealed(annotation):
         return ()
     for owner in (typing.get_origin(annotation) or annotation).__mro__:
-        for base in vars(owner).get("__orig_bases__", ()):
+        bases: tuple[Any, ...] = owner.__dict__.get("__orig_bases__", ())
+        for base in bases:
             if getattr(typing.get_origin(base), "__module__", None) in ("builtins", "collections"):
                 own = dict(zip(base.__parameters__, typing.get_args(annotation), strict=False))
                 return typing.get_args(substituted(base, type_bindings(annotation, owner) or own))
