@@ -36,11 +36,11 @@ def task_def_differences(local: PutTaskDefRequest, registered: TaskDef) -> list[
     found = list[str]()
     for number, (mine, stored) in enumerate(zip_longest(local.input_vars, registered.input_vars), start=1):
         if mine is None:
-            found.append(f"input {number} {stored.name!r} is missing here")
+            found.append(f"input {number} {stored.name!r} is missing in the code")
         elif stored is None:
             found.append(f"input {number} {mine.name!r} is missing in the cluster")
         elif _text(_type_of(mine)) != _text(_type_of(stored)):
-            types = f"{_text(_type_of(mine))} here, {_text(_type_of(stored))} in the cluster"
+            types = f"{_text(_type_of(mine))} in the code, {_text(_type_of(stored))} in the cluster"
             found.append(f"input {number} {mine.name!r} is {types}")
         elif mine.name != stored.name and mine.name in names:
             found.append(f"input {number} {mine.name!r} is number {names.index(mine.name) + 1} in the cluster")
@@ -108,7 +108,7 @@ def changed_required_fields(local: InlineStructDef, registered: InlineStructDef)
 
 def _return_differences(what: str, local: ReturnType, registered: ReturnType) -> list[str]:
     mine, stored = (_text(one.return_type) if one.HasField("return_type") else "nothing" for one in (local, registered))
-    return [] if mine == stored else [f"{what} is {mine} here, {stored} in the cluster"]
+    return [] if mine == stored else [f"{what} is {mine} in the code, {stored} in the cluster"]
 
 
 def _type_of(variable: VariableDef) -> TypeDefinition:

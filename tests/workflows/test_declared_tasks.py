@@ -92,8 +92,8 @@ def test_a_result_of_another_type_fails_the_run_if_the_task_has_no_result_type()
 @pytest.mark.parametrize(
     ("theirs", "mine", "reason"),
     [
-        ((str, str), (int, str), "is INT here, STR in the cluster"),
-        ((list, str), (dict, str), "is JSON_OBJ here, JSON_ARR in the cluster"),
+        ((str, str), (int, str), "is INT in the code, STR in the cluster"),
+        ((list, str), (dict, str), "is JSON_OBJ in the code, JSON_ARR in the cluster"),
     ],
 )
 def test_an_incompatible_difference_from_a_foreign_task_is_refused(theirs, mine, reason):
@@ -110,8 +110,8 @@ def test_an_incompatible_difference_from_a_foreign_task_is_refused(theirs, mine,
 @pytest.mark.parametrize(
     ("theirs", "mine", "reason"),
     [
-        ((int, str), (float, str), "is DOUBLE here, INT in the cluster"),
-        ((str, float), (str, int), "the result is INT here, DOUBLE in the cluster"),
+        ((int, str), (float, str), "is DOUBLE in the code, INT in the cluster"),
+        ((str, float), (str, int), "the result is INT in the code, DOUBLE in the cluster"),
         ((str, Masked), (str, str), "masked only in the cluster"),
         ((str, Any), (str, Masked), "masked only in the declaration"),
     ],

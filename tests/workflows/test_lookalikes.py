@@ -10,7 +10,7 @@ from konik.sdk.client.recordings import record
 from konik.testing import Cluster, replay
 from konik.testing.client import EngineClient, finish
 
-pytestmark = pytest.mark.filterwarnings("ignore:.*written alike")
+pytestmark = pytest.mark.filterwarnings("ignore:.*the same JSON")
 
 DAY = timedelta(days=1)
 

@@ -19,7 +19,7 @@ from tests.unit.values.trips import Program, fails
 from tests.workflows.retracing.library import deploy, findings, paid, started
 from tests.workflows.values import assert_same, flow_of, with_slow
 
-pytestmark = pytest.mark.filterwarnings("ignore:.*(written alike|told apart)")
+pytestmark = pytest.mark.filterwarnings("ignore:.*(the same JSON|told apart)")
 
 PRELUDE = """
 from collections import deque

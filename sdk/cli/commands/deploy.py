@@ -104,7 +104,7 @@ def deploy(
             await migrations.require_migrations(client, from_now_on=not migrate)
         plan = await plans.plan_deploy(client, found)
         for name, spec in plan.declared.items():
-            typer.echo(f"{name} is only declared here, so {version_text(spec.id)} stays current")
+            typer.echo(f"{name} is only a declaration, so {version_text(spec.id)} stays current")
         for task in plan.tasks:
             _show_task(task)
         for change in plan.changes:

@@ -152,7 +152,9 @@ class Alternatives(Shape):
                 advice = "choose one of them, or put each into a class with a field name of its own"
                 if isinstance(one, RecordShape) and isinstance(other, RecordShape):
                     advice = f'give each a field such as `kind: Literal["{one.kind.__name__.lower()}"]`'
-                return f"{one.name} and {other.name} are written alike, so {_UNTAGGED} cannot tell them apart; {advice}"
+                return (
+                    f"{one.name} and {other.name} have the same JSON, so {_UNTAGGED} cannot tell them apart; {advice}"
+                )
         return None
 
     @property

@@ -315,7 +315,7 @@ def test_a_field_that_cannot_be_sent_is_refused(annotation):
     [
         (Handle | None, "no VariableType"),
         (Path | SecretStr, "would hide the secret"),
-        (datetime | str, "written alike"),
+        (datetime | str, "the same JSON"),
     ],
 )
 def test_a_field_that_could_arrive_changed_is_found(annotation, reason):

@@ -29,7 +29,7 @@ from tests.unit.values.specimens import LEAVES, NESTINGS, drawn, union
 from tests.unit.values.trips import Program, details, stored
 from tests.workflows.values import with_slow
 
-pytestmark = pytest.mark.filterwarnings("ignore:.*(written alike|told apart|arrive as a list)")
+pytestmark = pytest.mark.filterwarnings("ignore:.*(the same JSON|told apart|arrive as a list)")
 
 ROUTES = ("argument", "checkpoint", "reply", "task's result", "child's result", "event")
 NOT_WHOLE = ("NoneType", "Sequence", "Collection", "own timedelta")

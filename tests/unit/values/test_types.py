@@ -414,20 +414,20 @@ class Either:
 
 
 WARNED = [
-    (Charge | Refund, "Charge and Refund are written alike.*kind: Literal"),
-    (list[Charge | Refund], "Charge and Refund are written alike"),
-    (Charge | dict[str, str], "written alike"),
-    (Box[str] | Box[date], "written alike"),
-    (Either, r"Either\.id: str and UUID are written alike"),
-    (Colour | str, "written alike"),
-    (Level | Literal["3"], "written alike"),
-    (list[Level | int], "written alike"),
-    (list[str | bytes], "written alike"),
-    (list[timedelta | float], "written alike"),
-    (list[Money | int], "written alike"),
-    (list[int] | set[int], "written alike"),
-    (Point | tuple[Decimal, int], "written alike"),
-    (dict[int, int] | dict[str, int], "written alike"),
+    (Charge | Refund, "Charge and Refund have the same JSON.*kind: Literal"),
+    (list[Charge | Refund], "Charge and Refund have the same JSON"),
+    (Charge | dict[str, str], "the same JSON"),
+    (Box[str] | Box[date], "the same JSON"),
+    (Either, r"Either\.id: str and UUID have the same JSON"),
+    (Colour | str, "the same JSON"),
+    (Level | Literal["3"], "the same JSON"),
+    (list[Level | int], "the same JSON"),
+    (list[str | bytes], "the same JSON"),
+    (list[timedelta | float], "the same JSON"),
+    (list[Money | int], "the same JSON"),
+    (list[int] | set[int], "the same JSON"),
+    (Point | tuple[Decimal, int], "the same JSON"),
+    (dict[int, int] | dict[str, int], "the same JSON"),
     (dict[int | str, int], "keys of type .* cannot be told apart"),
     (dict[str | None, int], "cannot be told apart"),
     (list[Path], r"no VariableType for Path: .*convert\(\)"),
@@ -475,7 +475,7 @@ def test_a_subclass_that_could_arrive_changed_causes_a_warning_when_it_is_sent()
     class Tagged(Later):
         tag: str | UUID
 
-    with pytest.warns(UserWarning, match="Tagged may not arrive as it is sent: str and UUID are written alike"):
+    with pytest.warns(UserWarning, match="Tagged may not arrive as it is sent: str and UUID have the same JSON"):
         to_value(Tagged(1, ID), Later)
 
 

@@ -84,11 +84,11 @@ async def test_what_matters_to_nobody_may_differ(client: Client, nodes: Any, fun
 @pytest.mark.parametrize(
     ("before", "now", "differences"),
     [
-        (charge, with_another_type, "input 2 'amount' is DOUBLE here, INT in the cluster"),
-        (charge, with_a_secret, "input 1 'customer' is masked STR here, STR in the cluster"),
+        (charge, with_another_type, "input 2 'amount' is DOUBLE in the code, INT in the cluster"),
+        (charge, with_a_secret, "input 1 'customer' is masked STR in the code, STR in the cluster"),
         (charge, with_one_more, "input 3 'note' is missing in the cluster"),
-        (charge, with_one_less, "input 2 'amount' is missing here"),
-        (charge, without_a_result, "the result is nothing here, INT in the cluster"),
+        (charge, with_one_less, "input 2 'amount' is missing in the code"),
+        (charge, without_a_result, "the result is nothing in the code, INT in the cluster"),
         (
             pay,
             with_names_exchanged,
@@ -111,7 +111,7 @@ async def test_a_workflow_event_of_another_type_is_refused_with_both(client: Cli
 
     nodes[0].answers.update(PutWorkflowEventDef=refuses, GetWorkflowEventDef=answer)
     number = ReturnType(return_type=TypeDefinition(primitive_type=VariableType.INT))
-    with pytest.raises(AlreadyExists, match="the content is INT here, nothing in the cluster"):
+    with pytest.raises(AlreadyExists, match="the content is INT in the code, nothing in the cluster"):
         await client.put_workflow_event_def(PutWorkflowEventDefRequest(name="done", content_type=number))
 
 

@@ -73,4 +73,4 @@ def test_a_declaration_gives_way_to_its_workflow_and_is_not_deployed(cluster, tm
     for module, body in (("bill_caller", "..."), ("bill_owner", "return 1")):
         (folder / f"{module}.py").write_text(f"from konik.sdk import workflow\n@workflow\ndef bill() -> int: {body}\n")
     assert "bill 0.0 is registered" in konik("deploy", str(folder), "--yes").stdout
-    assert "bill is only declared here, so 0.0 stays current" in konik("deploy", str(folder / "bill_caller.py")).stdout
+    assert "bill is only a declaration, so 0.0 stays current" in konik("deploy", str(folder / "bill_caller.py")).stdout
