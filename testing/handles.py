@@ -95,6 +95,10 @@ class Run(Generic[R]):
         """Whether the run holds a failure, as `@workflow(hold_failures=…)` asks. Its status does not change."""
         return finish(self._run.is_held())
 
+    abort = _run_command(sdk.Run[Any].abort)
+    terminate = _run_command(sdk.Run[Any].terminate)
+    pause = _run_command(sdk.Run[Any].pause)
+    resume = _run_command(sdk.Run[Any].resume)
     rescue = _run_command(sdk.Run[Any].rescue)
     fail = _run_command(sdk.Run[Any].fail)
 

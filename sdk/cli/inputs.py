@@ -177,7 +177,8 @@ async def event_content(client: Client, event: str, text: str | None, receiver: 
     try:
         defined = await client.call("GetExternalEventDef", ExternalEventDefId(name=event), ExternalEventDef)
     except NotFound as error:
-        raise UsageError(f"there is no event {event}; a workflow that waits for it defines it") from error
+        hint = "Use the name in its Event(…), not that of the Python variable. " * ("_" in event)
+        raise UsageError(f"there is no event {event}. {hint}Deploy a workflow that waits for it") from error
     if not defined.type_information.HasField("return_type"):
         return text
     if text is None:

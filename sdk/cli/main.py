@@ -60,6 +60,17 @@ ON_WINDOWS = "the server does not run on Windows; use WSL or a container"
 ALIASES: dict[str, Callable[..., None]] = {"run": start, "retry": rerun, "complete": answer, "stop": pause}
 """Released names that keep working. Neither the help nor a message shows them."""
 
+_VERBS_OF_OTHER_ENGINES = {
+    "cancel": "abort",
+    "describe": "show",
+    "kill": "terminate",
+    "query": "request",
+    "reset": "rewind",
+    "signal": "send",
+    "update": "request",
+}
+"""They are only suggested, because the commands do not mean exactly the same."""
+
 
 class Commands(TyperGroup):
     """The SDK's commands, followed by those of other installed packages."""
@@ -80,7 +91,8 @@ class Commands(TyperGroup):
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
         names = [name for name in self.list_commands(ctx) if name not in ALIASES]
-        if args[0] not in (*names, *ALIASES) and (similar := get_close_matches(args[0], names, n=1)):
+        meant = _VERBS_OF_OTHER_ENGINES.get(args[0], args[0])
+        if args[0] not in (*names, *ALIASES) and (similar := get_close_matches(meant, names, n=1)):
             ctx.fail(f"No such command {args[0]!r}. Did you mean {similar[0]!r}?")
         return super().resolve_command(ctx, args)
 

@@ -45,7 +45,7 @@ from konik.sdk.language.primitives import Event
 from konik.sdk.language.tasks import RepeatedTask, Task, TaskStart
 from konik.sdk.logs import logger
 from konik.sdk.options import takes_options
-from konik.sdk.resources import jobs, limits, migrations, owners, repetitions
+from konik.sdk.resources import dropped_events, jobs, limits, migrations, owners, repetitions
 from konik.sdk.resources.definitions import missing_masks, task_def_differences, workflow_event_def_differences
 from konik.sdk.resources.jobs import BulkJob
 from konik.sdk.resources.limits import LimitKeyStatus, LimitStatus
@@ -471,11 +471,16 @@ class Client(Connection):
         await self.put_correlated_event(str(key), event.name, value, guid=id)
 
     async def interrupt(self, run: "Run[Any] | str", event: Event[T], content: T) -> None:
-        """Sends an event to one run. It interrupts the run if the workflow has an `@interrupt` handler for it."""
+        """Sends an event to one run. It interrupts the run if the workflow has an `@interrupt` handler for it.
+
+        If the run has finished, it records the event as dropped, and a warning is logged. The event for a run that does
+        not exist yet is kept until it starts. To get an answer or an error, send a request instead.
+        """
         require_event(event)
         id = run if isinstance(run, str) else run.id
         value = await owners.for_run(self, id, lambda: losses.sent(content, event.content, f"the event {event.name}"))
-        await self.put_external_event(id, event.name, value)
+        if reason := await dropped_events.reason_of(self, await self.put_external_event(id, event.name, value)):
+            log.warning("The event %s for the run %s was dropped: %s", event.name, id, reason)
 
     async def forms(
         self, run: "Run[Any] | str | None" = None, *, user: str | None = None, group: str | None = None

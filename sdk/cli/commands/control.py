@@ -1,6 +1,7 @@
 """The commands that control a run: `konik abort`, `terminate`, `pause`, `resume`, `rescue`, `fail` and `delete`."""
 
 import shlex
+from contextlib import suppress
 from typing import Annotated
 
 import typer
@@ -22,7 +23,7 @@ from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.requests import id_of, method_for
 from konik.sdk.client.async_client import Client
-from konik.sdk.errors import NotFound
+from konik.sdk.errors import KonikError, NotFound
 from konik.sdk.ids import wf_run_id
 from konik.sdk.resources.runs import Run
 
@@ -72,7 +73,14 @@ def pause(run: Id, thread: Thread = 0, server: Server = None, certificates: Cert
 def resume(run: Id, thread: Thread = 0, server: Server = None, certificates: Certificates = None) -> None:
     """Continue a paused run."""
     request = ResumeWfRunRequest(wf_run_id=wf_run_id(run), thread_run_number=thread)
-    ask_cluster(server, certificates, lambda client: client.call("ResumeWfRun", request, Empty))
+
+    async def send(client: Client) -> None:
+        await client.call("ResumeWfRun", request, Empty)
+        with suppress(KonikError):  # The run is resumed, even if the caller may not read it.
+            if await Run[object](client, request.wf_run_id, object).is_held():
+                typer.echo(f"{run} still holds a failure. `konik rescue` repeats its failed step", err=True)
+
+    ask_cluster(server, certificates, send)
 
 
 def rescue(

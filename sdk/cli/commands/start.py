@@ -27,6 +27,7 @@ from konik.sdk.client.async_client import Client
 from konik.sdk.client.recordings import assigned_variables, changed_variables
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.names import TASK_OPTIONS
+from konik.sdk.resources import dropped_events
 from konik.sdk.resources.owners import tenant_of
 from konik.sdk.resources.starts import set_delay, set_id, start_run
 from konik.sdk.values.conversion import to_value
@@ -203,7 +204,9 @@ def interrupt(
         found = await existing(client, run)
         with sending_to(client, found.id):
             value = await event_content(client, event, content, found.wf_spec_id)
-            await client.put_external_event(found.id, event, value)
+            sent = await client.put_external_event(found.id, event, value)
+        if reason := await dropped_events.reason_of(client, sent):
+            typer.echo(f"the event {printable(event)} was dropped: {printable(reason)}", err=True)
 
     ask_cluster(server, certificates, put)
 

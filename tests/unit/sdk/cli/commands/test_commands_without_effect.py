@@ -1,0 +1,61 @@
+"""A command that cannot have its effect says so."""
+
+from datetime import timedelta
+from unittest.mock import Mock
+
+import pytest
+
+from konik.sdk import Event, interrupt, sleep, task, workflow
+from konik.testing import Cluster
+from tests.unit.sdk.cli.commands.test_repairs import konik
+
+noted = Event("note-added", str)
+
+
+@task
+def work() -> None:
+    pass
+
+
+@workflow(hold_failures=timedelta(days=1))
+def notes() -> list[str]:
+    seen: list[str] = []
+
+    @interrupt(noted)
+    def note(text: str) -> None:
+        seen.append(text)
+
+    work()
+    sleep(timedelta(hours=1))
+    return seen
+
+
+@pytest.fixture
+def cluster(monkeypatch):
+    cluster = Cluster(notes)
+    monkeypatch.setattr("konik.sdk.cli.connection.Client", lambda **options: cluster.client())
+    return cluster
+
+
+def test_an_interrupt_is_reported_as_dropped_only_once_its_run_has_finished(cluster, caplog):
+    cluster.interrupt("n", noted, "early")
+    run = cluster.start(notes.options(id="n"))
+    run.pause()
+    cluster.interrupt(run, noted, "paused")
+    assert konik("interrupt", "n", "note-added", "typed").stderr == ""
+    run.resume()
+    cluster.skip(timedelta(hours=1))
+    assert (run.result, caplog.messages) == (["early", "paused", "typed"], [])
+
+    cluster.interrupt(run, noted, "late")
+    reason = "was dropped: the run completed before it received the event"
+    assert caplog.messages == [f"The event note-added for the run n {reason}"]
+    assert konik("interrupt", "n", "note-added", "late").stderr == f"the event note-added {reason}\n"
+
+
+def test_resuming_a_held_run_points_to_rescue(cluster):
+    cluster.start(notes.options(id="fine")).pause()
+    assert konik("resume", "fine").stderr == ""
+    cluster.replace(work, Mock(side_effect=OSError))
+    cluster.start(notes.options(id="held"))
+    assert "held still holds a failure. `konik rescue`" in konik("resume", "held").stderr
