@@ -1603,6 +1603,7 @@ export interface PutTaskDefRequest {
   fingerprint?: string;
   signature?: string;
   followsRevision?: number;
+  isForced?: boolean;
 }
 
 export interface PutTenantRequest {
@@ -1634,6 +1635,7 @@ export interface PutWfSpecRequest {
   sources?: SourceText[];
   fingerprint?: string;
   unlessKnown?: boolean;
+  ifLatest?: WfSpecId;
 }
 
 export interface PutWorkflowEventDefRequest {
@@ -2513,6 +2515,7 @@ export interface TaskDefRevision {
   inputVars?: VariableDef[];
   returnType?: ReturnType;
   signature?: string;
+  isForced?: boolean;
 }
 
 export interface TaskMetrics {
