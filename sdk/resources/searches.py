@@ -88,7 +88,8 @@ def search_request(
     if status is not None:
         statuses = STATUSES.get(status.strip().lower())
         if statuses is None:
-            raise ValueError(f"{status!r} is not a status; write one of {', '.join(STATUSES)}")
+            hint = ". Held runs are listed as incidents" * (status.strip().lower() == "held")
+            raise ValueError(f"{status!r} is not a status; write one of {', '.join(STATUSES)}{hint}")
         if len(statuses) == 1:
             request.status = statuses[0]
         else:
