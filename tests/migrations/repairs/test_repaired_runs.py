@@ -21,3 +21,8 @@ def test_a_sample_of_repaired_runs_continues_like_python():
 @pytest.mark.thorough
 def test_many_repaired_runs_continue_like_python():
     assert checked(range(FIRST_SEED, FIRST_SEED + sized(40, 200)))["rescue of code"]
+
+
+@pytest.mark.thorough
+def test_failed_code_does_not_move_to_a_helper_that_ignores_what_was_set():
+    assert checked([384648457])["move to extracted"]

@@ -264,6 +264,25 @@ def test_a_run_stays_if_the_new_code_would_not_read_the_value(new):
     assert findings(run.migrate()) == []
 
 
+def sharing(parts: int) -> int:
+    sleep(DAY)
+    return 60 // parts
+
+
+@pytest.mark.parametrize("hold", [None, pytest.param(DAY * 9, marks=pytest.mark.thorough)])
+def test_failed_code_stays_if_it_would_fail_again_because_it_ignores_the_value(hold):
+    def copying(parts: int) -> int:
+        return sharing(parts)
+
+    cluster, run = started(sharing, 0, hold_failures=hold)
+    cluster.skip(DAY)
+    run.set(parts=3)
+    deploy(cluster, copying, hold_failures=hold)
+    report = run.migrate()
+    assert (report.moved, findings(report)[0]) == (0, "overwrite:parts")
+    assert run.migrate(accept=["overwrite:parts"]).moved == 1
+
+
 def test_an_unchecked_run_stays_if_the_new_code_would_not_read_the_value():
     cluster, run = started(billing, 100, keep_steps=10)
     run.set(price=5)

@@ -55,6 +55,8 @@ class Workspace:
         old = self.progress
         refusal = old.refusal if old.HasField("refusal") else None
         self.progress = RetracingProgress(purpose=old.purpose, still_failing=old.still_failing, refusal=refusal)
+        # That pass leaves failed code inside its program, where it cannot tell whether a value that was set is read.
+        self.progress.findings.extend(each for each in old.findings if each.consent.startswith("overwrite:"))
         for heap in self.heaps:
             heap.written |= dict.fromkeys(heap.cells())
 
