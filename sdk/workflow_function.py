@@ -124,7 +124,8 @@ class WorkflowFunction(Callee, Generic[P, R]):
         is_own = threading.get_ident() == self._defining_thread
         with decimal.localcontext(decimal.getcontext() if is_own else self._decimal_context):
             result = compiled(self.name, self.function, self.deadline, searchable=self.searchable)
-        for each in (result, result.uncorrected):
+        undeclared = result.undeclared or result
+        for each in (result, result.uncorrected, undeclared, undeclared.uncorrected):
             if each is not None and self._retention is not None:
                 each.request.retention_policy.CopyFrom(self._retention)
         return result

@@ -15,6 +15,7 @@ class Traits(NamedTuple):
     exception_paths: frozenset[str]
     can_fail_masked: bool
     has_compensations: bool
+    is_declaration: bool
 
 
 _compiling = ContextVar[tuple[object, ...]]("compiling", default=())
@@ -30,7 +31,7 @@ def compiling(function: object) -> Generator[None]:
         _compiling.reset(token)
 
 
-def descendants(children: Iterable[Callee]) -> Iterator[Traits]:
+def descendants(children: Iterable[Callee], *, has_declarations: bool = True) -> Iterator[Traits]:
     """Compiles the children and theirs. One that is refused is skipped, because its parent cannot be registered."""
     pending, seen = list[Any](children), set(_compiling.get())
     while pending:
@@ -39,4 +40,4 @@ def descendants(children: Iterable[Callee]) -> Iterator[Traits]:
             seen.add(child.function)
             with suppress(WorkflowError):
                 pending += child.compiled.children
-                yield child.compiled.traits
+                yield (child.compiled if has_declarations else child.compiled.undeclared or child.compiled).traits

@@ -12,6 +12,7 @@ from collections.abc import Callable, Container, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import timedelta
+from functools import partial
 from pathlib import PurePath
 from types import FunctionType, NoneType
 from typing import Any
@@ -88,6 +89,8 @@ class Compiled:
     """The names of the children that are declarations."""
     uncorrected: "Compiled | None" = None
     """The workflow for a cluster with the first language version, if its `needs` only correct results of that one."""
+    undeclared: "Compiled | None" = None
+    """If a descendant is a declaration, the workflow as release 0.3.0 compiled it, which had no declarations."""
 
 
 def compiled(
@@ -104,11 +107,11 @@ def compiled(
     source = source_of(typing.cast(FunctionType, function))
     try:
         with compiling(function):
-            result = compile_source(name, source, deadline, searchable)
-            with suppress(WorkflowError):
-                older = compile_source(name, source, deadline, searchable, is_corrected=False) if result.needs else None
-                if older is not None and not older.needs:
-                    return replace(result, uncorrected=older)
+            compile_with = partial(compile_source, name, source, deadline, searchable)
+            result = _with_uncorrected(compile_with)
+            if any(each.is_declaration for each in descendants(result.children)):
+                with suppress(WorkflowError):
+                    return replace(result, undeclared=_with_uncorrected(partial(compile_with, has_declarations=False)))
             return result
     except WorkflowError:
         raise
@@ -116,6 +119,14 @@ def compiled(
         raise crash.source.error(crash.node, _crashed(crash.__cause__)) from crash.__cause__
     except Exception as error:
         raise source.error(source.tree, _crashed(error)) from error
+
+
+def _with_uncorrected(compile_with: Callable[..., Compiled]) -> Compiled:
+    result = compile_with()
+    with suppress(WorkflowError):
+        if result.needs and not (older := compile_with(is_corrected=False)).needs:
+            return replace(result, uncorrected=older)
+    return result
 
 
 def _crashed(error: BaseException | None) -> str:
@@ -132,15 +143,17 @@ def compile_source(
     searchable: Sequence[str] | None = None,
     *,
     is_corrected: bool = True,
+    has_declarations: bool = True,
 ) -> Compiled:
     """Like `compiled`, but it lets an unexpected exception through."""
-    ambiguous = frozenset[str]()
+    ambiguous, new_module = frozenset[str](), partial(Module, has_declarations=has_declarations)
+    warns = is_corrected and has_declarations  # The other forms would repeat the warnings.
     if is_corrected:
-        to, inputs = _with_identities(source, deadline, ambiguous)
+        to, inputs = _with_identities(source, deadline, partial(new_module, ambiguous))
         if ambiguous := to.module.ambiguous_exceptions():  # They are known only now, and their names are in the IR.
-            to, inputs = _with_identities(source, deadline, ambiguous)
+            to, inputs = _with_identities(source, deadline, partial(new_module, ambiguous))
     else:
-        to, inputs = _translate(source, deadline, Module(is_corrected=False))
+        to, inputs = _translate(source, deadline, new_module(is_corrected=False))
     hazards.check(to)
     add_guards(to)
     has_masked_content = any(
@@ -152,18 +165,20 @@ def compile_source(
         if task is not None and masks_whole_value(task.returns):
             return True
         child = to.definitions.children.get(step.node.run_child_wf.wf_spec_name)
-        return has_masked_content or any(each.can_fail_masked for each in descendants([child] if child else []))
+        below = descendants([child] if child else [], has_declarations=has_declarations)
+        # The code of a declaration's owner is not known.
+        return has_masked_content or any(x.can_fail_masked or (x.is_declaration and has_declarations) for x in below)
 
     to.masking.solve(to.threads, to.module, fails_masked)
     sent_values.check(source, to)
-    for file, line, message in sorted(to.warnings) if is_corrected else ():
+    for file, line, message in sorted(to.warnings) if warns else ():
         warnings.warn_explicit(f"{name}: {message}", UserWarning, file, line)
     assembler = Assembler(to, inputs)
     request = assembler.request(name)
     request.input_index.CopyFrom(input_index(request, {each.name: each.type for each in inputs}, searchable))
     found = to.definitions
     read = list(constants_read([source, *found.sources]))
-    if is_corrected:
+    if warns:
         warn_of_secrets(source, read, request, found)
     constants = constant_lines(read, request, found)
     request.sources.extend(source_texts([source, *found.sources], found.declarations, constants))
@@ -190,8 +205,9 @@ def compile_source(
         places=assembler.places,
         traits=Traits(
             frozenset(to.module.exception_names),
-            has_masked_content or assembler.has_masks or is_declaration,  # The owner's code is not known.
+            has_masked_content or assembler.has_masks,
             bool(to.threads[0].compensations),
+            is_declaration,
         ),
         needs=assembler.needs | ({catalog.NAMESAKES: catalog.SINCE[catalog.NAMESAKES]} if ambiguous else {}),
         variables={each.name: each.type for each in to.threads[0].variables if each.type is not None},
@@ -213,13 +229,13 @@ def _exchanged(hints: Mapping[str, Any], to: Translator) -> dict[tuple[str, str]
 Translation = tuple[Translator, dict[Variable, inspect.Parameter]]
 
 
-def _with_identities(source: Source, deadline: timedelta | None, qualified: frozenset[str]) -> Translation:
-    to, inputs = _translate(source, deadline, Module(qualified))
+def _with_identities(source: Source, deadline: timedelta | None, new_module: Callable[..., Module]) -> Translation:
+    to, inputs = _translate(source, deadline, new_module())
     if changed := (identities := Identities(to, inputs)).changed():
         # The first translation has read these objects as constants. It is kept if the workflow needs one of them at
         # compile time, and no name leads a change to it.
         with suppress(*([] if identities.changed(by_name=True) else [WorkflowSyntaxError])):
-            to, inputs = _translate(source, deadline, Module(qualified, changed))
+            to, inputs = _translate(source, deadline, new_module(changed))
             identities = Identities(to, inputs)
         identities.warn_of_changes(source)
     if identities.is_noticed() or changed:
@@ -305,7 +321,9 @@ def _with_exceptions(module: str, to: Translator) -> str:
     if not own:
         return module
     plain = {path.rpartition(".")[2] for path in own if not path.startswith(STANDARD)}
-    children = descendants(to.definitions.children.values()) if plain else ()
+    children = (
+        descendants(to.definitions.children.values(), has_declarations=to.module.has_declarations) if plain else ()
+    )
     below = {path for each in children for path in each.exception_paths if path not in own}
     table = {
         "paths": {name: path for path, name in own.items()},

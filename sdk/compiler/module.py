@@ -50,10 +50,17 @@ class Module:
     """What becomes `WfSpec.module`."""
 
     def __init__(
-        self, qualified: frozenset[str] = frozenset(), changing: Container[int] = (), *, is_corrected: bool = True
+        self,
+        qualified: frozenset[str] = frozenset(),
+        changing: Container[int] = (),
+        *,
+        is_corrected: bool = True,
+        has_declarations: bool = True,
     ) -> None:
         self.is_corrected = is_corrected
         """Whether it may use the corrections of language version 3, which the first one cannot run."""
+        self.has_declarations = has_declarations
+        """Whether a child with an empty body is a declaration. Release 0.3.0 took it for ordinary code."""
         self.is_extended = False
         """Whether it may use the constructs that `require_extension` guards."""
         self.wants_extension = False
@@ -89,7 +96,9 @@ class Module:
 
     def extended(self) -> "Module":
         """Returns an empty module with the same options, which has all constructs."""
-        module = Module(self._qualified, self.changing, is_corrected=self.is_corrected)
+        module = Module(
+            self._qualified, self.changing, is_corrected=self.is_corrected, has_declarations=self.has_declarations
+        )
         module.is_extended = True
         return module
 

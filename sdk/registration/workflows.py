@@ -50,6 +50,7 @@ from konik.sdk.registration.specs import (
 from konik.sdk.registration.tasks import is_stub, register_call, register_task
 from konik.sdk.registration.zone_rules import Zones, changed_zones, with_latest
 from konik.sdk.resources.machine_version import (
+    DECLARATIONS,
     PROGRAMS,
     REPAIRS,
     STRICT_RATES,
@@ -86,6 +87,8 @@ class CompiledWorkflow(declarations.Workflow, Protocol):
     def limits(self) -> Sequence[PutLimitRequest]: ...
     @property
     def uncorrected(self) -> "CompiledWorkflow | None": ...
+    @property
+    def undeclared(self) -> "CompiledWorkflow | None": ...
 
 
 async def register_workflows(
@@ -98,10 +101,20 @@ async def register_workflows(
     that its owner has deployed.
     """
     declared, names = await declarations.look_up(client, workflows), [each.request.name for each in workflows]
-    workflows = [each for each in workflows if each.request.name not in declared.skipped]
+    given, workflows = workflows, [each for each in workflows if each.request.name not in declared.skipped]
     language, workflows = await for_cluster(client, workflows)
     marks, specs = await fingerprints_in(client, workflows), dict(declared.deployed)
     versions = {} if is_deploy else {name: await _readable_version(client, name, marks[name]) for name in marks}
+    unknown = [name for name, known in versions.items() if known is None]
+    for earlier, stored in await _registered_undeclared(client, given, unknown, language):
+        name = earlier.request.name
+        marks[name], versions[name] = stored.fingerprint, stored
+        workflows = [earlier if each.request.name == name else each for each in workflows]
+        if earlier.declared_children:
+            log.warning(
+                "%s %s keeps the versions of its declared children. `konik deploy` makes it start their current ones",
+                *(name, version_text(stored.id)),
+            )
     for child, refusal in declared.refusals.items():
         parents = (each.request.name for each in workflows if child in each.declared_children)
         # Code that the cluster has must still start, whatever the owner has forced since.
@@ -155,6 +168,25 @@ async def register_workflows(
             _log_replacement(current, specs[name], is_deploy=is_deploy)
         client._on_tasks_registered(workflow.tasks, by_worker=False)  # pyright: ignore[reportPrivateUsage]
     return [specs[name] for name in dict.fromkeys(names) if name in specs]
+
+
+async def _registered_undeclared(
+    client: ApiClient, workflows: Sequence[CompiledWorkflow], names: Collection[str], language: int
+) -> list[tuple[CompiledWorkflow, WfSpec]]:
+    """Returns those of `names` that a release without declarations has registered, each in that form with its version.
+
+    Their fingerprints were different. Taken for new code, they would revert a deploy when a process restarts.
+    """
+    wanted = {each.request.name for each in workflows if each.undeclared and each.request.name in names}
+    forms = [each.undeclared or each for each in workflows] if wanted else []
+    forms = [(each.uncorrected or each) if language == PROGRAMS else each for each in forms]
+    marks, found = fingerprints(forms, has_declarations=False), list[tuple[CompiledWorkflow, WfSpec]]()
+    for form in (each for each in forms if each.request.name in wanted):
+        stored = await _readable_version(client, form.request.name, marks[form.request.name])
+        # A later version has this fingerprint if the child's body was `pass`, so the code has changed since.
+        if stored is not None and language_of(stored.module) < DECLARATIONS:
+            found.append((form, stored))
+    return found
 
 
 def _log_replacement(old: WfSpec, new: WfSpec, *, is_deploy: bool) -> None:
@@ -372,7 +404,9 @@ def _child_defaults(spec: WfSpec | PutWfSpecRequest) -> dict[str, list[str]]:
     return {name: start.defaulted[:] for name, start in starts if start.passed or start.defaulted}
 
 
-def fingerprints(workflows: Sequence[CompiledWorkflow], distinct: Collection[str] = ()) -> dict[str, str]:
+def fingerprints(
+    workflows: Sequence[CompiledWorkflow], distinct: Collection[str] = (), *, has_declarations: bool = True
+) -> dict[str, str]:
     """Returns each workflow's fingerprint by name. It covers the children with a body, which must come first."""
     found: dict[str, str] = {}
     for workflow in workflows:
@@ -391,13 +425,15 @@ def fingerprints(workflows: Sequence[CompiledWorkflow], distinct: Collection[str
         for thread in request.thread_specs.values():
             thread.ClearField("deadline")
         children = {node.run_child_wf.wf_spec_name for node in nodes_of(request) if node.HasField("run_child_wf")}
+        if has_declarations:
+            children -= workflow.declared_children
         structs = map(struct_definition, workflow.structs)
         messages: list[Message] = [request, *structs, *workflow.events, *workflow.thrown, *workflow.forms]
         messages += workflow.limits
         found[request.name] = digest(
             *(each.SerializeToString(deterministic=True) for each in messages),
             *(Signature.of(task).fingerprint.encode() for task in workflow.tasks),
-            *(found[name].encode() for name in sorted(children - workflow.declared_children)),
+            *(found[name].encode() for name in sorted(children)),
         )
     return found
 

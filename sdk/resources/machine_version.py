@@ -39,6 +39,9 @@ SWITCHES: Final = 4
 NAMED_FORMS: Final = 4
 """The first version of the state machine that refuses another answer to a form that has ended."""
 
+DECLARATIONS: Final = 4
+"""The first language version whose SDK takes a workflow with an empty body for a declaration."""
+
 STRICT_RATES: Final = 4
 """The first version of the state machine that has strict rates."""
 

@@ -21,7 +21,7 @@ from konik.sdk.values.annotations import may_be_none
 
 def checked(result: Operand, child: Callee, call: ast.Call, to: Translator) -> Operand:
     """Returns the result of a call, after a check if it may be the None of an empty body."""
-    if not isinstance(result, Computed) or not declares_workflow(child.function):
+    if not isinstance(result, Computed) or not (to.module.has_declarations and declares_workflow(child.function)):
         return result
     if result.type in (None, Any, object) or may_be_none(result.type):
         return result

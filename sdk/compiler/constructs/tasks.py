@@ -299,8 +299,8 @@ def _start(workflow: Callee, arguments: Arguments, node: ast.Call, to: Translato
     hints: Mapping[str, Annotation] = hints_of(workflow.function)
     bound = bind(signature_of(workflow.function), for_step(arguments, to), node, to)
     start = Node()
-    if declares_workflow(workflow.function) and to.module.is_corrected:  # Its owner decides which code is current.
-        prefers_current = True
+    if declares_workflow(workflow.function) and to.module.has_declarations and to.module.is_corrected:
+        prefers_current = True  # Its owner decides which code is current.
     if prefers_current:  # The other parameters get the defaults of the version that starts.
         bound, start.run_child_wf.prefers_current = passed(bound, workflow.function, arguments), True
     else:
