@@ -139,7 +139,8 @@ def test_a_workflow_event_with_a_new_type_is_refused_and_nothing_changes(load, f
     text += '\nsold = WorkflowEvent("sold", int)\n'
     cluster = deployed(load(text))
     new = load(text, ('"sold", int', '"sold", str'), ("throw(1)", 'throw("1")'), ("cents - discount", "0"))
-    with pytest.raises(DeployError, match="the workflow event sold cannot change its type: the content is STR here"):
+    refusal = "the workflow event sold cannot change its type: the content is STR in the code, INT in the cluster"
+    with pytest.raises(DeployError, match=refusal):
         cluster.deploy(new.buy, force=force)
     assert current(cluster) == current(cluster, "shop-price") == "0.0"
 
