@@ -21,6 +21,7 @@ from konik.sdk.cli.arguments import Yes, confirmed
 from konik.sdk.cli.commands.migrate import Accept, checked
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.output import printable
 from konik.sdk.cli.requests import id_of, method_for
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError, NotFound
@@ -67,20 +68,24 @@ def pause(run: Id, thread: Thread = 0, server: Server = None, certificates: Cert
     child workflows continue, and an open form is cancelled, which fails that step when the run resumes.
     """
     request = StopWfRunRequest(wf_run_id=wf_run_id(run), thread_run_number=thread)
-    ask_cluster(server, certificates, lambda client: client.call("StopWfRun", request, Empty))
+    ask_cluster(server, certificates, lambda client: _pause_or_resume(client, run, "StopWfRun", request))
 
 
 def resume(run: Id, thread: Thread = 0, server: Server = None, certificates: Certificates = None) -> None:
     """Continue a paused run."""
     request = ResumeWfRunRequest(wf_run_id=wf_run_id(run), thread_run_number=thread)
+    ask_cluster(server, certificates, lambda client: _pause_or_resume(client, run, "ResumeWfRun", request))
 
-    async def send(client: Client) -> None:
-        await client.call("ResumeWfRun", request, Empty)
-        with suppress(KonikError):  # The run is resumed, even if the caller may not read it.
-            if await Run[object](client, request.wf_run_id, object).is_held():
-                typer.echo(f"{run} still holds a failure. `konik rescue` repeats its failed step", err=True)
 
-    ask_cluster(server, certificates, send)
+async def _pause_or_resume(client: Client, id: str, method: str, request: Message) -> None:
+    """The cluster accepts both for any run, so this says if the run will not continue anyway."""
+    await client.call(method, request, Empty)
+    with suppress(KonikError):  # The command has succeeded, even if the caller may not read the run.
+        run = Run[object](client, wf_run_id(id), object)
+        if (status := await run.status()) in ("COMPLETED", "ERROR", "EXCEPTION"):
+            typer.echo(f"{printable(id)} has finished with {status}", err=True)
+        elif await run.is_held():
+            typer.echo(f"{printable(id)} still holds a failure. `konik rescue` repeats its failed step", err=True)
 
 
 def rescue(

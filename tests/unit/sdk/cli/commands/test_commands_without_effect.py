@@ -59,3 +59,10 @@ def test_resuming_a_held_run_points_to_rescue(cluster):
     cluster.replace(work, Mock(side_effect=OSError))
     cluster.start(notes.options(id="held"))
     assert "held still holds a failure. `konik rescue`" in konik("resume", "held").stderr
+
+
+@pytest.mark.parametrize("command", ["pause", "resume"])
+def test_pausing_or_resuming_a_finished_run_says_that_it_has_finished(cluster, command):
+    cluster.start(notes.options(id="n"))
+    cluster.skip(timedelta(hours=1))
+    assert konik(command, "n").stderr == "n has finished with COMPLETED\n"
