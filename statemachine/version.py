@@ -258,7 +258,7 @@ REPEATED_RESCUES: Final = Change(4)
 FAITHFUL_REPAIRS: Final = Change(4)
 """No retry, move or rewind ignores a value that was set or loses an event, and a run can continue after `finally`."""
 RETRACED_FAILURES: Final = Change(4)
-"""Retracing follows a failure that was caught just before an error of the code, and a handler's failure at an EXIT."""
+"""Retracing follows a failure caught just before an error of the code, and a handler's failure at the last step."""
 NAMED_FORMS: Final = Change(4)
 """An answer that names its form's time is refused by a later form with that id, and by one that has ended otherwise."""
 TASK_PERMITS: Final = Change(4)

@@ -88,6 +88,10 @@ SCRIPTS = {
         "[Repairable(), First([Child([Deadline([Wait('own')])])], [Wait()])],"
         " [Start(), Pause(), Time(), Rewind(0, False), Resume()], Holding"
     ),
+    "held-error-of-a-second-handler": (
+        "[LockedHandler('raises'), Switchable(), Reraise([Wait()], [Task()])],"
+        " [Interrupt('raises'), Interrupt('raises'), Start(), Migrate()], Holding"
+    ),
     "undo-after-a-caught-rewind": (
         "[Switchable(), Pooled([Parallel([LockedRoom([Wait('b')])], [Swallow([Locked([Undo()])]), Undo()])])],"
         " [Start(), Rewind(1, False)], Holding"

@@ -2,6 +2,7 @@
 
 from functools import partial
 
+from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.repairs_pb2 import Finding
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
@@ -169,7 +170,18 @@ def _was_refused(record: PastStep) -> bool:
     if failure is None or outcomes.has_started(record):
         return False
     is_of_handler = record.pending is not None and history.is_failure_of(record.run.thread(record.pending), failure)
-    return is_of_handler or outcomes.is_cancellation(failure)
+    return is_of_handler or outcomes.is_cancellation(failure) or _stands_at_error_of_handler(record, failure)
+
+
+def _stands_at_error_of_handler(record: PastStep, failure: Failure) -> bool:
+    """That handler is still present, so it is not listed as pending, and its error looks like one of the arguments."""
+    run, thread = record.run, record.thread
+    if not record.is_last or record.plan.kind == "exit" or failure.failure_name != "VAR_ERROR":
+        return False
+    if not thread.HasField("failed_handler") or not version.RETRACED_FAILURES.is_active(run.context.txn):
+        return False
+    handler = run.active_thread(thread.failed_handler)
+    return handler is not None and history.is_failure_of(handler, failure)
 
 
 def _arguments_worked(record: PastStep) -> bool:
