@@ -31,6 +31,25 @@ from tests.workflows.retracing.library import (
 )
 
 
+@pytest.mark.parametrize(("fee", "expected", "calls"), [(2, "charge 7", 2), (3, "charge -1", 1)])
+def test_a_value_that_is_set_after_finally_is_compared_with_the_one_that_the_call_had(fee, expected, calls):
+    def flow() -> None:
+        fee = 1
+        try:
+            charge(-1 if fee % 2 else 7)
+        finally:
+            fee += 1
+            note("tidy")
+
+    cluster, run = started(flow)
+    assert made(cluster) == ["charge -1", "note tidy"]
+    first = keys[0]
+    run.set(fee=fee)
+    before = len(keys)
+    run.rescue(accept=["cleanup:note"])
+    assert (made(cluster)[0], len({first, keys[before]})) == (expected, calls)
+
+
 def test_a_retry_after_an_assignment_is_a_new_call_only_with_other_arguments():
     def flow(cents: int, memo: str) -> int:
         return charge(cents * 2) + paid.wait("key")

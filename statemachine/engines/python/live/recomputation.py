@@ -9,6 +9,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.live import kept
 from konik.statemachine.engines.python.live.host import RunHost
+from konik.statemachine.plan.clauses import is_finally
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.dataflow import Preamble, lists_in, names_in
 from konik.statemachine.programs.probe import ProbingSession
@@ -75,7 +76,8 @@ class Recomputation:
     def _is_undisturbed(self, name: str) -> bool:
         """Returns whether the value that an operator has replaced is the one that the statement had read."""
         body = self._programs.dataflow_of(self._run.plan.entrypoint.name)
-        if body is None or self._flow is None:
+        # A `finally` block may have changed the value between the call and the `set`.
+        if body is None or self._flow is None or any(map(is_finally, self._step.node.failure_edges)):
             return False
         is_shared = self._run.wf_run.greatest_threadrun_number > 0 and body.is_used_by_handlers(name)
         return not is_shared and not self._flow.is_read_early(self._step.name, name)
