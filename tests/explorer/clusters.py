@@ -141,7 +141,7 @@ class OnePartition:
 
     def resume_after_lost_locks(self):
         """Plays an operator who lets a rescued run continue, although another branch has had its lock."""
-        while lost := [each for each in self.incidents() if "may have held" in each.pattern]:
+        while lost := [each for each in self.incidents() if "may have taken" in each.pattern]:
             self.call("ResumeWfRun", ResumeWfRunRequest(wf_run_id=lost[0].latest.wf_run_id), Empty)
             if lost[0] in self.incidents():  # A handler holds the thread.
                 return

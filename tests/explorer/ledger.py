@@ -210,6 +210,8 @@ class Ledger(NamedTuple):
     """The root, and then its children."""
     orphans: tuple[bytes, ...] = ()
     """The unfinished children of earlier roots."""
+    failed_orphans: tuple[bytes, ...] = ()
+    """The failed ones, which a rescue makes unfinished again."""
     first_position: int = 0
     """Where the root has last started or restarted."""
     is_restarting: bool = False
@@ -342,7 +344,7 @@ def observed(ledger, cluster):
     current = _Reader(ledger, cluster)
     current.read_handlers(root)
     current.read(root, None)
-    for orphan in ledger.orphans:
+    for orphan in (*ledger.orphans, *ledger.failed_orphans):
         if orphan not in (each.id for each in current.runs):  # A child with a chosen id may have replaced it.
             earlier.read(WfRunId.FromString(orphan), None)
     ended = {each.id for each in ledger.steps if each.outcome is not None}
@@ -355,6 +357,7 @@ def observed(ledger, cluster):
         is_restarting=current.is_restarting,
         runs=tuple(current.runs),
         orphans=tuple(sorted({each.id for each in earlier.runs if each.outcome is None})),
+        failed_orphans=tuple(sorted({each.id for each in earlier.runs if each.outcome not in (None, OK)})),
         steps=tuple(current.steps),
         marks=frozenset(current.marks),
         handlers=tuple(current.handlers),

@@ -125,6 +125,7 @@ class Start(Stimulus):
             ledger.now_ms,
             generation=ledger.generation + 1,
             orphans=(*ledger.orphans, *(each.id for each in children if each.outcome is None)),
+            failed_orphans=(*ledger.failed_orphans, *(each.id for each in children if each.outcome not in (None, OK))),
             **{name: getattr(ledger, name) for name in kept},
         )
         if not due_ms:
