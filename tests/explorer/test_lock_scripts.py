@@ -29,6 +29,7 @@ SCRIPTS = [
     "[LockedHandler('blocks'), OnInterrupt('compensates'), Task()], [Interrupt('blocks'), Start()]",
     "[Finally([Locked([First([Undo(), Task()], [LimitedTask()])])], [LockedRoom([Task()])])], [Start(), Fail(0), "
     "Expire(), BackOff(1), Fail(0), Pause(), Rescue(), Resume()], Holding",
+    "[Child([LimitedTask()])], [Start(), Fail(0), Close(), DeleteAndStart(), Abort(), Rescue()], TwoPartitions",
 ]
 
 
@@ -39,8 +40,8 @@ def test_the_laws_hold(text):
 
 
 @pytest.mark.thorough
-def test_a_compensation_that_is_rescued_in_the_pause_after_a_rewind_has_its_lock():
-    stimuli = "Start(), Succeed(0), Fail(0), Rewind(1, True), Fail(0), Rescue(), Resume()"
+def test_a_compensation_that_is_rescued_after_the_pause_of_a_rewind_has_its_lock():
+    stimuli = "Start(), Succeed(0), Fail(0), Rewind(1, True), Fail(0), Rescue(), Resume(), Rescue(), Succeed(0)"
     script = parse(f"Script([Repairable(), Locked([Task(), Undo(), Task()])], [{stimuli}], Holding)")
     history, violations = script.replay()
     ledgers = [each.node.ledger for each in history]

@@ -9,7 +9,7 @@ and no such incident.
 from itertools import islice
 from typing import Final
 
-from konik.api.pb.enums_pb2 import COMPLETED, TASK_SUCCESS
+from konik.api.pb.enums_pb2 import COMPLETED, HALTED, TASK_SUCCESS
 from konik.api.pb.ids_pb2 import NodeRunId, TaskRunId
 from konik.api.pb.incidents_pb2 import Incident, IncidentRun, ResolveIncidentRequest, Step
 from konik.api.pb.internal_pb2 import IncidentAction
@@ -118,6 +118,22 @@ def _resolve(run: Run, task: Task) -> None:
     _delete_if_overdue(run)
 
 
+def refuse_retry_after_rewind(run: Run) -> None:
+    """Raises FAILED_PRECONDITION while a rewind whose compensation has failed keeps the run paused.
+
+    A paused run starts no attempt. The retry would start at the resume, and could undo the step that is repeated then.
+    """
+    if run.wf_run.status != HALTED or not version.FAITHFUL_REPAIRS.is_active(run.context.txn):
+        return
+    abandoned_from = run.node_run(run.threads[0]).continuation.replaces_from
+    failed = (each for each in run.wf_run.compensations if not each.succeeded and not each.thread_run_number)
+    if abandoned_from and any(each.node_run_position >= abandoned_from for each in failed):
+        raise failed_precondition(
+            "the run is paused after a rewind, so its compensation would run concurrently with the repeated steps. "
+            "Undo the effect by hand, dismiss the incident with `konik incidents abort`, and resume the run"
+        )
+
+
 def retry_all(run: Run) -> None:
     """Retries the run's failed compensations in all incidents. Raises FAILED_PRECONDITION if it has none."""
     id, causes = keys.wf_run_text(run.wf_run.id), run.prefix + keys.PART_INCIDENT_CAUSE + _CAUSE
@@ -128,6 +144,7 @@ def retry_all(run: Run) -> None:
         raise failed_precondition(f"WfRun {id} {problem}")
     if not has_failed:
         raise failed_precondition(f"the failed compensations of WfRun {id} are already being retried")
+    refuse_retry_after_rewind(run)
     request = ResolveIncidentRequest(action=ResolveIncidentRequest.RESCUE)
     run.context.send(act, IncidentAction(wf_run_id=run.wf_run.id, request=request))
 

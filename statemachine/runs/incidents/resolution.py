@@ -69,6 +69,8 @@ def _on_action(context: Context, action: IncidentAction) -> None:
             raise failed_precondition(
                 "its compensation could not start, so there is no call to repeat; undo it by hand"
             )
+        if request.action == ResolveIncidentRequest.RESCUE:
+            compensations.refuse_retry_after_rewind(run)
         context.send(compensations.act, action)
     elif records.incident_of(context, run.prefix, membership.FAILURE) != request.id:
         if is_abort:

@@ -120,6 +120,12 @@ def test_a_rewind_pauses_after_a_failed_compensation():
     cluster, run = started(flow)
     run.rewind(to=check, compensate=True)
     assert (run.status, made(cluster)) == ("HALTED", ["check a", "charge -1"])
+    with pytest.raises(KonikError, match="would run concurrently with the repeated steps"):
+        run.rescue(compensations=True)
+    (incident,) = cluster.incidents()
+    assert "would run concurrently" in str(cluster.rescue_incident(incident))
+    cluster.abort_incident(incident)
+    assert (run.status, cluster.incidents()) == ("HALTED", [])
     cluster.resume(run)
     assert made(cluster) == ["check a"]
 
