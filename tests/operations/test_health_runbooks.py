@@ -210,12 +210,14 @@ def test_only_the_node_that_is_cut_off_becomes_unready(tmp_path: Path, network: 
         eventually(lambda: all(node.status() for node in machines.running), "all nodes serve", START_SECONDS_MAX)
         until_problems(addresses(machines))
         eventually(lambda: all(readiness(machines, name)[0] == 200 for name in NAMES), "all nodes are ready")
+        if is_isolated:  # A node is ready before it votes, and the others need their votes for the election.
+            machines.whole(len(NAMES))
         status = machines.nodes["konik-1"].figures
         [cut] = [status.leader] if is_isolated else set(NAMES) - set(status.partitions[1].nodes)
         others, port = set(NAMES) - {cut}, () if is_isolated else (PEER_PORT + 10,)
 
         def has_become(is_ready: bool) -> bool:
-            assert all(readiness(machines, name)[0] == 200 for name in others)
+            assert not {name: answer for name in others if (answer := readiness(machines, name))[0] != 200}
             return (readiness(machines, cut)[0] == 200) == is_ready
 
         for name in others:
