@@ -15,7 +15,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[1]
 RESOLUTIONS = {"lowest": "lowest-direct", "newest": "highest"}
 
-TOOLS = ("attrs", "hypothesis", "msgspec", "pytest", "pytest-asyncio", "trustme")
+TOOLS = ("attrs", "django", "django-tasks", "hypothesis", "msgspec", "pytest", "pytest-asyncio", "trustme")
 """What the tests below need. They take whatever versions fit."""
 
 SUITES = {
