@@ -60,8 +60,8 @@ def test_that_program_runs_on_the_release_itself(server):
 def test_importing_the_old_builder_module_keeps_the_workflow_decorator():
     program = (
         "import konik.sdk.workflow; from konik.sdk.workflow import *; from konik.sdk import workflow;"
-        "from konik.sdk.language import workflows;"
-        "print(workflow is workflows.workflow, konik.sdk.workflow.Expression is Expression)"
+        "from konik.sdk import workflow_function;"
+        "print(workflow is workflow_function.workflow, konik.sdk.workflow.Expression is Expression)"
     )
     assert python("-c", program).stdout == "True True\n"
 
