@@ -1,4 +1,4 @@
-"""Warns of values that lose their class or their mask when they leave a workflow.
+"""Warns of values that lose their class or their mask when they leave a workflow, or that are masked too late.
 
 It follows the expressions that build a value, and ignores the order of statements.
 """
@@ -46,6 +46,10 @@ def check(source: Source, to: Translator) -> None:
                 to.warnings.add((place.filename or "", place.lineno or 1, message))
             else:
                 to.warn(source.tree, f"in a result, {message}", source)
+    for variable, name in to.masking.names.items():
+        if any(isinstance(x, ir.Output) and not to.masking.is_masked(x) for x in to.masking.values_of(variable)):
+            shown = f"{name} is masked, but every reader sees its value in the step or the event that it comes from"
+            to.warn(source.tree, f"{shown}. Put the mask on that task's result or that event's type", source)
 
 
 class _Values:

@@ -12,7 +12,9 @@ from konik.api.pb.ids_pb2 import CheckpointId
 from konik.api.pb.security_pb2 import PutPrincipalRequest
 from konik.api.pb.task_run_pb2 import Checkpoint
 from konik.sdk import (
+    Event,
     Request,
+    Sealed,
     ValueConversionError,
     Var,
     interrupt,
@@ -213,3 +215,109 @@ def test_workers_get_the_value_and_unmasked_fields_stay_visible(finished):
         "ListVariables", queries.ListVariablesRequest(wf_run_id=run.id), queries.VariableList
     )
     assert [each.value.str for each in variables.results if each.id.name == "user"] == ["ada"]
+
+
+plain_event, masked_event = Event("plain", str), Event("masked", Secret)
+
+
+@task
+def fetch() -> str:
+    return VALUE
+
+
+def test_the_annotations_of_a_nested_function_mask():
+    @workflow
+    def flow(given: str) -> None:
+        def expression(value: str) -> Secret:
+            return value + "!"
+
+        def statements(value: str) -> Secret:
+            use(VALUE)
+            return value + "!"
+
+        def takes(value: Secret) -> str:
+            return value + "!"
+
+        def passes(value: Secret) -> str:
+            use(value)
+            return value + "!"
+
+        def unreadable(value: "Unknown") -> str:  # noqa: F821
+            return value + "!"
+
+        _a = expression(given)
+        _b = statements(given)
+        _c = takes(given)
+        _d = passes(given)
+        _sorted = sorted([given], key=takes)
+        _shown = unreadable(given)
+
+    variables = Cluster(flow).start(flow, VALUE).variables
+    assert [variables[name] for name in ("_a", "_b", "_c", "_d", "_shown")] == [*["*****"] * 4, f"{VALUE}!"]
+
+
+@pytest.mark.parametrize("event", [plain_event, masked_event], ids=["plain", "masked"])
+def test_a_handlers_mask_hides_its_parameter_and_warns_of_an_unmasked_event(event, recwarn):
+    @workflow
+    def flow() -> None:
+        kept = ""
+
+        @interrupt(event)
+        def on_event(token: Secret) -> None:
+            nonlocal kept
+            kept = token
+
+        wait_until(lambda: kept != "")
+
+    cluster = Cluster(flow)
+    cluster.interrupt(run := cluster.start(flow), event, VALUE)
+    assert run.variables["kept"] == "*****"
+    assert any("token is masked, but" in str(each.message) for each in recwarn) == (event is plain_event)
+
+
+def test_a_handlers_other_markers_warn_that_only_the_event_decides():
+    request = Request("sealed", str, reply=str)
+
+    @workflow
+    def flow() -> None:
+        @interrupt(request)
+        def on_request(token: Annotated[str, Sealed()]) -> Secret:
+            return token
+
+    with pytest.warns(UserWarning) as caught:
+        flow.compile()
+    assert [str(each.message).split(" of on_request ")[0] for each in caught] == [
+        "flow: the marker on the parameter",
+        "flow: the mask on the result",
+    ]
+
+
+def test_a_masked_variable_warns_of_the_step_that_shows_its_value():
+    @workflow
+    def flow() -> None:
+        _result: Secret = fetch()
+        _content: Secret = plain_event.wait("key")
+        _issued: Secret = issue()
+        _sent: Secret = masked_event.wait("key")
+
+    with pytest.warns(UserWarning) as caught:
+        flow.compile()
+    assert [str(each.message).split()[1] for each in caught] == ["_content", "_result"]
+
+
+def listed(value: str) -> list[Secret]:
+    return [value]
+
+
+def listed_after_a_step(value: str) -> list[Secret]:
+    use(value)
+    return [value]
+
+
+@pytest.mark.parametrize("helper", [listed, listed_after_a_step])
+def test_a_mask_on_the_items_of_a_helpers_result_masks(helper):
+    @workflow
+    def flow(given: str) -> None:
+        _tokens = helper(given)
+
+    assert Cluster(flow).start(flow, VALUE).variables["_tokens"] == "*****"

@@ -26,12 +26,14 @@ from konik.sdk.compiler.constructs import (
 )
 from konik.sdk.compiler.constructs.arguments import arguments_of, bind, bind_syntax
 from konik.sdk.compiler.constructs.refusals import refusal_of
+from konik.sdk.compiler.masking import is_masked_whole
 from konik.sdk.compiler.operands import Closure, Known
 from konik.sdk.compiler.source import body_of, parameters_of
 from konik.sdk.compiler.translator import Activation, Translator, expression, statement
 from konik.sdk.language import primitives
 from konik.sdk.language.limits import Limit
 from konik.sdk.language.primitives import Event, Request
+from konik.sdk.values.markers import marking_of
 from konik.sdk.values.typedefs import masks_result
 
 
@@ -138,10 +140,18 @@ def _interrupt(
         raise to.refuse(event_node, f"{event.name} already has a handler. Merge the two")
     waits.define(event, event_node, to)
     replies, reply = isinstance(found.value, Request), getattr(event, "reply", NoneType)
+    hints = names.nested_hints(node, to)
+    taken, returned = hints.get(parameters[0]), hints.get("return")
+    if marking_of(taken) and not marking_of(event.content):
+        to.warn(node, f"the marker on the parameter of {node.name} has no effect. Put it on the type of {event.name}")
+    if is_masked_whole(returned) and not is_masked_whole(reply):
+        to.warn(node, f"the mask on the result of {node.name} has no effect. Put it on the reply of {event.name}")
     start = len(to.accesses)
     with concurrency.new_thread(f"interrupt-{event.name}", to, is_handler=True) as thread:
         thread.rivals = [] if pauses else [thread]
         scope, body = functions.new_scope(context.scope.source, node, context.scope, thread), ir.Inlined()
+        if is_masked_whole(taken) and not is_masked_whole(event.content):
+            names.declare(scope.variable(parameters[0]), taken, to)  # The next line keeps this mask.
         names.declare(scope.variable(parameters[0]), event.content, to)
         to.assign(scope.variable(parameters[0]), to.code(tasks.output(event.content, node, to), node))
         if reply is not NoneType:

@@ -11,9 +11,10 @@ from typing import Any
 
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.arguments import Arguments, bind
-from konik.sdk.compiler.constructs.names import declare, hints_of
+from konik.sdk.compiler.constructs.names import declare, hints_of, nested_hints
 from konik.sdk.compiler.envelopes import mismatch
 from konik.sdk.compiler.ir import Code
+from konik.sdk.compiler.masking import is_masked_whole
 from konik.sdk.compiler.module import unique
 from konik.sdk.compiler.operands import Closure, Computed, Known, Operand, Scope, type_of
 from konik.sdk.compiler.source import Source, bindings_of, body_of, parameters_of, signature_of, source_of
@@ -21,7 +22,6 @@ from konik.sdk.compiler.translator import Activation, Context, NeedsInlining, Tr
 from konik.sdk.compiler.types import IMMUTABLE, Annotation
 from konik.sdk.errors import WorkflowError
 from konik.sdk.language.source_files import Definition
-from konik.sdk.values.typedefs import remarks
 
 
 @dataclass(frozen=True, eq=False)
@@ -120,7 +120,7 @@ def _add_function(source: Source, static: Mapping[str, Known], to: Translator) -
         to.context = outer
     id = unique(source.function.__qualname__.rpartition("<locals>.")[2], to.module.functions)
     to.module.functions[id] = {"parameters": list(parameters), "body": body}
-    if remarks(hints.get("return")).masked:
+    if is_masked_whole(hints.get("return")):
         to.masking.declared.add(to.masking.result_of(id))
         to.masking.names[to.masking.result_of(id)] = f"{source.function.__name__}()"
     mutated = {each.variable for each in to.accesses[accesses:] if each.is_mutation}
@@ -139,7 +139,7 @@ def _inline(
 ) -> Operand:
     thread, inlined = to.require_thread(), ir.Inlined()
     result, function = to.temporary(hints.get("return")), getattr(tree, "name", "")
-    if remarks(result.type).masked:
+    if is_masked_whole(result.type):
         to.masking.declared.add(result)
         to.masking.names[result] = f"{function}()"
     scope = new_scope(source, tree, parent, thread, prefix=f"{result.name}.")
@@ -179,15 +179,28 @@ def call_closure(closure: Closure, arguments: Arguments, node: ast.AST, to: Tran
     """A call of a function or lambda that is defined inside the workflow. It shares its names, so it is inlined."""
     _refuse_recursion(closure.tree, node, to)
     bound = bind(_signature(closure, to), arguments, node, to)
+    with to.within(scope=closure.scope):
+        # Only masks count. The other types of a nested function are inferred from each call.
+        masks = {name: hint for name, hint in nested_hints(closure.tree, to).items() if is_masked_whole(hint)}
     match body_of(closure.tree):
         case [ast.Return(value=ast.expr() as value)]:
-            return _inline_expression(closure, value, bound, node, to)
+            found = _inline_expression(closure, value, bound, masks, node, to)
+            if "return" in masks and isinstance(found, Computed):
+                to.masking.declared.add(result := to.local())
+                to.masking.names[result] = f"{getattr(closure.tree, 'name', '')}()"
+                return Computed(ir.last_of(to.let(result, found.code), result), found.type)
+            return found
         case _:
-            return _inline(closure.scope.source, closure.tree, closure.scope, bound, {}, node, to)
+            return _inline(closure.scope.source, closure.tree, closure.scope, bound, masks, node, to)
 
 
 def _inline_expression(
-    closure: Closure, value: ast.expr, bound: Mapping[str, Operand], node: ast.AST, to: Translator
+    closure: Closure,
+    value: ast.expr,
+    bound: Mapping[str, Operand],
+    masks: Mapping[str, Annotation],
+    node: ast.AST,
+    to: Translator,
 ) -> Operand:
     """A function that only returns an expression stays an expression, so it can be a sort key."""
     scope = new_scope(closure.scope.source, closure.tree, closure.scope, None, prefix=f"%{next(to.numbers)}.")
@@ -197,6 +210,8 @@ def _inline_expression(
             scope.names[name] = operand
         else:
             scope.variable(name).type = type_of(operand)
+            if name in masks:
+                declare(scope.variable(name), masks[name], to, getattr(closure.tree, "name", ""))
             assignments.append(to.let(scope.variable(name), to.code(operand, node)))
     calls = (*to.context.calls, Activation(closure.tree, site=(node, to.context.scope.source)))
     is_raced = node in to.context.raced and not isinstance(closure.tree, ast.AsyncFunctionDef)

@@ -5,7 +5,7 @@ import enum
 import inspect
 import types
 from contextlib import suppress
-from typing import get_type_hints
+from typing import Any, Final, get_args, get_origin, get_type_hints
 
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.class_options import metaclass_method
@@ -15,10 +15,12 @@ from konik.sdk.compiler.masking import is_masked_whole
 from konik.sdk.compiler.module import content_type
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, type_of
 from konik.sdk.compiler.source import parameters_of
-from konik.sdk.compiler.translator import MODULE_STATE, MemberUse, Translator, expression
+from konik.sdk.compiler.translator import IMPORT_IT, MODULE_STATE, MemberUse, Translator, expression
 from konik.sdk.compiler.types import IMMUTABLE, Annotation, class_of, common, element_of, is_exception_class, item_of
 from konik.sdk.compiler.uses import Operation
+from konik.sdk.errors import WorkflowSyntaxError
 from konik.sdk.language.primitives import Failure
+from konik.sdk.language.source_files import Definition
 from konik.sdk.values import schema
 from konik.sdk.values.records import is_record, library_of, record_of
 
@@ -95,6 +97,30 @@ def hints_of(function: object) -> dict[str, Annotation]:
         return get_type_hints(function, include_extras=True)
     except Exception:  # An annotation can be any expression.
         return {}
+
+
+def evaluate(annotation: ast.expr, to: Translator) -> Annotation:
+    """The type that an annotation names, also if parts of it are quoted. None for a plain `Final`."""
+    outside = dict(to.context.scope.source.outside)
+    holder = type("Holder", (), {"__annotations__": {"it": ast.unparse(annotation)}})
+    try:
+        found: Any = get_type_hints(holder, outside, outside, include_extras=True)["it"]
+    except Exception as error:  # An annotation can be any expression.
+        raise to.refuse(annotation, f"the annotation cannot be read: {error}. {IMPORT_IT}") from error
+    if found is Final:
+        return None
+    return get_args(found)[0] if get_origin(found) is Final else found
+
+
+def nested_hints(tree: Definition, to: Translator) -> dict[str, Annotation]:
+    """Like `hints_of`, for a function that is defined in the current scope."""
+    written = {each.arg: each.annotation for each in (*tree.args.posonlyargs, *tree.args.args, *tree.args.kwonlyargs)}
+    hints: dict[str, Annotation] = {}
+    for name, annotation in (written | {"return": getattr(tree, "returns", None)}).items():
+        if annotation is not None:
+            with suppress(WorkflowSyntaxError):
+                hints[name] = evaluate(annotation, to)
+    return hints
 
 
 @expression.register

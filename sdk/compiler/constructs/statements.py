@@ -1,14 +1,13 @@
 """Assignments, branches, loops and `return`."""
 
 import ast
-import typing
 from typing import Any
 
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import comprehensions, concurrency, names, operators, races, sharing
 from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, type_of
-from konik.sdk.compiler.translator import IMPORT_IT, MODULE_STATE, Translator, expression, statement
+from konik.sdk.compiler.translator import MODULE_STATE, Translator, expression, statement
 from konik.sdk.compiler.types import Annotation, class_of, is_immutable, item_of
 
 
@@ -94,25 +93,12 @@ def bind_known(name: str, known: Known, node: ast.AST, to: Translator) -> None:
 def _(node: ast.AnnAssign, to: Translator) -> None:
     found = None if node.value is None else races.stored(node.value, to) or expression(node.value, to)
     is_known = isinstance(found, Known) and not to.module.is_data(found.value)
-    if isinstance(node.target, ast.Name) and not is_known and (annotation := _evaluate(node.annotation, to)):
+    if isinstance(node.target, ast.Name) and not is_known and (annotation := names.evaluate(node.annotation, to)):
         scope = to.context.scope.owner_of(node.target.id)
         assert scope is not None, "an annotated name is local"
         names.declare(scope.variable(node.target.id), annotation, to)
     if found is not None:
         store(node.target, found, node.value or node, to)
-
-
-def _evaluate(annotation: ast.expr, to: Translator) -> Annotation:
-    """The type that an annotation names, also if parts of it are quoted. None for a plain `Final`."""
-    outside = dict(to.context.scope.source.outside)
-    holder = type("Holder", (), {"__annotations__": {"it": ast.unparse(annotation)}})
-    try:
-        found: Any = typing.get_type_hints(holder, outside, outside, include_extras=True)["it"]
-    except Exception as error:  # An annotation can be any expression.
-        raise to.refuse(annotation, f"the annotation cannot be read: {error}. {IMPORT_IT}") from error
-    if found is typing.Final:
-        return None
-    return typing.get_args(found)[0] if typing.get_origin(found) is typing.Final else found
 
 
 @statement.register
