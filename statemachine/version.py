@@ -315,6 +315,10 @@ UNREAD_COMPENSATIONS: Final = Change(4)
 """A run is stuck even if a further handler could register a compensation, because no condition can read that."""
 SETTLED_CHILDREN: Final = Change(4)
 """A rewind owes nothing for a child workflow that has failed, even if its parent has not raised that yet."""
+LATE_COMPENSATIONS: Final = Change(4)
+"""A failed run also calls the compensations that its handlers register after it has called the last earlier one."""
+REPLACED_WAITS: Final = Change(4)
+"""A wait that a repair has replaced declines an offer that was on its way, also with one partition."""
 OWNED_OBJECTS: Final = Change(4)
 """A caller cannot hand over a `Stored` value of another owner, and the feed gives each event its run's true root."""
 FEED_FILTERS: Final = Change(4)

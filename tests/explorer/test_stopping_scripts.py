@@ -9,6 +9,13 @@ SCRIPTS = {
     "losing child": "Script([First([Wait()], [Child([Task(), Undo()])])], [Start(), Send('a'), Succeed(0)])",
     "failed compensation": "Script([Undo(), Wait()], [Start(), Abort(), Fail(0), Rescue()])",
     "failed run and compensation": "Script([Undo(), Task()], [Start(), Fail(0), Fail(0), Rescue()])",
+    "compensation after the last one": (
+        "Script([Beside('calls'), OnInterrupt('compensates'), Wait('queued', has_timeout=True)],"
+        " [Start(), Interrupt('compensates'), Time(), Interrupt('calls'), Succeed(1), Interrupt('compensates')])"
+    ),
+    "loser that fails in a pause": (
+        "Script([First([Task()], [Task()])], [Start(), Pause(), Succeed(0), Fail(0), Resume()], Holding)"
+    ),
     "second abort": "Script([Swallow([Wait()]), Wait()], [Start(), Abort(), Abort()])",
     "second abort of a child": "Script([Child([Swallow([Wait()]), Wait()])], [Start(), Abort(), Abort()])",
     "second abort in a pause": "Script([Task()], [Start(), Abort(), Pause(), Abort(), Succeed(0)])",

@@ -11,6 +11,10 @@ SCRIPTS = {
     "later-repairs": "[Switchable(), Task(), Wait()], [Start(), Switch(), Succeed(0), Migrate(), Rewind(0, False)]",
     "first-wait": "[Switchable(), First([Wait()], [Sleep()])], [Start(), Switch()]",
     "paused-first-wait": "[Switchable(), Sleep()], [Start(), Pause(), Switch(), Resume()]",
+    "offer-to-a-replaced-wait": (
+        "[Switchable(), Reraise([Wait('queued')], [Task()]), Task()],"
+        " [Start(), Send('queued'), Switch(), Send('queued'), Rewind(0, False), Succeed(0)]"
+    ),
 }
 
 

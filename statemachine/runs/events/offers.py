@@ -72,14 +72,15 @@ def accepts(run: wf_runs.Run, node_run: NodeRun, offer: EventOffer) -> bool:
     # A wait that is being cancelled or has timed out can still be open, but would never deliver the event.
     if node_run.status in wf_runs.TERMINAL or node_run.HasField("cancellation") or waiting.timed_out:
         return False
-    if offer.broadcast_id or remote_waits.are_possible(run.context):
+    may_be_late = bool(offer.broadcast_id) or remote_waits.are_possible(run.context)
+    if may_be_late or version.REPLACED_WAITS.is_active(run.context.txn):
         # A migration leaves the NodeRun HALTED, like a pause, but its thread has moved on.
         thread = run.active_thread(node_run.id.thread_run_number)
         if thread is None or thread.current_node_position != node_run.id.position:
             return False
-        # A later WfRun with the same id may have a copy that was meant for the earlier one.
-        if external_events.has_backlog(run.context, offer.event, 1):
-            return False
+    # A later WfRun with the same id may have a copy that was meant for the earlier one.
+    if may_be_late and external_events.has_backlog(run.context, offer.event, 1):
+        return False
     return not waiting.offered_guid
 
 

@@ -82,11 +82,23 @@ def _clause_for_pending(at: At) -> str | None:
 def recover(at: At) -> bool:
     """Continues after a node that has failed. Returns False if no failure edge matches."""
     failure = at.node_run.failures[-1]
-    sink = _failure_sink(at.run, at.thread, batches.failed_step(at), failure)
+    sink = _failure_sink(at.run, at.thread, batches.failed_step(at), failure) or _sink_for_late_undo(at)
     if sink is None:
         return False
     catch(at, sink)
     return True
+
+
+def _sink_for_late_undo(at: At) -> str | None:
+    """The program that raises after the last compensation has no edges, but a handler can register a further one."""
+    run, wf_run = at.run, at.run.wf_run
+    has_compensated = wf_run.compensations_succeeded or wf_run.compensations_failed
+    if at.thread.number or at.plan.kind != "nop" or not has_compensated or not run.plan.entrypoint.interrupts:
+        return None
+    if wf_run.concurrent_handlers or not version.LATE_COMPENSATIONS.is_active(run.context.txn):
+        return None
+    with evaluator(run, 0) as programs:
+        return flow.sink(run.plan.programs.clauses[at.thread.thread_spec_name].unwinding, programs.is_true)
 
 
 def is_between_steps(at: At) -> bool:
