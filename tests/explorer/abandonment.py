@@ -33,6 +33,7 @@ class Abandonment:
         self._threads = {each.number: each for each in threads}
         starts = [each for each in nodes if each.run_child_wf.HasField("child_wf_run_id") and self.has(each.id)]
         self._children = [each.run_child_wf.child_wf_run_id for each in starts if not self._is_replaced(each)]
+        self._last_of_task = {each.task.task_run_id.task_guid: each.id for each in nodes if each.HasField("task")}
         self._has_replaced = len(self._children) < len(starts)
 
     def _is_replaced(self, start):
@@ -46,7 +47,10 @@ class Abandonment:
                 self.cluster.get("GetTaskRun", scheduled.task_run_id, TaskRun)
             except Refused:
                 return True  # It was deleted with its child.
-        return self.has(getattr(scheduled.source, scheduled.source.WhichOneof("task_run_source")).node_run_id)
+        id = getattr(scheduled.source, scheduled.source.WhichOneof("task_run_source")).node_run_id
+        if id.wf_run_id == self.root:  # No worker may have got the attempt of the call's last NodeRun.
+            id = self._last_of_task.get(scheduled.task_run_id.task_guid, id)
+        return self.has(id)
 
     def has(self, id):
         """Whether a NodeRun of the root run or of a descendant is abandoned. Those of handlers never are."""

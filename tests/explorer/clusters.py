@@ -23,7 +23,7 @@ from konik.testing.engine import Endless, Engine, MemoryView
 from tests.engine.partitions import routed
 from tests.engine.partitions.harness import Partitioned
 from tests.explorer import library
-from tests.explorer.constructs import RoutedTask
+from tests.explorer.constructs import RoutedTask, Switchable
 from tests.explorer.variants import NamedChild
 
 LIMITS = {"INTERRUPT_HANDLERS_MAX": 2, "REQUESTS_QUEUED_MAX": 2}
@@ -42,6 +42,10 @@ _BOOKKEEPING = frozenset(
 """Tables that record how a state was reached, and that no run reads."""
 
 
+def _switch_rules(engine):
+    return {key: value for key, value in engine.view.pairs.items() if key.startswith(keys.SWITCH_RULE)}
+
+
 class OnePartition:
     """Each call returns when the cluster has nothing left to do."""
 
@@ -51,6 +55,7 @@ class OnePartition:
 
     def __init__(self, program):
         self.program = program
+        self._has_switches = bool(program.find(Switchable))
         self.engines = self._start()
         self.replaced = {}
         """By the step that has started it, each replaced child as the API has last shown it."""
@@ -184,10 +189,16 @@ class OnePartition:
         return engines, self.is_connected, self.replaced
 
     def restore(self, snapshot):
-        """The machines keep their caches, which hold only definitions. A revision always has the same code."""
+        """The machines keep their caches of definitions, because a revision always has the same code.
+
+        Switch rules differ between histories, so a machine forgets what it has cached if its rules change.
+        """
         engines, self.is_connected, self.replaced = snapshot
         for engine, (view, *counters) in zip(self.engines, engines, strict=True):
+            rules = _switch_rules(engine) if self._has_switches else None
             engine.view.restore(view)
+            if rules is not None and rules != _switch_rules(engine):
+                engine.machine.replaced()
             engine.index, engine.now_ms, engine.number, engine.tickets = counters
             engine.deliveries.clear()
             engine.effects.clear()

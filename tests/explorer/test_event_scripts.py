@@ -11,6 +11,9 @@ SCRIPTS = {
     "dropped-interrupt": "Script([OnInterrupt('returns'), Wait()], [Start(), Pause(), Interrupt('returns'), Abort()])",
     "repeated-id": "Script([Wait(), Wait()], [Start(), Send('a'), Repeat()])",
     "race": "Script([First([Sleep()], [Wait()])], [Start(), Pause(), Send('a'), Time()])",
+    "loser-that-continues": (
+        "Script([First([Swallow([Wait()]), Wait('queued')], [Wait('b')])], [Start(), Send('b'), Send('queued')])"
+    ),
     "small-batches": (
         "Script([First([Sleep()], [Child([Wait()])])], [Start(), Pause(), Send('a'), Time()], SmallBatches)"
     ),

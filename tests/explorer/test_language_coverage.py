@@ -26,7 +26,9 @@ NO_BEHAVIOUR = {
 LANGUAGE = {
     name: each
     for name in sdk.__all__
-    if getattr(each := getattr(sdk, name), "__module__", "").startswith("konik.sdk.language")
+    if getattr(each := getattr(sdk, name), "__module__", "").startswith(
+        ("konik.sdk.language", "konik.sdk.workflow_function")
+    )
 }
 
 

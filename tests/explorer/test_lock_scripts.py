@@ -30,6 +30,7 @@ SCRIPTS = [
     "[Finally([Locked([First([Undo(), Task()], [LimitedTask()])])], [LockedRoom([Task()])])], [Start(), Fail(0), "
     "Expire(), BackOff(1), Fail(0), Pause(), Rescue(), Resume()], Holding",
     "[Child([LimitedTask()])], [Start(), Fail(0), Close(), DeleteAndStart(), Abort(), Rescue()], TwoPartitions",
+    "[Switchable(), Undo(), LimitedTask()], [Start(), Fail(0), Close(), RetryHeld(), Rewind(1, True), Open()], Holding",
 ]
 
 

@@ -132,13 +132,18 @@ def event_of_a_finished_run_is_recorded(t):
 
 @rule
 def first_drops_no_event(t):
-    """The event that ends a branch is its result, which no code sees if another branch wins."""
+    """The event that ends a branch is its result, which no code sees if another branch wins.
+
+    A branch that has caught its cancellation has lost already. Law 5 lets it take further steps, and so further events.
+    """
     for won in t.after.marked("won"):
         received = {each.site: each.value for each in t.after.marked("received")}
         results = [received.get(block[-1]) for block in won.site.blocks]
         for index, content in enumerate(results):
             others = {each.value for each in t.after.receipts if each.site is not won.site.blocks[index][-1]}
-            if index != int(won.value) and content is not None and content not in others:
+            caught = (each for each in t.after.marked("caught") if (won.site, index) in each.site.path)
+            has_lost = any(each.value.startswith("Aborted another branch of first()") for each in caught)
+            if index != int(won.value) and content is not None and content not in others and not has_lost:
                 yield f"branch {index} of {won.site} has consumed {content}, and branch {won.value} has won"
 
 

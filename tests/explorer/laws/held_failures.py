@@ -12,6 +12,11 @@ def _is_guarded(site):
     return any(outer.is_a(Catch) and branch == 0 for outer, branch in site.path)
 
 
+def _has_lost(ledger, site):
+    """In a pause, a branch can fail after another one has finished, without having been cancelled."""
+    return any(each.value != str(branch) for outer, branch in site.path for each in ledger.marked("won", outer))
+
+
 @rule
 def uncaught_error_is_held(t):
     """It leaves out what may have to stop anyway, and handlers, whose errors the body may catch."""
@@ -20,7 +25,8 @@ def uncaught_error_is_held(t):
     for step in t.ended_steps:
         if step.kind == "task" and step.outcome.text == step.call and not step.is_cleanup and not step.was_held:
             if not _is_guarded(step.site) and not step.site.inside(OnInterrupt | Timeout) and len(step.site.path) < 2:
-                if not any(each.outcome.exception in CANCELLATIONS for each in t.after.steps if each.outcome):
+                is_cancelled = any(each.outcome.exception in CANCELLATIONS for each in t.after.steps if each.outcome)
+                if not is_cancelled and not _has_lost(t.after, step.site):
                     yield f"the error of {step.call} was not held"
 
 
