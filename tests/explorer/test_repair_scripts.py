@@ -36,6 +36,11 @@ SCRIPTS = {
     "handler-that-outlasts-the-body": (
         "[Beside('waits'), Repairable(), Wait()], [Start(), Interrupt('waits'), Send('a'), Migrate(), Send('reply')]"
     ),
+    "move-during-a-late-compensation": (
+        "[Beside('calls'), OnInterrupt('compensates'), Repairable(), Wait('queued', has_timeout=True)], [Start(),"
+        " Interrupt('compensates'), Time(), Interrupt('calls'), Succeed(1), Interrupt('compensates'), Succeed(0),"
+        " Migrate()]"
+    ),
     "rewind-before-a-child": "[Repairable(), Task(), Child([Task()])], [Start(), Rewind(0, True), Succeed(0)]",
     "rewind-of-a-child": "[Repairable(), Child([Undo(), Wait()])], [Start(), Rewind(0, True), Pause(), Succeed(0)]",
     "rewind-of-a-held-branch": (

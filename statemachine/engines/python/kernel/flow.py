@@ -65,6 +65,15 @@ def sink(edges: Iterable[FailureEdge], is_true: Callable[[str], bool]) -> str | 
     return next((edge.sink_node_name for edge in edges if not edge.only_if or is_true(edge.only_if)), None)
 
 
+def edges_for_late_undo(plan: Plan, node: NodePlan) -> list[FailureEdge]:
+    """Returns the edge by which thread 0 compensates again, because a handler may have registered a further `undo`.
+
+    The program that raises after the last compensation has no edges of its own.
+    """
+    is_last = node.kind == "nop" and not node.node.failure_edges
+    return plan.programs.clauses[plan.entrypoint.name].unwinding if is_last and plan.entrypoint.interrupts else []
+
+
 def is_caught(plan: Plan, thread_spec: str, node: str, failure: Failure) -> bool:
     """Returns whether an `except` clause of the node's own thread would catch the failure, perhaps after `finally`."""
     return bool(matching(plan.programs.clauses[thread_spec].around(node), failure))

@@ -90,15 +90,13 @@ def recover(at: At) -> bool:
 
 
 def _sink_for_late_undo(at: At) -> str | None:
-    """The program that raises after the last compensation has no edges, but a handler can register a further one."""
-    run, wf_run = at.run, at.run.wf_run
-    has_compensated = wf_run.compensations_succeeded or wf_run.compensations_failed
-    if at.thread.number or at.plan.kind != "nop" or not has_compensated or not run.plan.entrypoint.interrupts:
+    run = at.run
+    if at.thread.number or run.wf_run.concurrent_handlers or not version.LATE_COMPENSATIONS.is_active(run.context.txn):
         return None
-    if wf_run.concurrent_handlers or not version.LATE_COMPENSATIONS.is_active(run.context.txn):
+    if not (edges := flow.edges_for_late_undo(run.plan, at.plan)):
         return None
     with evaluator(run, 0) as programs:
-        return flow.sink(run.plan.programs.clauses[at.thread.thread_spec_name].unwinding, programs.is_true)
+        return flow.sink(edges, programs.is_true)
 
 
 def is_between_steps(at: At) -> bool:

@@ -393,6 +393,8 @@ class Tracer:
         # A rewind runs only the compensations. It skips `except` and `finally`.
         if thread == 0 and failures.REWOUND in failure.classes and not self.node(cursor).node.compensates:
             edges = self.plan.programs.clauses[cursor.thread_spec].unwinding
+        elif thread == 0 and version.LATE_COMPENSATIONS.is_active(self.run.context.txn):
+            edges = edges or flow.edges_for_late_undo(self.plan, self.node(cursor))
         return flow.sink(flow.matching(edges, failure), partial(self.session.is_true, thread=thread))
 
     def advance(
