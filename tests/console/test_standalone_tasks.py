@@ -104,7 +104,12 @@ def test_a_delayed_start_says_until_when_and_is_aborted(page):
 
 def test_a_schedule_starts_a_task_at_an_interval(page):
     page.goto("/#/schedules")
-    answer(page, "Start a schedule", {"Minute": "2s", "Id": "often", "to": "dennis"})
+    page.get_by_role("button", name="Start a schedule").click()
+    dialog = page.get_by_role("dialog")
+    dialog.get_by_label("Workflow").select_option("task:send-mail")
+    for label, text in {"Minute": "2s", "Id": "often", "to": "dennis"}.items():
+        dialog.get_by_label(re.compile(f"^{label}")).fill(text)
+    dialog.get_by_role("button", name="Start a schedule").click()
     expect(page.get_by_role("row").filter(has_text="often")).to_contain_text(re.compile("every 2 seconds.*completed"))
     page.get_by_role("link", name="often").click()
     expect(page.get_by_role("main")).to_contain_text("every 2 seconds")

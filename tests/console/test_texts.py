@@ -18,6 +18,7 @@ from playwright.sync_api import Page, Route, expect
 from konik.api.http.connect import EVENTS, JSON, SERVED
 from konik.sdk import SyncClient
 from tests.console.browsing import PATHS, open_run
+from tests.console.sample import bill
 from tests.console.test_limits import sync
 
 pytestmark = pytest.mark.thorough
@@ -70,10 +71,11 @@ def asked(request: Any, before: str, after: str) -> Any:
 
 
 @pytest.fixture(scope="module", autouse=True)
-def limit(cluster):
-    """Without a limit, their page has no text to show."""
+def subjects(cluster):
+    """The page of limits needs a limit, and the first page of runs a failed run, whatever other tests have started."""
     with SyncClient(cluster.addresses) as client:
         client.deploy(sync)
+        client.start(bill, 7).ended()
 
 
 @pytest.fixture(params=AROUND)
