@@ -86,7 +86,7 @@ def test_the_setting_adds_no_partitions_to_an_existing_cluster(tmp_path: Path) -
     with PartitionedCluster(tmp_path, size=1, partitions=1) as cluster:
         [node] = cluster.bootstrap().nodes
         assert children_of(node) == {}
-        assert sorted(path.name for path in node.data.iterdir()) == ["audit.lmdb", "log.lmdb", "state.lmdb"]
+        assert sorted(path.name for path in node.data.iterdir()) == ["audit.lmdb", "crashes", "log.lmdb", "state.lmdb"]
         node.terminate()
         cluster.configure(partitions=3)
         cluster.start()
