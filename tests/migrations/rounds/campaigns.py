@@ -97,7 +97,8 @@ class _Seed:
         while not any(len(waits) > 1 for _, waits in self.scripts) and not self.found.failures:
             self.trees = [self.author.program()]
             if programs.edited(self.trees[0], self.author, kind):
-                with suppress(KonikError, Undecided):
+                # The oracle's code has more blocks than the workflow, and CPython compiles only 20 nested ones.
+                with suppress(KonikError, SyntaxError, Undecided):
                     self._start(scripts)
 
     def _start(self, scripts):

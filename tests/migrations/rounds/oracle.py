@@ -307,6 +307,9 @@ class Run:
         """A child is a run of its own, so its clean-up cannot replace the exception that has cancelled its parent."""
         self._step("call")
         world = self.world
+        if self.number == 0 and not self._is_handling and any(world.mailboxes[each, 0] for each in self.handlers):
+            # Both start in the same millisecond, and nothing defines the order of their calls.
+            world.stop(Undecided("the handler of a stored interrupt starts together with a child"))
         depth, earlier, self._has_child = len(world.blocks), len(world.cancellations), True
         try:
             return Run(world, self.release, name, {"key": key, "given": given}).result()
@@ -493,12 +496,20 @@ class Run:
             return None
         promise = promises[self._paths(self.version, path[-1]).index(path) if len(set(promises)) > 1 else 0]
         self._has_tried = True
-        if promise.unless_set and promise.unless_set <= {each.rpartition(".")[2] for each in self.pinned}:
+        is_set = promise.unless_set and promise.unless_set <= {each.rpartition(".")[2] for each in self.pinned}
+        if is_set and not self._feeds_a_constant(promise.unless_set, path):
             promise = promise._replace(switches=True, consents=frozenset())
         if promise.switches and self.number == 0 and self.world.sleeping_handlers:
             self.world.features.add("a running handler delays the switch")
             return None
         return promise if promise.switches else None
+
+    def _feeds_a_constant(self, names, path):
+        """Whether a recomputed variable gets its first value from one of these, so that their lines still count."""
+        constant = _first_values(self.version, self.workflow, path, frozenset(self.pinned)).constant
+        assignments = (each for each in self.version.statements if isinstance(each, ast.Assign))
+        values = (each.value for each in assignments if getattr(each.targets[0], "id", "") in constant)
+        return any(getattr(it, "id", "").rpartition(".")[2] in names for each in values for it in ast.walk(each))
 
     def _durations(self):
         """Of the current wait, as it would compute them now. A handler or an operator may have changed a variable."""
@@ -513,13 +524,25 @@ class Run:
     def switch_at_wait(self):
         if self._first_wait and (promise := self._promise(self._first_wait[0])) and promise.at_wait:
             path, start_ms, durations = self._first_wait
-            if self._durations() != durations:
+            if self._durations() != durations or not self._would_begin_round(path, promise):
                 return
             self._wait_start_ms = start_ms
             if isinstance(path[-1], ast.For):
                 self._hidden[path[-1].id].taken -= 1
             self.world.features.add("at the first wait")
             self._switch(path, promise)
+
+    def _would_begin_round(self, path, promise):
+        """A run finishes a round that the new condition of its `while` would not have begun."""
+        version = self.world.rules[self._spec].release.version
+        if not isinstance((target := self._target(version, path))[-1], ast.While):
+            return True
+        names = version.flow.function.__globals__ | self._carried(path, version, target, promise.consents)
+        return eval(compile(ast.Expression(target[-1].test), "condition", "eval"), names)
+
+    def _target(self, version, path):
+        ids = {each.id for each in path}
+        return max(self._paths(version, path[-1]), key=lambda it: len(ids & {each.id for each in it}))
 
     def _switch(self, path, promise):
         world, loop = self.world, path[-1]
@@ -530,8 +553,8 @@ class Run:
         if not promise.consents:
             self._ledgers.append((before, self._steps[loop.id]))
         # A later move by retracing acts as if the run had switched straight to the fixed code.
-        version, ids = world.moves.get((self.number, self.switches), self.release.version), {each.id for each in path}
-        target = max(self._paths(version, loop), key=lambda it: len(ids & {each.id for each in it}))
+        version = world.moves.get((self.number, self.switches), self.release.version)
+        target = self._target(version, path)
         self._load(version, self._carried(path, version, target, promise.consents))
         self._sought, self._is_leaving, self._has_tried = target, True, False
         raise _Leave

@@ -81,3 +81,18 @@ def test_a_variable_that_a_try_without_steps_assigns_in_the_loop_is_kept():
 @pytest.mark.thorough
 def test_a_value_that_was_set_needs_no_consent_to_change_with_the_sequence():
     campaigns.check_seed(686743).require_no_failure()
+
+
+RARE_CASES = {
+    "a try without steps reads the clock": 100651142,
+    "a value that was set is the source of another": 100651188,
+    "the new condition would not begin the round": 100651204,
+    "a stored interrupt meets a child": 100651363,
+    "the oracle has too many nested blocks": 100651377,
+}
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("name", RARE_CASES)
+def test_the_oracle_models_a_rare_case(name):
+    campaigns.check_seed(RARE_CASES[name]).require_no_failure()

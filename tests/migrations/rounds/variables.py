@@ -199,6 +199,8 @@ class FirstValues:
                 case ast.Try() | ast.For() | ast.While() if self._is_computation(each):
                     self._slice(each.body if isinstance(each, ast.Try) else [])
                     found.append(each)
+                case ast.Try(finalbody=[]) if not (_has_step(each) or _has_jump(each)):
+                    self._forget([each])  # It is one statement for a switch, and some part of it is unknown.
                 case ast.Try(body, handlers, _, cleanup):
                     # An `except` block that raises again does not lead to the loop.
                     if caught := [it for one in handlers if type(one.body[-1]) is not ast.Raise for it in one.body]:
