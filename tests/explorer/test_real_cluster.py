@@ -10,6 +10,7 @@ from random import Random
 
 import grpc
 import pytest
+from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.incidents_pb2 import IncidentList, ListIncidentsRequest
 from konik.api.pb.task_requests_pb2 import PollTaskRequest, PollTaskResponse
@@ -87,7 +88,7 @@ class RealCluster:
     def now_ms(self):
         return time.time_ns() // 1_000_000
 
-    def call(self, method, request, response):
+    def call(self, method, request, response=Empty):
         try:
             return self._client.wait_for(self._client.client.call(method, request, response))
         except RequestError as error:

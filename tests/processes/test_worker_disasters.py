@@ -64,16 +64,26 @@ def test_workers_are_killed_drained_and_paused(cluster: Cluster, workers: Worker
     async def story() -> None:
         async with Client(cluster.addresses) as client:
             await three_steps.register(client)
-            runs = [await client.start(three_steps, number) for number in range(RUNS)]
-            killed, drained, paused, *_ = [await asyncio.to_thread(workers.start) for _ in range(4)]
+            runs = []
+
+            async def start(count: int) -> None:
+                runs.extend([await client.start(three_steps, len(runs) + number) for number in range(count)])
+
+            await start(RUNS)
+            for _ in range(4):
+                starting = asyncio.ensure_future(asyncio.to_thread(workers.start))
+                while not starting.done():  # The earlier workers could finish all runs before this one polls.
+                    await start(1)
+                await starting
+            killed, drained, paused, _ = workers.processes
             killed.kill()
             drained.terminate()
             paused.send_signal(signal.SIGSTOP)
-            runs += [await client.start(three_steps, number) for number in range(RUNS, 2 * RUNS)]
+            await start(RUNS)
             await asyncio.sleep(3)  # for longer than a worker may have a task
             paused.send_signal(signal.SIGCONT)
             async with asyncio.timeout(SECONDS_MAX):
-                assert [await run.result() for run in runs] == [number + 3 for number in range(2 * RUNS)]
+                assert [await run.result() for run in runs] == [number + 3 for number in range(len(runs))]
             assert await asyncio.to_thread(drained.wait) == 0
 
     asyncio.run(story())
