@@ -93,7 +93,8 @@ def test_a_spoilt_wf_spec_is_refused_or_runs_without_an_internal_error(seed):
             engine.call("PutWfSpec", request)
             engine.start()
         except Refused as refused:
-            assert refused.code in (Code.INVALID_ARGUMENT, Code.NOT_FOUND), refused
+            is_outdated = request.HasField("if_latest") and refused.code is Code.ALREADY_EXISTS
+            assert is_outdated or refused.code in (Code.INVALID_ARGUMENT, Code.NOT_FOUND), refused
             continue
         operator = Operator(engine, chance)
         for _ in range(20):
