@@ -533,7 +533,7 @@ class Run:
             self._switch(path, promise)
 
     def _would_begin_round(self, path, promise):
-        """A run finishes a round that the new condition of its `while` would not have begun."""
+        """A run finishes a round that the new condition of its `while` would not have started."""
         version = self.world.rules[self._spec].release.version
         if not isinstance((target := self._target(version, path))[-1], ast.While):
             return True

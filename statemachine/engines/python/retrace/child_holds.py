@@ -53,7 +53,7 @@ def compare(wait: PastStep, own: Tracer, new: Tracer) -> Iterator[Finding]:
 
 def _compare_failure(wait: PastStep, nested: _Nested, own: Tracer, new: Tracer) -> Iterator[Finding]:
     node_run, (was_caught, is_caught) = nested.step.node_run, (_is_caught(each, nested) for each in (own, new))
-    # A child holds only uncaught errors, so under the new clause this hold would never have begun.
+    # A child holds only uncaught errors, so under the new clause this hold would never have started.
     if node_run.hold.outcome and is_caught and not was_caught:
         is_rescued = node_run.hold.outcome in (FailureHold.RETRIED, FailureHold.SKIPPED)
         text = "the new code would have caught a failure that its child has held"
