@@ -170,7 +170,7 @@ def compile_source(
         return has_masked_content or any(x.can_fail_masked or (x.is_declaration and has_declarations) for x in below)
 
     to.masking.solve(to.threads, to.module, fails_masked)
-    sent_values.check(source, to)
+    sent_values.check(source, to, inputs)
     for file, line, message in sorted(to.warnings) if warns else ():
         warnings.warn_explicit(f"{name}: {message}", UserWarning, file, line)
     assembler = Assembler(to, inputs)

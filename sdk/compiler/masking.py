@@ -41,6 +41,8 @@ class Masking:
     """Variables whose annotation is masked, or has a masked field."""
     names: dict[Variable, str] = field(default_factory=dict)
     """The declared variables whose mask is not a record field's, each with its name in a migration's report."""
+    arguments: list[tuple[str, Code]] = field(default_factory=list)
+    """What the masked parameters of tasks and child workflows are given, each with its parameter's description."""
     _assignments: list[_Flow] = field(default_factory=list)
     _mutations: list[_Flow] = field(default_factory=list)
     _derived: set[Variable] = field(default_factory=set)
@@ -57,6 +59,10 @@ class Masking:
         """The object of `receiver` may keep something of `value`."""
         root, is_deep = root_of(receiver), not isinstance(receiver, Variable)
         self._mutations += [_Flow(each, value, is_deep) for each in ([root] if root else _mutable_in(receiver))]
+
+    def on_argument(self, parameter: str, annotation: Annotation, value: Code) -> None:
+        if is_masked_whole(annotation):
+            self.arguments.append((parameter, value))
 
     def values_of(self, variable: Variable) -> list[Code]:
         """The expressions that are assigned to the variable, or stored in its object."""

@@ -4,7 +4,7 @@ It follows the expressions that build a value, and ignores the order of statemen
 """
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
 from typing import Any
 
 from konik.sdk.compiler import effects, ir
@@ -23,7 +23,7 @@ from konik.sdk.values.type_tree import UNKNOWN, ArrayOf, DictOf, RecordRef, Type
 _SENDING = frozenset({"task", "run_child_wf", "send_event", "throw_event", "exit"})
 
 
-def check(source: Source, to: Translator) -> None:
+def check(source: Source, to: Translator, inputs: Container[Variable]) -> None:
     """The masks must be solved."""
     values = _Values(to)
     for step in (each for each in values.steps if each.node.WhichOneof("node") in _SENDING):
@@ -46,10 +46,10 @@ def check(source: Source, to: Translator) -> None:
                 to.warnings.add((place.filename or "", place.lineno or 1, message))
             else:
                 to.warn(source.tree, f"in a result, {message}", source)
-    for variable, name in to.masking.names.items():
-        if any(isinstance(x, ir.Output) and not to.masking.is_masked(x) for x in to.masking.values_of(variable)):
-            shown = f"{name} is masked, but every reader sees its value in the step or the event that it comes from"
-            to.warn(source.tree, f"{shown}. Put the mask on that task's result or that event's type", source)
+    assigned = [(name, code) for each, name in to.masking.names.items() for code in to.masking.values_of(each)]
+    for name, code in assigned + to.masking.arguments:
+        for origin in values.readable_sources(code, inputs, set()):
+            to.warn(source.tree, f"{name} is masked, but every reader sees its value in {origin}", source)
 
 
 class _Values:
@@ -140,6 +140,19 @@ class _Values:
                     pass
             for part, declared in parts:
                 yield from self.losses(part, declared, seen)
+
+    def readable_sources(self, code: Code, inputs: Container[Variable], seen: set[tuple[int, str]]) -> Iterator[str]:
+        """Describes where the value has entered the run without a mask, and how to add one."""
+        for each in () if self._to.masking.is_masked(code) else self._origins(code, None, seen):
+            match each:
+                case Variable() if each in inputs:
+                    yield f"the input {each.name!r}. Mask that parameter or its field"
+                case ir.Output():
+                    yield "the step or the event that it comes from. Mask that task's result or that event's type"
+                case ["attribute" | "item", owner, _]:
+                    yield from self.readable_sources(owner, inputs, seen)
+                case _:
+                    pass
 
     def exposed_fields(self, code: Code, annotation: Annotation, seen: set[tuple[int, str]]) -> Iterator[str]:
         """A child workflow trusts the unmasked fields of a record that has masked ones."""

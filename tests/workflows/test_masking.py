@@ -321,3 +321,43 @@ def test_a_mask_on_the_items_of_a_helpers_result_masks(helper):
         _tokens = helper(given)
 
     assert Cluster(flow).start(flow, VALUE).variables["_tokens"] == "*****"
+
+
+@task
+def hide(token: Secret) -> None:
+    pass
+
+
+@workflow
+def hiding(token: Secret) -> None:
+    pass
+
+
+@pytest.mark.parametrize("called", [hide, hiding])
+def test_a_masked_parameter_warns_of_each_source_that_shows_its_value(called):
+    @workflow
+    def flow(given: str, table: dict[str, str], masked: Secret) -> None:
+        renamed = given
+        called(renamed)
+        called(table["token"])
+        called(fetch())
+        called(masked)
+        called(issue())
+
+    with pytest.warns(UserWarning) as caught:
+        flow.compile()
+    start = f"flow: 'token' of {called.name} is masked, but every reader sees its value in the "
+    assert [str(each.message).removeprefix(start).split(".")[0] for each in caught] == [
+        "input 'given'",
+        "input 'table'",
+        "step or the event that it comes from",
+    ]
+
+
+def test_a_masked_variable_warns_of_the_input_that_shows_its_value():
+    @workflow
+    def flow(given: str) -> None:
+        _token: Secret = given
+
+    with pytest.warns(UserWarning, match="_token is masked, but every reader sees its value in the input 'given'"):
+        flow.compile()

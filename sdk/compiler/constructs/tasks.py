@@ -151,7 +151,8 @@ def fill(step: ir.Step, node: TaskNode, call: TaskCall, at: ast.AST, to: Transla
     permits.require_few(asked, at, to)
     to.request_permits(step, node.permits, asked)
     permits.read(named_limits(task.function), at, to)  # It adds them to the limits that the workflow declares.
-    for code, annotation in zip(call.arguments, _annotations(task).values(), strict=True):
+    for code, (name, annotation) in zip(call.arguments, _annotations(task).items(), strict=True):
+        to.masking.on_argument(f"{name!r} of {task.name}", annotation, code)
         _pass(step, node.variables.add(), code, annotation, at, to)
 
 
@@ -312,8 +313,9 @@ def _start(workflow: Callee, arguments: Arguments, node: ast.Call, to: Translato
     if id is not None:
         _set_id(step, id, to)
     for name, operand in bound.items():
-        to.check_type(operand, hints.get(name), node, f"{name!r} of {workflow.name}")
-        _pass(step, start.run_child_wf.inputs[name], to.code(operand, node), hints.get(name), node, to)
+        to.check_type(operand, hints.get(name), node, subject := f"{name!r} of {workflow.name}")
+        to.masking.on_argument(subject, hints.get(name), code := to.code(operand, node))
+        _pass(step, start.run_child_wf.inputs[name], code, hints.get(name), node, to)
     return step, [to.code(each, node) for name, each in bound.items() if not schema.is_masked(hints.get(name, object))]
 
 
