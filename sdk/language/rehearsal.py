@@ -11,20 +11,24 @@ import inspect
 import itertools
 import math
 import random
+import warnings
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
-from typing import Any, Final, NamedTuple, NoReturn, TypeVar, cast
+from types import NoneType
+from typing import Any, Final, NamedTuple, NoReturn, TypeVar, cast, get_type_hints
 from uuid import uuid4
 
 from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.sdk.errors import TaskException, TaskFailed, WorkflowError
 from konik.sdk.language.error_attributes import public_attributes
 from konik.sdk.language.retries import RetryAfter, RetryPolicy
+from konik.sdk.language.source_files import is_stub
 from konik.sdk.language.task_context import TaskBlocks, TaskContext, activate
 from konik.sdk.names import is_a_name
+from konik.sdk.values.annotations import may_be_none
 
 R = TypeVar("R")
 
@@ -189,7 +193,7 @@ def perform(function: Callable[..., R], args: Any, kwargs: Any, deadline: Deadli
         while True:
             try:
                 with deadline():
-                    return function(*args, **kwargs)
+                    return _result(function, function(*args, **kwargs))
             except _Restart as restarted:
                 args, kwargs = _start_again(run, restarted)
             except BaseException as error:
@@ -206,7 +210,7 @@ async def _perform_async(
         while True:
             try:
                 with deadline():
-                    return await function(*args, **kwargs)
+                    return _result(function, await function(*args, **kwargs))
             except _Restart as restarted:
                 args, kwargs = _start_again(run, restarted)
             except BaseException as error:
@@ -215,6 +219,19 @@ async def _perform_async(
                         if inspect.isawaitable(result := run.compensations.pop()()):
                             await result
                 raise
+
+
+def _result(function: Callable[..., Any], returned: R) -> R:
+    """Warns if a declaration's empty body has stood in for its code. A caller that ignores the result is correct."""
+    with suppress(AttributeError, NameError, SyntaxError, TypeError):  # A local run needs no readable annotations.
+        if returned is None and not may_be_none(get_type_hints(function).get("return", NoneType)) and is_stub(function):
+            message = (
+                f"{function.__name__} is only declared, so a local run gets None instead of its result. "
+                "Run the workflow in konik.testing.Cluster, with a stand-in"
+            )
+            code = function.__code__
+            warnings.warn_explicit(message, UserWarning, code.co_filename, code.co_firstlineno)
+    return returned
 
 
 def restart(args: tuple[Any, ...], kwargs: dict[str, Any]) -> NoReturn:
@@ -446,7 +463,7 @@ def as_step(name: str, function: Callable[..., Any], policy: RetryPolicy) -> Cal
         for number in itertools.count():
             given, named = copied(args, kwargs)
             with _attempt(name, number, policy, delayed):
-                return function(*given, **named)
+                return _result(function, function(*given, **named))
 
     @functools.wraps(function)
     async def async_step(*args: Any, **kwargs: Any) -> Any:
@@ -454,7 +471,7 @@ def as_step(name: str, function: Callable[..., Any], policy: RetryPolicy) -> Cal
         for number in itertools.count():
             given, named = copied(args, kwargs)
             with _attempt(name, number, policy, delayed):
-                return await _awaited(function(*given, **named))
+                return _result(function, await _awaited(function(*given, **named)))
 
     return async_step if inspect.iscoroutinefunction(function) else step
 

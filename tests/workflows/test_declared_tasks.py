@@ -159,3 +159,21 @@ def test_a_worker_warns_that_it_would_take_the_calls_of_a_declared_task(caplog):
 
     Worker(client, declared(str, None).tasks)
     assert "task salute is only declared" in caplog.text
+
+
+@pytest.mark.parametrize(("result", "warns"), [(str, True), (Masked, True), (str | None, False), (None, False)])
+def test_a_local_run_warns_if_the_result_cannot_be_none(result, warns, recwarn):
+    assert declared(str, result)("Ada") is None
+    assert any("salute is only declared, so a local run gets None" in str(each.message) for each in recwarn) == warns
+
+
+def test_a_local_run_expects_no_result_without_an_annotation(recwarn):
+    @task
+    def notify(): ...
+
+    @workflow
+    def greet() -> None:
+        notify()
+
+    greet()
+    assert not recwarn

@@ -582,3 +582,9 @@ def test_a_parent_gets_a_new_version_when_its_empty_child_becomes_a_declaration(
     before = current(cluster, "parent").id
     cluster.sync_client().register(parent_of(declared))
     assert current(cluster, "parent").id != before
+
+
+def test_a_local_run_warns_that_it_has_no_result():
+    with pytest.warns(UserWarning, match="ship is only declared, so a local run gets None") as caught:
+        assert buy("Oslo") is None
+    assert caught[0].filename == __file__
