@@ -24,6 +24,7 @@ from konik.sdk.language.limits import Limit
 from konik.sdk.language.retries import InvalidOption
 from konik.sdk.language.tasks import Parameter, Task, needed_versions
 from konik.sdk.logs import logger
+from konik.sdk.registration.added_limits import job_warnings
 from konik.sdk.registration.limit_settings import put_for_tasks
 from konik.sdk.registration.signatures import Signature
 from konik.sdk.registration.tasks import register_task
@@ -74,6 +75,8 @@ async def register_for_worker(client: ApiClient, tasks: Sequence[Task[Any]], rev
                 users = [task.name for task in tasks if wanted in (each.limit.definition() for each in task.permits)]
                 await put_for_tasks(client, wanted, stored, users)
     for task, revision in zip(tasks, revisions, strict=True):
+        for warning in await job_warnings(client, task):
+            log.warning("%s", warning)
         try:
             await put(client, task, revision, is_of_caller=False)
         except (InvalidArgument, InvalidOption, ResourceExhausted) as error:  # Workflows may still be able to call it.

@@ -26,6 +26,7 @@ from konik.sdk.language.named_limits import named_limits
 from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
 from konik.sdk.registration import (
+    added_limits,
     crossings,
     declarations,
     event_retention,
@@ -259,7 +260,7 @@ async def _require_same_meanings(client: ApiClient, every: Sequence[CompiledWork
 async def _warn_of_effects(
     client: ApiClient, new: Sequence[CompiledWorkflow], language: int, marks: Mapping[str, str]
 ) -> None:
-    """Warns of schedules that do not fit the new code, and of steps that live runs would repeat or skip."""
+    """Warns of schedules that do not fit the new code, and of the risks for live runs."""
     families, destinations = dict[str, dict[str, PutWfSpecRequest]](), list[Destination]()
     for workflow in new:
         name, request = workflow.request.name, copy.deepcopy(workflow.request)
@@ -272,7 +273,7 @@ async def _warn_of_effects(
             if (current := await latest_version(client, name)) is not None:
                 destinations.append(Destination(current.id, request, tuple(children.values())))
                 await _warn_of_schedules(client, request)
-    for warning in await crossings.warnings(client, destinations):
+    for warning in await crossings.warnings(client, destinations) + await added_limits.warnings(client, destinations):
         log.warning("%s", warning)
 
 

@@ -32,7 +32,7 @@ from konik.sdk.client.deployment import plans, rollouts
 from konik.sdk.client.deployment.plans import DeployPlan, WorkflowChange
 from konik.sdk.drawing import drawing
 from konik.sdk.errors import PermissionDenied, abridged
-from konik.sdk.registration import crossings, specs
+from konik.sdk.registration import specs
 from konik.sdk.registration.specs import nodes_of, task_calls, version_text
 from konik.sdk.registration.tasks import TaskChange
 from konik.sdk.registration.zone_rules import changed_zones
@@ -110,7 +110,7 @@ def deploy(
         for change in plan.changes:
             await _show_workflow(client, change, plan, migrates=change.name in reached)
         await _show_callers(client, plan.changes, "deploy")
-        await _show_crossings(client, rollouts.without_rule(plan, () if migrate else reached))
+        await _show_warnings(client, rollouts.without_rule(plan, () if migrate else reached), migrates=migrate)
         return plan
 
     with redirect_stdout(sys.stdout if output is Format.TABLE else sys.stderr):
@@ -213,7 +213,7 @@ def rollback(
         await _show_workflow(client, change, None, migrates=from_now_on)
         await _show_needed_workers(client, change)
         await _show_callers(client, [change], "roll back")
-        await _show_crossings(client, [] if from_now_on else [change.candidate])
+        await _show_warnings(client, [] if from_now_on else [change.candidate])
         return version_text(target), change
 
     with redirect_stdout(sys.stdout if output is Format.TABLE else sys.stderr):
@@ -390,8 +390,8 @@ async def _show_callers(client: Client, changes: Sequence[WorkflowChange], verb:
                 typer.echo(f"{name} keeps calling {id.name} {version_text(id)} until you {verb} {name} too")
 
 
-async def _show_crossings(client: Client, destinations: Sequence[Destination]) -> None:
-    for warning in await crossings.warnings(client, destinations):
+async def _show_warnings(client: Client, destinations: Sequence[Destination], *, migrates: bool = False) -> None:
+    for warning in await rollouts.warnings(client, destinations, migrates=migrates):
         typer.secho(printable(f"warning: {warning}"), bold=True)
 
 

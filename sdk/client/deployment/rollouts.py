@@ -8,11 +8,11 @@ from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client.deployment import plans
 from konik.sdk.errors import PermissionDenied, WorkflowError
 from konik.sdk.logs import logger
-from konik.sdk.registration import crossings
+from konik.sdk.registration import added_limits, crossings
 from konik.sdk.resources import migrations
 from konik.sdk.resources.migration_reports import MigrationReport, stays
 from konik.sdk.resources.migrations import Destination, OnProgress
-from konik.sdk.transport.interfaces import MetadataClient
+from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 from konik.sdk.workflow_function import WorkflowFunction, with_children
 
 log = logger(__name__)
@@ -56,6 +56,12 @@ def without_rule(plan: plans.DeployPlan, switching: Collection[str]) -> list[Des
     return plans.destinations(plan, {each.name for each in plan.changes if each.is_changed} - {*switching})
 
 
+async def warnings(client: ApiClient, destinations: Sequence[Destination], *, migrates: bool = False) -> list[str]:
+    """Returns the risks for live runs if these versions become current, but not from now on."""
+    exceeded = [] if migrates else await added_limits.warnings(client, destinations)
+    return await crossings.warnings(client, destinations) + exceeded
+
+
 async def deploy(
     client: MetadataClient,
     workflows: Sequence[WorkflowFunction[..., Any]],
@@ -72,7 +78,8 @@ async def deploy(
         return await _reach(client, plans.destinations(plan, names), consents, options)
     if not options.migrate:
         await migrations.require_consents(client, plans.destinations(plan, names), consents)
-    for warning in await crossings.warnings(client, without_rule(plan, () if options.migrate else names)):
+    unswitched = without_rule(plan, () if options.migrate else names)
+    for warning in await warnings(client, unswitched, migrates=options.migrate):
         log.warning("%s", warning)
     registered = await plans.deploy(client, plan, force=options.force)
     on_deployed()
@@ -101,7 +108,7 @@ async def roll_back(
     if options.from_now_on:
         await migrations.require_consents(client, [change.candidate], consents)
     else:
-        for warning in await crossings.warnings(client, [change.candidate]):
+        for warning in await warnings(client, [change.candidate]):
             log.warning("%s", warning)
     spec = await plans.roll_back(client, change, force=options.force)
     return await _reach(client, [Destination(spec.id)], consents, options) if options.from_now_on else spec
