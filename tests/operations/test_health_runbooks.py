@@ -267,7 +267,7 @@ def test_stalled_upgrade(tmp_path: Path) -> None:
             machines.whole(3)
 
         for node in machines.nodes.values():
-            node.command = str(release().konik), "server"
+            node.command = str(release().python), *IMPATIENT_SERVER[1:]  # The leader answers, whatever its release.
         machines.start()
         upgrade("konik-1")
         upgrade("konik-2")
