@@ -115,6 +115,7 @@ class Step(NamedTuple):
     """Set while its failure is held."""
     awaits_turn: bool = False
     """Its outcome has arrived, and its thread may not move yet."""
+    was_rescued: bool = False
 
     @property
     def id(self):
@@ -500,5 +501,6 @@ class _Reader:
                         node.HasField("hold"),
                         node.hold.until.ToMilliseconds() if node.HasField("hold") and not node.hold.outcome else None,
                         bool(node.turn),
+                        any(each.kind == each.RESCUE for each in node.repairs),
                     )
                 )

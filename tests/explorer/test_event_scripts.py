@@ -3,6 +3,8 @@
 import pytest
 
 from tests.explorer import scripts
+from tests.explorer.programs import Program
+from tests.explorer.search import Space
 
 SCRIPTS = {
     "held-event": "Script([Wait()], [Start(), Pause(), Send('a'), Terminate()])",
@@ -36,6 +38,12 @@ SCRIPTS = {
     "group-after-its-timeout": (
         "Script([Timeout([Sleep(), Parallel([Wait()], [Undo()])])], [Start(), Pause(), Time(), Time(), Resume()])"
     ),
+    "poll-after-a-pause": (
+        "Script([Sleep(), First([Yield()], [Wait()])], [Start(), Pause(), Time(), Send('a'), Resume()])"
+    ),
+    "tie-of-partitions": (
+        "Script([First([Wait()], [Task()])], [Start(), Pause(), Succeed(0), Send('a'), Resume()], TwoPartitions)"
+    ),
     "error-after-the-deadline": (
         "Script([Deadline([First([Task()], [Wait()])])], [Start(), Pause(), Fail(0), Send('a'), Time()], Holding)"
     ),
@@ -48,3 +56,23 @@ def test_the_laws_hold_in_a_script(name):
     history, found = script.replay()
     assert not found, script.described()
     assert [each.stimulus for each in history[1:]][: len(script.stimuli)] == script.stimuli
+
+
+@pytest.mark.parametrize(
+    ("rival", "arrivals", "winner"),
+    [
+        ("Task()", "Succeed(0), Tick(), Send('a')", "1"),
+        ("Task()", "Send('a'), Tick(), Succeed(0)", "0"),
+        ("Sleep()", "Time(), Tick(), Send('a')", "1"),
+    ],
+)
+def test_one_millisecond_decides_a_paused_race_between_two_partitions(rival, arrivals, winner):
+    text = f"[First([Wait()], [{rival}])], [Start(), Pause(), {arrivals}, Resume()], TwoPartitions"
+    script = scripts.parse(f"Script({text})")
+    with script.cluster.lowered_limits():
+        space = Space(Program(tuple(script.workflow)), script.cluster)
+        history = space.start
+        for stimulus in script.stimuli:  # A replay would leave out the tick.
+            history, found = space.extended(history, stimulus)
+            assert not found
+    assert [each.value for each in history[-1].node.ledger.marked("won")] == [winner]

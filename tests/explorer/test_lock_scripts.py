@@ -49,3 +49,13 @@ def test_a_compensation_that_is_rescued_after_the_pause_of_a_rewind_has_its_lock
     retrying = [each for each in ledgers if any(attempt.number for attempt in each.open_attempts)]
     assert not violations
     assert {(len(each.open_attempts), len(each.lock_holders)) for each in retrying} == {(1, 1)}
+
+
+@pytest.mark.parametrize("block", ["Pooled", "Locked"])
+def test_the_step_after_a_rescued_handler_has_its_permit(block):
+    stimuli = "Start(), Interrupt('calls'), Succeed(1), Fail(0), Rescue(), Succeed(0)"
+    script = parse(f"Script([OnInterrupt('calls'), {block}([Task(), Task()])], [{stimuli}])")
+    history, violations = script.replay()
+    assert not violations, script.described()
+    calls = [[attempt.call for attempt in each.node.ledger.open_attempts] for each in history[5:7]]
+    assert calls == [["calls1/2"], ["run1/5"]]

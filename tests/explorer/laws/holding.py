@@ -1,12 +1,14 @@
 """Law 4: holding changes only timing. After a pause or a handler, each wait ends as the times of its arrivals decide.
 A paused run starts no attempt and sends no reminder."""
 
+from itertools import pairwise
+
 from tests.explorer import stimuli
-from tests.explorer.constructs import Child, Deadline, OnRequest, Undo
-from tests.explorer.exchanges import Collect
+from tests.explorer.constructs import Child, Deadline, First, OnRequest, Undo
+from tests.explorer.exchanges import Collect, Yield
 from tests.explorer.laws.rules import history_rule, rule
 from tests.explorer.ledger import CANCELLATIONS, LEAVES, OK
-from tests.explorer.stimuli import Answer, Interrupt, Pause, Report, Resume, Send, Time
+from tests.explorer.stimuli import Answer, Interrupt, Pause, Report, Resume, Send, Tick, Time
 
 
 def _stays_paused(t):
@@ -64,7 +66,7 @@ def hold_changes_only_timing(space, history):
     if not held.is_connected or not all(isinstance(each.stimulus, _OF_A_HOLD) for each in history[start + 1 :]):
         return
     twin = _twin(space, history[start:])
-    if twin is None:
+    if twin is None or _is_tie_of_partitions(history[start:]):
         return
     seen = {(each.site, each.word, each.value) for each in held.marks}
     late = _late_sites(ledgers[start], held, twin)
@@ -93,19 +95,21 @@ def _follows(mark, site):
     return mark.site.within[-1].number >= site.number
 
 
-_OF_A_HOLD = Pause | Resume | Interrupt | Send | Report | Answer | Time
+_OF_A_HOLD = Pause | Resume | Interrupt | Send | Report | Answer | Time | Tick
 
 
 def _twin(space, history):
     """Returns the twin's last comparable ledger, or None if one arrival ends two waits in an open order."""
     twin = history[0].node
     known = {each.id for each in twin.ledger.steps}
-    for earlier, edge in zip(history, history[1:], strict=False):
+    for index, (earlier, edge) in enumerate(pairwise(history), 1):
         while (stimulus := _counterpart(earlier.node.ledger, edge, twin.ledger)) is not None:
             if _is_tie(stimulus, twin.ledger):
                 return None
-            twin = space.after(twin, stimulus).node
+            previous, twin = twin, space.after(twin, stimulus).node
             if new := [e for e in twin.ledger.steps if e.id not in known and e.kind in (*LEAVES, "compensation")]:
+                if _polls_too_early(new, history[index + 1 :]):
+                    return previous.ledger
                 # If a deadline has ended the hold, it cancels even a step that the twin has passed at once.
                 is_overdue = isinstance(history[-1].stimulus, Time) and any(each.outcome for each in new)
                 return None if is_overdue else twin.ledger
@@ -114,6 +118,27 @@ def _twin(space, history):
             if not isinstance(stimulus, Time):
                 break
     return twin.ledger
+
+
+def _polls_too_early(steps, later):
+    """Whether the twin's new steps poll for an event that is sent later in the hold, and which the held run finds."""
+    sent = {each.stimulus.event for each in later if isinstance(each.stimulus, Send)}
+    races = {
+        race for each in steps if each.kind == "sleep" and each.site.is_a(Yield) for race in each.site.inside(First)
+    }
+    waits = (each.site for each in steps if each.kind == "external_event" and each.site.construct.event in sent)
+    return any(races.intersection(each.inside(First)) for each in waits)
+
+
+def _is_tie_of_partitions(history):
+    """Whether two rivals have ended in one millisecond and in two partitions, whose logs have no common order."""
+    at_key, at_run = set(), set()
+    for earlier, edge in pairwise(history):
+        ledger, known = edge.node.ledger, {each.id for each in earlier.node.ledger.steps if each.awaits_turn}
+        ended = (each.site for each in ledger.steps if each.awaits_turn and each.site and each.id not in known)
+        is_remote = ledger.partitions > 1 and isinstance(edge.stimulus, Send) and edge.stimulus.event != "own"
+        (at_key if is_remote else at_run).update((race, ledger.now_ms) for each in ended for race in each.inside(First))
+    return bool(at_key & at_run)
 
 
 def _is_too_late_to_hold(twin, held):

@@ -22,7 +22,8 @@ def _inside(limit, steps):
 
 
 def _working(ledger):
-    return [each for each in ledger.open_steps if each.kind in LEAVES]
+    """The rescue of a handler reopens a finished step only to read its result. The next step needs the permits."""
+    return [each for each in ledger.open_steps if each.kind in LEAVES and not (each.was_rescued and each.awaits_turn)]
 
 
 def _protected(ledger):
