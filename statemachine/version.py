@@ -319,6 +319,8 @@ LATE_COMPENSATIONS: Final = Change(4)
 """A failed run also calls the compensations that its handlers register after it has called the last earlier one."""
 REPLACED_WAITS: Final = Change(4)
 """A wait that a repair has replaced declines an offer that was on its way, also with one partition."""
+DIRECT_REWINDS: Final = Change(4)
+"""During a rewind, thread 0 starts no wait, branch or child workflow in a `finally` block."""
 OWNED_OBJECTS: Final = Change(4)
 """A caller cannot hand over a `Stored` value of another owner, and the feed gives each event its run's true root."""
 FEED_FILTERS: Final = Change(4)

@@ -6,6 +6,7 @@ from tests.explorer import scripts
 from tests.samples import sample
 
 SCRIPTS = {
+    "wait-in-finally": "[Repairable(), Finally([Task()], [Wait()])], [Start(), Rewind(0, False), Succeed(0)]",
     "migrated-attempt": "[Repairable(), RetriedTask()], [Start(), Fail(0), Migrate(), Time(), Migrate(), Succeed(0)]",
     "migrated-race": (
         "[Repairable(), First([Child([Wait()])], [Sleep()])], [Start(), Pause(), Send('a'), Time(), Migrate()]"

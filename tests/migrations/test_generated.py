@@ -33,6 +33,7 @@ RARE = {
     "retry in another queue": 368355,
     "twin that ends before a set": 368377,
     "two calls that get one limit": 368496,
+    "rewind of a running task before finally": 100651100,
 }
 
 

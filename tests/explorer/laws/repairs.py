@@ -11,7 +11,7 @@ from tests.explorer.abandonment import MARKER
 from tests.explorer.constructs import Block, Child, Locked, Repairable, Timeout
 from tests.explorer.exchanges import Collect
 from tests.explorer.laws.rules import rule
-from tests.explorer.ledger import LEAVES, MAIN
+from tests.explorer.ledger import LEAVES, MAIN, OK
 from tests.explorer.library import compensate
 from tests.explorer.repairs import Migrate, Rewind, Set
 
@@ -149,6 +149,16 @@ def abandoned_step_stops(t):
     for step in () if repairs.is_rewinding else repairs.abandoned_steps:
         if step.outcome is None and step.kind in LEAVES:
             yield f"{step.site} is abandoned, and still open"
+
+
+@rule
+def rewind_opens_no_wait(t):
+    """It would lose the event or the answer without a consent."""
+    known = {each.id for each in (*t.before.steps, *t.before.repairs.abandoned_steps)}
+    for step in t.after.repairs.abandoned_steps if t.before.repairs.is_rewinding else ():
+        is_wait = step.kind in ("external_event", "user_task") and step.outcome in (None, OK)
+        if is_wait and step.thread == MAIN and step.id not in known:
+            yield f"{step.site} has started during a rewind"
 
 
 @rule

@@ -6,8 +6,22 @@ from uuid import uuid4
 import pytest
 
 from konik.api.pb.runs_pb2 import ListThreadRunsRequest, ThreadRunList
-from konik.sdk import KonikError, ask, first, interrupt, parallel, sleep, spawn, timeout, undo, workflow
-from konik.statemachine import limits
+from konik.sdk import (
+    CompleteLater,
+    KonikError,
+    ask,
+    first,
+    interrupt,
+    parallel,
+    sleep,
+    spawn,
+    task,
+    task_context,
+    timeout,
+    undo,
+    workflow,
+)
+from konik.statemachine import limits, version
 from tests.workflows.retracing.library import (
     DAY,
     HOUR,
@@ -376,3 +390,65 @@ def test_a_rewind_is_refused_while_a_spawned_child_has_the_id_that_it_needs(way)
     run.rewind(to=check, accept=["again:idle"])
     cluster.skip(DAY)
     assert run.status == "COMPLETED"
+
+
+tokens = []
+
+
+@task
+def ship() -> str:
+    tokens.append(task_context().token)
+    raise CompleteLater(DAY)
+
+
+def shipping() -> int:
+    try:
+        undo(release, ship())
+    finally:
+        note("closed")
+        cents = paid.wait("key")
+    return cents
+
+
+def rewound_after_the_task_has_succeeded(flow=shipping):
+    cluster, run = started(flow)
+    cluster.pause(run)
+    cluster.complete(tokens[-1], "first", task=ship)
+    run.rewind(to=ship)
+    made(cluster)
+    cluster.resume(run)
+    return cluster, run
+
+
+def test_a_rewind_that_waits_for_a_task_takes_no_event_in_its_finally_block():
+    cluster, run = rewound_after_the_task_has_succeeded()
+    assert made(cluster) == ["note closed", "release first", "ship"]
+    cluster.send(paid, "key", 7)
+    deploy(cluster, shipping, hold_failures=DAY)
+    assert run.migrate().moved == 1
+    cluster.complete(tokens[-1], "second", task=ship)
+    assert (run.result, made(cluster)) == (7, ["note closed"])
+
+
+def test_a_rewind_that_version_3_has_led_into_a_finally_block_leaves_the_event(monkeypatch):
+    with monkeypatch.context() as earlier:
+        earlier.setattr(version, "DIRECT_REWINDS", version.Change(version.KNOWN + 1))
+        cluster, run = rewound_after_the_task_has_succeeded()
+        assert made(cluster) == ["note closed"]
+    cluster.send(paid, "key", 7)
+    assert made(cluster) == ["release first", "ship"]
+    cluster.complete(tokens[-1], "second", task=ship)
+    assert run.result == 7
+
+
+def test_a_rewind_reaches_the_undo_after_the_tasks_of_a_finally_block():
+    def flow() -> None:
+        try:
+            parcel = ship()
+        finally:
+            note("closed")
+        undo(release, parcel)
+        sleep(DAY)
+
+    cluster, _ = rewound_after_the_task_has_succeeded(flow)
+    assert made(cluster) == ["note closed", "release first", "ship"]

@@ -4,6 +4,8 @@ Aborts that arrive before the thread has raised the first one count as one. A la
 can catch an abort, or lose it to an exception in its clean-up.
 """
 
+from typing import Final
+
 from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.node_run_pb2 import Failure, NodeRun
 from konik.api.pb.wf_run_pb2 import ThreadRun
@@ -16,6 +18,8 @@ from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.values.expressions.evaluate import evaluate
+
+_KEPT_BY_REWIND: Final = frozenset(("task", "acquire", "send_event", "throw_event"))
 
 
 def abort_run(run: Run, reason: str, *, by_parent: bool = False) -> None:
@@ -129,13 +133,24 @@ def due_at(at: At) -> Failure | None:
     A wait inside a batch of events times out instead, and `batches.py` decides what becomes of the batch.
     """
     thread = at.thread
-    if not thread.HasField("pending_failure") or at.plan.kind == "entrypoint" or is_cleanup(at):
+    if not thread.HasField("pending_failure") or at.plan.kind == "entrypoint":
+        return None
+    if is_cleanup(at) and not _is_abandoned_by_rewind(at):
         return None
     if at.plan.node.external_event.gives_way and not at.node_run.external_event.returned_batch:
         return failures.not_in_time(at.plan.node)
     if at.plan.kind == "exit" and thread.aborted_by_parent and _is_abort(thread.pending_failure):
         return thread.pending_failure if at.plan.node.exit.HasField("restart") else None
     return thread.pending_failure
+
+
+def _is_abandoned_by_rewind(at: At) -> bool:
+    """A rewind has no consent to lose what a `finally` block would receive, or to repeat what it would spawn.
+
+    The block's tasks still run, because the code after them can register a compensation.
+    """
+    is_rewinding = failures.REWOUND in at.thread.pending_failure.classes
+    return is_rewinding and at.plan.kind not in _KEPT_BY_REWIND and version.DIRECT_REWINDS.is_active(at.run.context.txn)
 
 
 def is_cleanup(at: At) -> bool:
