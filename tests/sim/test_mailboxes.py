@@ -23,7 +23,7 @@ def test_events_arrive_once_across_crashes_and_changes_of_leader(tmp_path):
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize(("module", "safeguard"), [(dedup, "_recall_client"), (events, "delivered_start_event")])
+@pytest.mark.parametrize(("module", "safeguard"), [(dedup, "_recall_client"), (events, "repeats_start_event")])
 def test_the_simulation_notices_a_missing_safeguard(module, safeguard, tmp_path, monkeypatch):
     monkeypatch.setattr(module, safeguard, lambda *args: None)
     with pytest.raises(SimulationFailure, match="Violation"):
