@@ -291,7 +291,7 @@ REFUSED = [
     ("class In(TypedDict):\n  n: Annotated[int, Field(multiple_of=2)]\nclass Out(BaseModel):\n  it: In", "return Out(it={'n': n}).it", "constraint multiple_of inside"),
     ("Even = NewType('Even', Annotated[int, Field(multiple_of=2)])\nclass M(BaseModel):\n  n: Even", "return M(n=n).n", "constraint multiple_of inside"),
     ("class M(BaseModel, ser_json_timedelta='float'):\n  it: Any", "return M(it=timedelta(n)).model_dump_json()", "`ser_json_timedelta` of M"),
-    ("@dataclass\nclass Row:\n  n: int\n  label = ''\n  def __post_init__(self): self.label = re.escape('a')\n@task\ndef load() -> Row: return Row(1)", "return load().label", "Row.label is no field"),
+    ("@dataclass\nclass Row:\n  n: int\n  label = ''\n  def __post_init__(self): self.label = re.escape('a')\n@task\ndef load() -> Row: return Row(1)", "return load().label", "Row.label is not a field"),
     (META.format("def __getitem__(cls, name): return super().__getitem__(name.upper())"), "return Colour[text].value", "Meta has its own __getitem__"),
     (META.format("def __call__(cls, value='red'): return cls.RED"), "return Colour(text).value", "Meta has its own __call__"),
     (FEE.replace("note.upper()", "re.escape(note)"), "fee = Fee(n, text)\nreturn collect(fee)", "directly as the argument of a @task"),
