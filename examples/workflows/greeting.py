@@ -4,15 +4,16 @@ from typing import Annotated
 
 from konik.sdk import Var, task, task_context, workflow
 
+Private = Annotated[str, Var(masked=True)]
+
 
 @task
-def greet(name: Annotated[str, Var(masked=True)]) -> str:
-    task_context().log(
-        f"attempt {task_context().attempt_number}"
-    )  # Readers see neither the name nor the result or the log.
+def greet(name: Private) -> str:
+    # Readers see neither the name nor the result or the log.
+    task_context().log(f"attempt {task_context().attempt_number}")
     return f"Hello, {name}!"
 
 
 @workflow
-def greeting(name: str = "you there") -> str:
+def greeting(name: Private = "you there") -> str:
     return greet(name)
