@@ -57,12 +57,21 @@ class LoopScheduler:
 
     def __init__(self, loop: asyncio.AbstractEventLoop, clock: Clock) -> None:
         self._loop, self._clock = loop, clock
+        self._is_closed = False
 
     def call_soon(self, work: Callable[[], None]) -> object:
-        return self._loop.call_soon(essential, work)
+        return self._loop.call_soon(self.run, work)
 
     def call_at(self, when: float, work: Callable[[], None]) -> Timer:
-        return self._loop.call_later(max(0.0, when - self._clock.monotonic()), essential, work)
+        return self._loop.call_later(max(0.0, when - self._clock.monotonic()), self.run, work)
+
+    def run(self, work: Callable[..., object], *arguments: object) -> None:
+        if not self._is_closed:
+            essential(work, *arguments)
+
+    def close(self) -> None:
+        """Drops all pending and later work. The loop runs a little longer than the files that the work would use."""
+        self._is_closed = True
 
 
 class TimeReading(NamedTuple):

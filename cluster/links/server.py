@@ -55,6 +55,7 @@ class LinkServer:
         self._sessions: set[_Session] = set()
         self._server: asyncio.Server | None = None
         self._heartbeat: asyncio.TimerHandle | None = None
+        self._is_closed = False
 
     def attach(self) -> None:
         """Accepts links from other nodes on the replica's peer port."""
@@ -70,7 +71,10 @@ class LinkServer:
             self._server = await loop.create_unix_server(lambda: _Session(self, None, None), sock=listening.dup())
 
     def close(self) -> None:
-        """Sends the results that are ready, and closes all links."""
+        """Sends the results that are ready, and closes all links. The replica can then be closed."""
+        self._is_closed = True
+        if self._heartbeat is not None:
+            self._heartbeat.cancel()
         self.partition.replica.transport.on_link = None
         if self._server is not None:
             self._server.close()
@@ -89,6 +93,9 @@ class LinkServer:
         return roster.objection(hello.hello, names) or _Session(self, hello, names)
 
     def on_open(self, session: "_Session") -> None:
+        if self._is_closed:  # The connection was accepted just before `close`.
+            session.close("this replica is stopping")
+            return
         self._sessions.add(session)
         roster = self._cluster.roster
         welcome = messages.WELCOME, messages.VERSION, self.partition.number, roster and roster.hello

@@ -18,7 +18,6 @@ from konik.api.pb.cluster_pb2 import CANDIDATE, FOLLOWER, LEADER, NodeStatus
 from konik.cluster import release
 from konik.cluster.audit.archive import Archive
 from konik.cluster.audit.trail import AuditTrail
-from konik.cluster.background import essential
 from konik.cluster.clock import LoopScheduler, SystemClock
 from konik.cluster.config import Config
 from konik.cluster.config.address import Address
@@ -143,7 +142,7 @@ class Replica:
         path = str(config.data_dir / LOG_DIRECTORY)
 
         def post(*work: Any) -> None:
-            self._loop.call_soon_threadsafe(essential, *work)
+            self._loop.call_soon_threadsafe(self._scheduler.run, *work)
 
         self.journal = LmdbJournal.open(path, config.node, config.cluster_bytes, post, self._fatal)
         state = Path(config.data_dir / STATE_DIRECTORY)
@@ -307,6 +306,7 @@ class Replica:
         self._scrubber.stop()
         self.services.stop()
         await self.transport.close()
+        self._scheduler.close()
         self.thread.close()
         self.journal.close()
         self.store.close()

@@ -3,14 +3,14 @@
 import asyncio
 import stat
 from types import SimpleNamespace
-from unittest.mock import Mock
+from unittest.mock import Mock, PropertyMock
 
 import msgpack
 import pytest
 import pytest_asyncio
 
 from konik.cluster.callers.proposer import NO_LEADER, QUEUE_FULL
-from konik.cluster.links import client, connection, messages, partitions
+from konik.cluster.links import client, connection, messages, partitions, server
 from konik.cluster.links.endpoints import TcpEndpoint, UnixEndpoint
 from konik.cluster.partitions.streams import INTERNAL, decode_result, encode_result
 from konik.cluster.raft.membership import Membership
@@ -311,3 +311,13 @@ async def test_the_time_of_the_replica_in_this_process_is_read_often_only_until_
         machine.store(routing.even([[]]), 0)
         await until(lambda: machine.partitions._routing.version)
         assert machine.partitions.time_of(0) < 3 * NOW_MS
+
+
+async def test_a_closed_server_does_not_read_its_replica_again(machine, monkeypatch):
+    """The replica's store is closed next, and a heartbeat that read it would end a graceful stop as a crash."""
+    accepted_late = server._Session(machine._servers[0], None, None)
+    machine.stop()
+    monkeypatch.setattr(FakeReplica, "status", status := PropertyMock(return_value=SERVING))
+    accepted_late.connection_made(transport := Mock(is_closing=lambda: False))
+    await asyncio.sleep(2 * server.HEARTBEAT_SECONDS)
+    assert transport.abort.called and not status.called

@@ -85,3 +85,13 @@ async def test_damage_that_is_found_by_reading_through_ends_the_node(
     async with asyncio.timeout(5):
         assert isinstance(await ends, CorruptState)
     await node.close()
+
+
+async def test_scheduled_work_does_not_run_after_the_store_is_closed(config):
+    node, ran = Replica(config, fatal=pytest.fail), []
+    await node.start()
+    await node.close()
+    node.services.scheduler.call_soon(lambda: ran.append("soon"))
+    node.services.scheduler.call_at(0, lambda: ran.append("timer"))
+    await asyncio.sleep(0.01)
+    assert ran == []
