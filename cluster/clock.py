@@ -70,7 +70,7 @@ class LoopScheduler:
             essential(work, *arguments)
 
     def close(self) -> None:
-        """Drops all pending and later work. The loop runs a little longer than the files that the work would use."""
+        """Drops all pending and later work, which could otherwise read a store that is already closed."""
         self._is_closed = True
 
 
