@@ -35,6 +35,7 @@ def test_a_run_is_followed_while_it_goes_on(page: Page) -> None:
     expect(page.get_by_role("button", name="end, completed")).to_be_visible()
 
 
+@pytest.mark.thorough
 def test_what_waits_for_me_is_done_here(page: Page, images: Path) -> None:
     page.goto("/#/people")
     page.get_by_label("I am").fill("grace")

@@ -148,7 +148,7 @@ _ANSWERED = sorted(
 )
 
 
-@pytest.mark.parametrize("method", sample(_ANSWERED, every=4))
+@pytest.mark.parametrize("method", sample(_ANSWERED, every=8))
 @settings(max_examples=15, deadline=None, suppress_health_check=list(HealthCheck))
 @given(data=st.data())
 def test_malformed_requests_are_refused_in_a_declared_way(method: str, data: st.DataObject) -> None:

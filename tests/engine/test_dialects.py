@@ -19,6 +19,7 @@ from konik.statemachine import version
 from konik.statemachine.storage import keys
 from konik.statemachine.timing import timers
 from konik.testing.engine import Engine, Refused
+from tests.samples import sample
 
 # The last three fields of an expression, and its first six days after 1 January 2027. The days are from cron-utils
 # 9.2.1, which LittleHorse uses. Its first day from another date agreed with the timer that a LittleHorse 1.2.1 set.
@@ -76,7 +77,7 @@ def firing_days(engine, count):
     return " ".join(f"{engine.get('GetWfRun', id, WfRun).start_time.ToDatetime():%m-%d}" for id in ids)
 
 
-@pytest.mark.parametrize(("days", "expected"), LITTLEHORSE_DAYS.items())
+@pytest.mark.parametrize(("days", "expected"), sample(LITTLEHORSE_DAYS.items(), every=3))
 def test_a_new_schedule_fires_as_in_littlehorse(days, expected):
     engine = engine_at(2)
     assert schedule(engine, days).cron_expression == f"0 0 {days}"

@@ -158,6 +158,7 @@ def test_threads_of_which_nothing_will_come_keep_no_place(shop: Cluster, turn: o
     assert (status_of(shop), turns) == ("COMPLETED", 2 * limits.THREAD_RUNS_PER_WF_RUN_MAX)
 
 
+@pytest.mark.thorough
 def test_children_that_have_failed_do_not_keep_those_from_starting_of_which_one_must_succeed(shop: Cluster) -> None:
     def workflow(thread: WorkflowThread) -> None:
         items = thread.declare_json_arr("items")

@@ -10,6 +10,7 @@ from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
 from konik.statemachine import limits
 from tests.engine.reading import thread
 from tests.engine.workshop import Cluster, value
+from tests.samples import sample
 
 VALUES = {"text": "nope", "whole": 10**15, "template": "{nope"}
 
@@ -161,7 +162,7 @@ USES = {
 
 @pytest.mark.parametrize(("masked", "version"), [(False, 3), (True, 3), (False, 2)])
 @pytest.mark.parametrize("source", ["task", "event"])
-@pytest.mark.parametrize("use", USES.values(), ids=USES)
+@pytest.mark.parametrize("use", sample(USES.values(), every=3), ids=USES)
 def test_so_is_the_output_of_an_earlier_node(use, source, masked, version):
     cluster = Cluster(active_version=version)
     put_source(cluster, masked=masked)

@@ -140,6 +140,7 @@ def test_to_wait_for_an_event_costs_the_same_however_many_were_thrown(make: Call
     assert is_same(before[0], cost(any_event)) and is_same(before[1], cost(second))
 
 
+@pytest.mark.thorough
 def test_a_step_costs_the_same_with_a_million_other_wf_runs(make: Callable[[], Cluster]) -> None:
     cluster = make()
     cluster.put_workflow(lambda thread: [thread.execute("work") for _ in range(5)])

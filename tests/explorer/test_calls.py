@@ -4,6 +4,7 @@ import pytest
 
 from tests.explorer import scripts
 from tests.explorer.ledger import OK
+from tests.samples import sample
 
 SCRIPTS = {
     "rescue": "[Task()], [Start(), Fail(0), Rescue()]",
@@ -34,7 +35,7 @@ SCRIPTS = {
 }
 
 
-@pytest.mark.parametrize("name", SCRIPTS)
+@pytest.mark.parametrize("name", sample(SCRIPTS, every=3))
 def test_the_laws_hold_in_a_script(name):
     script = scripts.parse(f"Script({SCRIPTS[name]})")
     history, violations = script.replay()

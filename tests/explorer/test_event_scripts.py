@@ -5,6 +5,7 @@ import pytest
 from tests.explorer import scripts
 from tests.explorer.programs import Program
 from tests.explorer.search import Space
+from tests.samples import sample
 
 SCRIPTS = {
     "held-event": "Script([Wait()], [Start(), Pause(), Send('a'), Terminate()])",
@@ -50,7 +51,7 @@ SCRIPTS = {
 }
 
 
-@pytest.mark.parametrize("name", SCRIPTS)
+@pytest.mark.parametrize("name", sample(SCRIPTS, every=3))
 def test_the_laws_hold_in_a_script(name):
     script = scripts.parse(SCRIPTS[name])
     history, found = script.replay()

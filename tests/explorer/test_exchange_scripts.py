@@ -47,7 +47,7 @@ SCRIPTS = [
 CLUSTERS = ("OnePartition", "TwoPartitions", "SmallBatches", "Holding")
 
 
-@pytest.mark.parametrize("text", sample([f"{each}, {cluster}" for each in SCRIPTS for cluster in CLUSTERS], every=11))
+@pytest.mark.parametrize("text", sample([f"{each}, {cluster}" for each in SCRIPTS for cluster in CLUSTERS], every=22))
 def test_the_laws_hold(text):
     script = parse(f"Script({text})")
     assert not script.replay()[1], script.described()

@@ -108,7 +108,7 @@ SCRIPTS = {
 }
 
 
-@pytest.mark.parametrize("name", sample(SCRIPTS, every=4))
+@pytest.mark.parametrize("name", sample(SCRIPTS, every=8))
 def test_the_laws_hold_in_a_script(name):
     script = scripts.parse(f"Script({SCRIPTS[name]})")
     history, violations = script.replay()

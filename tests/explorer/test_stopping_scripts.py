@@ -3,6 +3,7 @@
 import pytest
 
 from tests.explorer import scripts
+from tests.samples import sample
 
 SCRIPTS = {
     "loser": "Script([First([Wait()], [Task(), Undo()])], [Start(), Send('a'), Succeed(0)])",
@@ -52,7 +53,7 @@ SCRIPTS = {
 }
 
 
-@pytest.mark.parametrize("name", SCRIPTS)
+@pytest.mark.parametrize("name", sample(SCRIPTS, every=3))
 def test_the_laws_hold_in_a_script(name):
     script = scripts.parse(SCRIPTS[name])
     history, found = script.replay()

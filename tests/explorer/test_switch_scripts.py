@@ -3,6 +3,7 @@
 import pytest
 
 from tests.explorer import scripts
+from tests.samples import sample
 
 SCRIPTS = {
     "owed-compensation": "[Switchable(), Task(), Undo(), Wait()], [Start(), Switch(), Succeed(0), Abort()]",
@@ -18,7 +19,7 @@ SCRIPTS = {
 }
 
 
-@pytest.mark.parametrize("name", SCRIPTS)
+@pytest.mark.parametrize("name", sample(SCRIPTS, every=3))
 def test_the_laws_hold_across_a_switch(name):
     script = scripts.parse(f"Script({SCRIPTS[name]})")
     history, violations = script.replay()

@@ -67,6 +67,7 @@ def test_a_newcomer_reads_two_short_pages() -> None:
     assert sum(len((ROOT / "docs" / page).read_text().split()) for page in ("tutorial.md", "choosing.md")) < 5000
 
 
+@pytest.mark.thorough
 def test_the_messages_of_troubleshooting_are_those_that_people_see() -> None:
     rows = [line for line in (ROOT / "docs" / "troubleshooting.md").read_text().splitlines() if line.startswith("| `")]
     messages = [message for row in rows for message in re.findall("`(.+?)`", row.split(" | ")[0])]

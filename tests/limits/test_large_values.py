@@ -100,6 +100,7 @@ def after(edges):
     return variables
 
 
+@pytest.mark.thorough
 def test_the_mutations_of_one_edge_have_the_results_and_errors_of_separate_edges():
     outcomes = []
     for seed in range(300):

@@ -339,7 +339,7 @@ def version(body, options):
     return Version(f"{HEADER}{tasks}@workflow({options})\ndef flow(key: str) -> None:\n{indent(body, '    ')}\n")
 
 
-@pytest.mark.parametrize("name", sample(CASES, every=3))
+@pytest.mark.parametrize("name", sample(CASES, every=6))
 def test_a_run_moves_rightly_or_stays(name):
     *bodies, script = CASES[name]
     options = "hold_failures=timedelta(hours=1)" if "hold" in name else ""

@@ -61,7 +61,7 @@ def counts(old, new, *script):
             (COUNTING, "finally: count += 2", True),
             ("", "except KeyError: count = 5", True),
         ],
-        every=3,
+        every=6,
     ),
 )
 def test_a_run_stays_if_a_thread_whose_parent_still_waits_would_have_ended_otherwise(thread, old, new, moves):

@@ -6,6 +6,7 @@ from tests.migrations import scripts
 from tests.migrations.cluster import KEY, MOVE
 from tests.migrations.comparison import Case, Version, replayed
 from tests.migrations.test_cases import version
+from tests.samples import sample
 
 LIMITS = 'gate, barrier = Limit("gate", concurrent=0), Limit("barrier", concurrent=0)\n'
 LIMITS += 'wide, lock = Limit("wide", concurrent=9), Limit("lock", concurrent=1)\n'
@@ -53,7 +54,7 @@ def test_a_retry_queues_for_a_new_limit_by_the_end_of_its_backoff():
     assert has_twin(*([each.format(limit) for each in calls] for limit in ("wide", "lock")), (0, "serve"))
 
 
-@pytest.mark.parametrize("limit", ["barrier(share=key)", "barrier(priority=2)", "gate()"])
+@pytest.mark.parametrize("limit", sample(["barrier(share=key)", "barrier(priority=2)", "gate()"], every=3))
 @pytest.mark.parametrize("turn", [[], [(180, "open", "barrier")]])
 def test_a_paused_block_is_in_line_on_its_new_terms_unless_its_turn_has_come(limit, turn):
     assert has_twin(*(("pass", f"with {each}: slow(1)") for each in ("barrier()", limit)), (120, "pause"), *turn)

@@ -9,6 +9,7 @@ from tests.migrations.cluster import KEY, MOVE
 from tests.migrations.comparison import Case, Version, replayed
 from tests.migrations.edits import Edit
 from tests.migrations.programs import HEADER
+from tests.samples import sample
 
 FLOW = """\
 @workflow
@@ -29,13 +30,16 @@ def flow(key: str, total: int = 0) -> None:
 
 @pytest.mark.parametrize(
     ("inside", "outside", "result"),
-    [
-        ("logging.info('at %s', key[9])", "", "moved with consent"),
-        ("logging.info(f'at {key[9]}')", "", "moved with consent"),
-        ("logging.info('started')", "", "moved"),
-        ("", "logging.info('at %s', key[0])", "moved"),
-        ("", "logging.info(f'at {key[0]}')", "moved"),
-    ],
+    sample(
+        [
+            ("logging.info('at %s', key[9])", "", "moved with consent"),
+            ("logging.info(f'at {key[9]}')", "", "moved with consent"),
+            ("logging.info('started')", "", "moved"),
+            ("", "logging.info('at %s', key[0])", "moved"),
+            ("", "logging.info(f'at {key[0]}')", "moved"),
+        ],
+        every=2,
+    ),
 )
 def test_a_computed_log_line_needs_a_consent_only_inside_try(inside, outside, result):
     old = Version(HEADER + FLOW.format(inside="", outside=""))

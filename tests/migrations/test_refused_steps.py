@@ -7,6 +7,7 @@ from tests.migrations.cluster import KEY, MOVE
 from tests.migrations.comparison import Case, Version, replayed
 from tests.migrations.test_cases import version
 from tests.migrations.test_failed_threads import DEFINED, guarded
+from tests.samples import sample
 
 LATE = """\
 with timeout(timedelta(minutes=2)):
@@ -15,7 +16,9 @@ with timeout(timedelta(minutes=2)):
 SCRIPT = (30, "pause"), (60, "interrupt", "own", "first"), (180, "resume"), (180, MOVE)
 
 
-@pytest.mark.parametrize("new", ["paid.wait(key)", "child(key)", "for each in parallel(range(2)): slow(1)"])
+@pytest.mark.parametrize(
+    "new", sample(["paid.wait(key)", "child(key)", "for each in parallel(range(2)): slow(1)"], every=3)
+)
 @pytest.mark.parametrize(
     ("clause", "options"),
     [("", ""), ("", "hold_failures=timedelta(hours=1)"), ("except TimeoutError: paid.wait(key)", "")],

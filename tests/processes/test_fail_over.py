@@ -88,6 +88,7 @@ def test_a_run_that_waits_for_an_event_goes_on_under_the_next_leader(client: Pub
     assert journal.twice == []
 
 
+@pytest.mark.thorough
 def test_the_leaders_death_is_a_pause_for_callers_of_the_other_nodes(
     whole: Cluster, leader: Node, client: PublishedClient
 ) -> None:

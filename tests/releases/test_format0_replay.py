@@ -88,6 +88,7 @@ def log():
     return msgpack.unpackb(stored.recorded(FORMAT_0, "random-log.bin.xz"))
 
 
+@pytest.mark.thorough
 def test_the_replay_reaches_the_same_state_from_every_checkpoint(log, tmp_path):
     assert_replay_is_exact(log, tmp_path)
 

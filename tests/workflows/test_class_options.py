@@ -206,7 +206,7 @@ UNSUPPORTED = {
 
 
 @pytest.mark.parametrize(
-    "name", ["eq key", "repr function", "nested class", "inherited eq", "computed field", "own state"]
+    "name", sample(["eq key", "repr function", "nested class", "inherited eq", "computed field", "own state"], every=3)
 )
 def test_an_option_is_followed_or_only_its_operations_are_refused(name):
     check(name, slice(1))

@@ -14,6 +14,7 @@ from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.programs.module import link_module
 from konik.statemachine.programs.values.decimals import RANGES
 from konik.testing import Cluster
+from tests.samples import sample
 from tests.workflows.python import same_as_python
 
 CENT = Decimal("0.01")
@@ -94,7 +95,7 @@ CONTEXTS = {
 }
 
 
-@pytest.mark.parametrize("name", CONTEXTS)
+@pytest.mark.parametrize("name", sample(CONTEXTS, every=3))
 def test_each_operation_follows_the_context(name):
     with decimal.localcontext(CONTEXTS[name]):
         flow = workflow(computes)

@@ -10,6 +10,7 @@ from konik.sdk import AlreadyExists, DeployError, Var, Worker, from_value, task,
 from konik.sdk.registration.tasks import register_task
 from konik.testing import Cluster
 from konik.testing.client import finish
+from tests.samples import sample
 
 Masked = Annotated[str, Var(masked=True)]
 
@@ -64,16 +65,19 @@ def served_by_first_revision(cluster, workflow, argument, answer):
 @pytest.mark.parametrize("registered", [with_foreign_task, with_python_task])
 @pytest.mark.parametrize(
     ("theirs", "mine", "value", "result"),
-    [
-        ((str, Any), (str, str), "Ada", "Ada"),
-        ((dict, Any), (dict[str, int], dict[str, int]), {"a": 1}, {"a": 1}),
-        ((str, str), (str, None), "Ada", None),
-        ((str, str), (str, Any), "Ada", "Ada"),
-        ((float, float), (int, float), 2, 2.0),
-        ((int, int), (int, float), 2, 2.0),
-        ((Masked, Any), (str, str), "Ada", "Ada"),
-        ((str, str), (Masked, str), "Ada", "Ada"),
-    ],
+    sample(
+        [
+            ((str, Any), (str, str), "Ada", "Ada"),
+            ((dict, Any), (dict[str, int], dict[str, int]), {"a": 1}, {"a": 1}),
+            ((str, str), (str, None), "Ada", None),
+            ((str, str), (str, Any), "Ada", "Ada"),
+            ((float, float), (int, float), 2, 2.0),
+            ((int, int), (int, float), 2, 2.0),
+            ((Masked, Any), (str, str), "Ada", "Ada"),
+            ((str, str), (Masked, str), "Ada", "Ada"),
+        ],
+        every=3,
+    ),
 )
 def test_a_harmless_difference_adds_no_revision(registered, theirs, mine, value, result):
     cluster = registered(implemented(*theirs))

@@ -11,6 +11,7 @@ from konik.statemachine import limits
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from konik.testing.engine import Refused
+from tests.samples import sample
 
 HOUR = timedelta(hours=1)
 
@@ -166,7 +167,7 @@ def test_a_failed_run_stays_and_passes_its_events_on_when_it_is_replaced():
     assert recorded(cluster) == ["a", "b", "end", "c", "end"]
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", sample(range(5), every=2))
 def test_each_event_of_use_running_arrives_once_and_in_order(seed):
     chance, cluster, sent = random.Random(seed), Cluster(batch), []
     run = add(cluster, "start", size=2)

@@ -129,6 +129,7 @@ def filled(form, first, second):
     return form.replace("A", first).replace("B", second)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("operands", [("sent(xs)", "sent(xs)"), ("taken(xs)", "double(len(xs))")], ids=" and ".join)
 @pytest.mark.filterwarnings("ignore:.*does not keep extra=")
 def test_operands_that_change_an_object_keep_their_places(operands):

@@ -21,6 +21,7 @@ import pytest
 
 from konik.sdk import convert, run_id, task, workflow
 from konik.testing import Cluster
+from tests.samples import sample
 from tests.workflows.python import outcome_of, same_as_python
 
 logger = logging.getLogger(__name__)
@@ -325,7 +326,7 @@ def indexes(order: Order) -> str:
     return f"{items} {FEES[n - 1]} {n in FEES}"
 
 
-@pytest.mark.parametrize("flow", CASES, ids=lambda flow: flow.name)
+@pytest.mark.parametrize("flow", sample(CASES, every=3), ids=lambda flow: flow.name)
 def test_the_result_is_pythons(flow):
     outcome = same_as_python(flow, ORDER)
     assert "Error" not in str(outcome)

@@ -70,7 +70,7 @@ BODIES = {
 }
 
 
-@pytest.mark.parametrize("name", with_slow(BODIES, 6))
+@pytest.mark.parametrize("name", with_slow(BODIES, 3))
 def test_a_table_gives_pythons_result(name):
     assert_same(flow_of(PRELUDE, "kind: str, n: int", BODIES[name]), KINDS)
 

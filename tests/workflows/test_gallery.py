@@ -7,12 +7,13 @@ import pytest
 from konik.sdk import Event
 from konik.sdk.registration.tasks import is_stub
 from konik.testing import Cluster, Run
+from tests.samples import sample
 from tests.workflows.gallery import BUILT, Built, Case, cases, load
 
 PATIENCE = timedelta(minutes=1)
 
 
-@pytest.mark.parametrize("case", cases(), ids=str)
+@pytest.mark.parametrize("case", sample(cases(), every=3), ids=str)
 def test_an_example_without_a_server(case: Case) -> None:
     cluster = Cluster(case.workflow, retries=True)
     run = cluster.start(case.workflow, *case.arguments)

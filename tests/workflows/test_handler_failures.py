@@ -22,6 +22,7 @@ from konik.sdk import (
 )
 from konik.statemachine import limits
 from konik.testing import Cluster
+from tests.samples import sample
 
 SECOND, HOUR, DAY = timedelta(seconds=1), timedelta(hours=1), timedelta(days=1)
 
@@ -258,7 +259,7 @@ def parcel_in_child(step: str) -> list[str]:
 
 
 @pytest.mark.parametrize("flow", [parcel, parcel_in_child])
-@pytest.mark.parametrize("step", ["condition", "child", "branches", "last task"])
+@pytest.mark.parametrize("step", sample(["condition", "child", "branches", "last task"], every=3))
 def test_a_task_that_has_failed_in_a_handler_can_be_rescued(flow, step):
     cluster = Cluster(flow)
     service, run = Service(cluster), cluster.start(flow, step)

@@ -117,7 +117,7 @@ def stored_at_keys(cluster):
     return [key for key in cluster.engine.view.pairs if key[:1] in (keys.EVENT_QUEUE, keys.CORRELATED_EVENT)]
 
 
-@pytest.mark.parametrize("hold", HOLDS)
+@pytest.mark.parametrize("hold", sample(HOLDS, every=3))
 @pytest.mark.parametrize("end", ["abort", "terminate", "replace"])
 def test_an_event_that_a_held_run_has_not_acted_on_is_there_for_the_next_run(hold, end):
     with held("pay", hold) as (cluster, run):
@@ -156,7 +156,7 @@ def test_first_gives_the_earlier_of_two_events_and_leaves_the_other(hold):
         itertools.product(
             ["timer first", "event first", "child", "child in a timeout", "nested"], HOLDS, [True, False]
         ),
-        every=3,
+        every=6,
     ),
 )
 def test_an_event_wins_against_a_timer_exactly_if_it_came_in_time(hold, case, is_in_time):
@@ -206,7 +206,7 @@ def test_an_interrupt_of_a_pause_has_its_turn_among_the_timers(case, delay, resu
 
 @pytest.mark.parametrize(
     ("to_run", "hold", "messages"),
-    sample(itertools.product(list(itertools.product((False, True), repeat=2)), HOLDS, [1, 1000]), every=3),
+    sample(itertools.product(list(itertools.product((False, True), repeat=2)), HOLDS, [1, 1000]), every=6),
 )
 def test_a_loop_takes_the_events_of_several_names_in_their_order(hold, to_run, messages, monkeypatch):
     monkeypatch.setattr(limits, "SENT_PER_ENTRY_MAX", messages)

@@ -7,6 +7,7 @@ import pytest
 
 from konik.sdk import WorkflowSyntaxError
 from konik.testing import Cluster
+from tests.samples import sample
 from tests.workflows.python import both_outcomes, module_of
 
 MODULE = """
@@ -127,7 +128,7 @@ NOTICED = [
 ]
 
 
-@pytest.mark.parametrize("body", NOTICED)
+@pytest.mark.parametrize("body", sample(NOTICED, every=3))
 @pytest.mark.filterwarnings("ignore:.*may change a global object")
 def test_each_mention_gives_the_same_object(body):
     found, expected = both_outcomes(source_of(body), "'gold', ['a']")

@@ -32,7 +32,7 @@ def test_every_listed_function_gives_pythons_result(group, names, tmp_path):
     assert_same_as_python([("None", each) for each in examples], tmp_path)
 
 
-@pytest.mark.parametrize(("title", "names"), sample(table("Class").items(), every=3), ids=table("Class"))
+@pytest.mark.parametrize(("title", "names"), sample(table("Class").items(), every=6), ids=table("Class"))
 def test_every_listed_member_gives_pythons_result(title, names, tmp_path):
     scope = vars(release(MODULE.format(body=""), tmp_path)) | dict(zip("nxs", ARGUMENTS, strict=True))
     examples, used = [], set()

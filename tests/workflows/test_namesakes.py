@@ -115,7 +115,7 @@ def catches_both() -> str:
 
 
 @pytest.mark.parametrize(
-    ("raised", "caught", "source"), sample([(*pair, source) for pair in ORDERED_PAIRS for source in SOURCES], every=5)
+    ("raised", "caught", "source"), sample([(*pair, source) for pair in ORDERED_PAIRS for source in SOURCES], every=10)
 )
 def test_a_class_catches_what_it_catches_in_python(raised, caught, source):
     program = load(PROGRAM.format(module=__name__, raised=raised, caught=caught, source=SOURCES[source]), "namesakes")

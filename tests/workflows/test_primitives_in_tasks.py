@@ -10,6 +10,7 @@ import pytest
 from konik import sdk
 from konik.sdk import Event, RunFailed, WorkflowError, WorkflowEvent, task, workflow
 from konik.testing import Cluster, rehearse
+from tests.samples import sample
 
 progress, paid = WorkflowEvent("progress", int), Event("paid", int)
 SECOND = timedelta(seconds=1)
@@ -85,7 +86,7 @@ CALLS = {
 }
 
 
-@pytest.mark.parametrize("name", CALLS)
+@pytest.mark.parametrize("name", sample(CALLS, every=3))
 @pytest.mark.parametrize("flow", [job, async_job])
 def test_a_primitive_fails_the_task_that_calls_it(flow, name):
     BODY[:] = [CALLS[name]]

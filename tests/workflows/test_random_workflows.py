@@ -43,5 +43,6 @@ def test_no_update_through_an_alias_is_lost_silently(seeds):
     assert [found for seed in seeds if (found := branches.alias_difference(seed))] == []
 
 
+@pytest.mark.thorough
 def test_an_aborted_branch_compensates_at_once_in_a_workflow_with_guarded_writes():
     assert difference(1330, everywhere=True) is None

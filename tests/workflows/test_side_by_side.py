@@ -19,6 +19,7 @@ from konik.sdk import (
     workflow,
 )
 from konik.testing import Cluster, rehearse
+from tests.samples import sample
 
 
 @dataclass
@@ -58,7 +59,7 @@ def in_order(numbers: list[int], offset: int) -> list[float]:
     return [half(n) + offset for n in parallel(numbers)]
 
 
-@pytest.mark.parametrize("count", (0, 1, 6, 150))
+@pytest.mark.parametrize("count", sample((0, 1, 6, 150), every=2))
 def test_results_are_in_the_order_of_the_items(count: int) -> None:
     numbers = [n * 77 for n in range(count)]
     assert Cluster(in_order).start(in_order, numbers, 1).result == in_order(numbers, 1)

@@ -15,6 +15,7 @@ from konik.sdk.language.task_context import heartbeat_of
 from konik.statemachine import limits
 from tests.engine import permits
 from tests.engine.partitions.test_task_permits import ask, is_granted
+from tests.samples import sample
 from tests.workflows.test_limits import HOUR, SECOND, Desk
 
 MINUTE = timedelta(minutes=1)
@@ -100,7 +101,7 @@ def unnamed(office, name):
 
 
 @pytest.mark.parametrize("flow", [plain, limited])
-@pytest.mark.parametrize("body", [in_turn, in_threads, gathered, in_own_loop, unnamed])
+@pytest.mark.parametrize("body", sample([in_turn, in_threads, gathered, in_own_loop, unnamed], every=3))
 def test_blocks_wait_beyond_the_timeout_without_a_replay(flow, body):
     office = Office(flow, body)
     runs = office.begin(flow, "a", "b")

@@ -18,6 +18,7 @@ from tests.engine.partitions.splitting import Splitting
 from tests.engine.test_bulk_jobs import deletion, ends_at_once, runs
 from tests.engine.test_incidents import crash, incidents
 from tests.engine.workshop import works
+from tests.samples import sample
 
 PAUSE_SECONDS = limits.BACKGROUND_PAUSE_MS / 1000
 
@@ -175,7 +176,7 @@ def test_partitions_generate_different_ids_at_the_same_index(cluster):
     assert len(guids) == 3
 
 
-@pytest.mark.parametrize("parent", range(3))
+@pytest.mark.parametrize("parent", sample(range(3), every=3))
 @pytest.mark.parametrize("batches_before", [0, 2, 4])
 def test_a_bulk_job_finds_the_runs_that_a_split_moves(cluster, parent, batches_before):
     start_everywhere(cluster, "done", 4 * limits.BULK_DELETED_PER_BATCH)

@@ -174,7 +174,7 @@ def migrate(desk: Desk) -> None:
 ENDS = (abort, terminate, delete, replace, lose_race, lose_to_timer, fail_sibling, take_direct_event, migrate)
 
 
-@pytest.mark.parametrize("end", sample(ENDS, every=3))
+@pytest.mark.parametrize("end", sample(ENDS, every=6))
 @pytest.mark.parametrize("config", [ONCE, QUEUE, BROADCAST], ids=["once", "queue", "broadcast"])
 def test_the_key_keeps_an_event_whose_wait_has_ended(
     end: Callable[[Desk], None], config: CorrelatedEventConfig
@@ -260,7 +260,7 @@ def test_a_paused_run_keeps_its_event_and_delays_no_other() -> None:
 
 
 @pytest.mark.parametrize(
-    ("ended", "batch"), sample(product([(), (0,), (0, 1), (1, 2), (0, 1, 2)], [1, 2, 500]), every=2)
+    ("ended", "batch"), sample(product([(), (0,), (0, 1), (1, 2), (0, 1, 2)], [1, 2, 500]), every=4)
 )
 def test_an_event_goes_to_all_open_waits_and_returns_only_if_there_is_none(
     ended: tuple[int, ...], batch: int, monkeypatch: pytest.MonkeyPatch

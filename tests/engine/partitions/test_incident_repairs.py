@@ -21,6 +21,7 @@ from tests.engine.partitions.splitting import Splitting
 from tests.engine.partitions.test_bulk_migrations import deploy
 from tests.engine.partitions.test_cluster_wide_commands import PAUSE_SECONDS, finish, job_of
 from tests.engine.test_incidents import incidents
+from tests.samples import sample
 
 IDS = [f"run-{number}" for number in range(24)]
 
@@ -44,7 +45,7 @@ def fixed_share(seats: int) -> int:
     return 120 // max(seats, 1)
 
 
-@pytest.mark.parametrize(("parent", "batches_before"), [(0, 0), (0, 5), (1, 14), (2, 22)])
+@pytest.mark.parametrize(("parent", "batches_before"), sample([(0, 0), (0, 5), (1, 14), (2, 22)], every=2))
 def test_each_run_is_repaired_once_although_it_stays_in_the_incident_during_a_split(parent, batches_before):
     cluster = Partitioned(3)
     deploy(cluster, share)

@@ -149,7 +149,7 @@ def test_a_lost_event_that_was_taken_can_be_sent_again_with_its_id(config, is_ea
 
 
 @consumed
-@pytest.mark.parametrize(("end", "left"), [("ResumeWfRun", None), ("TerminateWfRun", 7)])
+@pytest.mark.parametrize(("end", "left"), sample([("ResumeWfRun", None), ("TerminateWfRun", 7)], every=2))
 @pytest.mark.parametrize("lost", ["offer", "answer"])
 def test_the_offer_of_a_paused_run_is_decided_once(config, end, left, lost):
     site = Site(config)
@@ -324,7 +324,7 @@ def test_a_wait_beside_its_suspended_key_times_out_only_without_an_event(config,
 
 
 @any_event
-@pytest.mark.parametrize("waiters", [0, 3])
+@pytest.mark.parametrize("waiters", sample([0, 3], every=2))
 @pytest.mark.parametrize("is_wait_lost", [False, True])
 def test_an_event_at_a_suspended_key_expires_only_after_its_waiters_have_had_it(config, waiters, is_wait_lost):
     expiring = deepcopy(config)

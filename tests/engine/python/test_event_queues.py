@@ -20,6 +20,7 @@ from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from konik.testing.engine import Engine, Refused
 from tests.engine import invariants
+from tests.samples import sample
 
 HOUR = timedelta(hours=1)
 
@@ -259,7 +260,7 @@ def test_stored_events_survive_when_a_deploy_adds_or_removes_the_queue():
     assert left_of_events(cluster) == []
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", sample(range(4), every=2))
 def test_no_event_is_lost_repeated_or_overtaken_whatever_happens_to_the_waiters(seed, monkeypatch):
     """With few messages in each entry, offers and answers cross timeouts, pauses and aborts."""
     chance = random.Random(seed)

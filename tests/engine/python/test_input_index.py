@@ -23,6 +23,7 @@ from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from konik.testing.engine import Refused
 from tests.engine import invariants
+from tests.samples import sample
 from tests.workflows.test_migration import Upgrade, paid
 
 Secret = Annotated[str, Var(masked=True)]
@@ -393,7 +394,7 @@ def crowd():
 
 
 @pytest.mark.parametrize("last_first", [False, True])
-@pytest.mark.parametrize("limit", [1, 7, 1000])
+@pytest.mark.parametrize("limit", sample([1, 7, 1000], every=3))
 def test_pages_of_any_size_and_order_have_exactly_the_matching_runs(crowd, last_first, limit):
     cluster, rows = crowd
     for customer, region, statuses in [

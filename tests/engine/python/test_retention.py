@@ -388,6 +388,7 @@ def test_the_cluster_refuses_to_keep_too_few_steps():
         Cluster().engine.call("PutWfSpec", request)
 
 
+@pytest.mark.thorough
 def test_a_live_run_is_migrated_to_a_version_that_drops_its_old_steps():
     cluster = Cluster(workflow(branches.function))
     run = cluster.start(branches)

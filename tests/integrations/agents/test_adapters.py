@@ -52,6 +52,7 @@ def notes(cluster, run):
     return sorted(each.notes.replace(" ", "") for each in forms.results)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("stream", [tokens, None])
 def test_a_turn_continues_the_conversation(framework, shop, server, stream):
     run = cluster_with(framework(shop), stream=stream).start(support, ["hello thére", "again"])

@@ -216,6 +216,7 @@ def shop(cluster, sync, tmp_path):
             service.kill()
 
 
+@pytest.mark.thorough
 def test_the_service_of_the_guide(shop):
     def call(method, path, body=None, **headers):
         return requests.request(method, shop + path, json=body, headers=headers, timeout=50)

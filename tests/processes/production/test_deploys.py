@@ -125,6 +125,7 @@ def test_a_run_calls_the_child_that_it_was_registered_with(cluster, tmp_path):
     assert asyncio.run(play()) == "a 70"
 
 
+@pytest.mark.thorough
 def test_the_commands_show_what_changes_and_refuse_what_would_break(cluster, tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(tmp_path)
 

@@ -138,6 +138,7 @@ def test_a_dead_nodes_replicas_are_replaced_so_that_a_second_failure_is_survived
     assert all(group.node(first) not in group.nodes for group in cluster.groups[1:])
 
 
+@pytest.mark.thorough
 def test_a_new_replica_replaces_another_only_when_it_has_applied_the_log(cluster: Scripted, monkeypatch) -> None:
     group, before = cluster.groups[1], cluster.placements[0]
     paused, start = [], Replica._start
@@ -162,6 +163,7 @@ def test_a_new_replica_replaces_another_only_when_it_has_applied_the_log(cluster
     assert cluster.placements[0] == sorted([*before[1:], newcomer.name])
 
 
+@pytest.mark.thorough
 def test_a_restarted_replica_leads_again_only_when_it_has_applied_the_log(cluster: Scripted) -> None:
     group = cluster.groups[1]
     preferred = group.node(preferred_leaders(cluster._latest().table)[1])

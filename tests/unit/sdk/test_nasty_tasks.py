@@ -165,6 +165,7 @@ async def async_nasty(what: str) -> object:
     return await result if inspect.iscoroutine(result) else result
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("target", "cases"), [(nasty, PLAIN), (async_nasty, ASYNC)], ids=["def", "async def"])
 async def test_every_attempt_is_reported_and_all_slots_are_free_afterwards(
     nodes: list[Node], serve: Serve, target: Any, cases: Any

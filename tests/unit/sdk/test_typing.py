@@ -5,6 +5,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 ROOT = Path(__file__).parents[3]
 
 PROGRAM = """
@@ -50,6 +52,7 @@ def options(client: SyncClient) -> None:
 """
 
 
+@pytest.mark.thorough
 def test_strict_mypy_refuses_wrong_uses_of_tasks_and_no_others(tmp_path: Path) -> None:
     (tmp_path / "program.py").write_text(PROGRAM)
     ran = subprocess.run(

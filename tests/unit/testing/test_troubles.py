@@ -8,10 +8,11 @@ import pytest
 
 from konik.sdk import WorkerError, task, task_context, workflow
 from konik.testing import Cluster, rehearse
+from tests.samples import sample
 from tests.unit.testing.troubles import OUTCOMES, misbehave, outcome_of, troubled
 
 
-@pytest.mark.parametrize("how", OUTCOMES)
+@pytest.mark.parametrize("how", sample(OUTCOMES, every=3))
 def test_a_task_goes_wrong_as_on_a_cluster(how):
     async def start():
         return Cluster(troubled).start(troubled, how, {})

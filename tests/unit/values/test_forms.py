@@ -18,6 +18,7 @@ from konik.sdk import to_value
 from konik.statemachine.programs.codec.patterns import ANY_DEPTH_MAX
 from konik.statemachine.programs.meter import ITEMS_MAX
 from konik.statemachine.values.text import json_text
+from tests.samples import sample
 from tests.unit.values.trips import Program, stored
 
 Colour = enum.Enum("Colour", {"RED": "red", "ONE": 1})
@@ -76,7 +77,7 @@ def text_of(value, annotation):
     return message.json_obj or message.json_arr
 
 
-@pytest.mark.parametrize(("annotation", "value"), SAMPLES, ids=lambda each: str(each)[:20])
+@pytest.mark.parametrize(("annotation", "value"), sample(SAMPLES, every=3), ids=lambda each: str(each)[:20])
 def test_only_a_text_that_survives_decoding_stays_packed(annotation, value):
     program, original, random = Program(annotation), text_of(value, annotation), Random(1)
     assert program.packed(original) is not None

@@ -14,7 +14,7 @@ VALUES = [*test_types.VALUES, *((type(each), each) for each in test_libraries.VA
 
 
 @pytest.mark.parametrize(
-    ("annotation", "value"), sample(VALUES, every=4), ids=lambda each: getattr(each, "__name__", "")
+    ("annotation", "value"), sample(VALUES, every=8), ids=lambda each: getattr(each, "__name__", "")
 )
 def test_a_value_passes_through_a_run(annotation, value):
     seen = []

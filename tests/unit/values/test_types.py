@@ -22,6 +22,7 @@ from typing_extensions import TypeAliasType
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.sdk import TaskSignatureError, ValueConversionError, convert, from_value, struct, task, to_value
 from tests.platforms import interpreters
+from tests.samples import sample
 from tests.unit.values.trips import assert_arrives
 
 T = TypeVar("T")
@@ -327,7 +328,9 @@ VALUES = [
 
 
 @pytest.mark.parametrize(
-    ("annotation", "value"), VALUES, ids=lambda each: str(each)[:30] if hasattr(each, "__name__") else ""
+    ("annotation", "value"),
+    sample(VALUES, every=5),
+    ids=lambda each: str(each)[:30] if hasattr(each, "__name__") else "",
 )
 def test_a_value_arrives_as_it_left(annotation, value):
     assert_arrives(annotation, value)

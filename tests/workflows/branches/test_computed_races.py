@@ -7,6 +7,7 @@ import pytest
 from konik.sdk import Event
 from konik.sdk.drawing import drawing
 from konik.testing import Cluster
+from tests.samples import sample
 from tests.workflows.branches.library import flow_of, require_refusal, require_version_3, same_as_python
 
 paid = Event("paid", str)
@@ -25,7 +26,7 @@ CASES = {
 }
 
 
-@pytest.mark.parametrize("name", CASES)
+@pytest.mark.parametrize("name", sample(CASES, every=3))
 def test_a_computed_race_gives_the_result_of_python(name):
     body, expected = CASES[name]
     assert same_as_python(body) == expected

@@ -10,6 +10,7 @@ import pytest
 from konik.sdk import Event, FailedPrecondition, InvalidArgument, Request, Sealed, ask, interrupt, workflow
 from konik.testing import Cluster
 from konik.testing.client import EngineClient
+from tests.samples import sample
 from tests.unit.sdk.cli.terminal import connect, konik
 from tests.workflows.envelopes.clinic import SECRET, Patient, Secret
 
@@ -75,23 +76,26 @@ def cluster(monkeypatch):
 
 @pytest.mark.parametrize(
     ("arguments", "message"),
-    [
-        (("send", "signed", "17", {"by": SECRET}), 'signed.by is Sealed; write {"$sealed": {"value": …}}'),
-        (("send", "signed", "17", {"by": sealed("a"), "witness": SECRET}), "signed.witness is Sealed"),
-        (("send", "signed", "17", {"by": {"$sealed": SECRET}}), "signed.by is Sealed"),
-        (("send", "signed", "17", {"by": {"$stored": {"value": SECRET}}}), "signed.by is Sealed"),
-        (("send", "signed", "17", {"bye": SECRET}), "signed has no field 'bye'"),
-        (("send", "named", "17", SECRET), "named is Sealed"),
-        (("send", "signed", "17", f'{{"by": {SECRET}'), "invalid JSON"),
-        (("send", "decided", "17", [{"reason": "no"}, {"by": SECRET}]), "decided[1].by is Sealed"),
-        (("send", "decided", "17", [SECRET]), "decided[0] has a Stored or Sealed part"),
-        (("request", "run", "asked", ADA), "asked is Sealed"),
-        (("interrupt", "run", "named", {"a": SECRET}), "named is Sealed"),
-        (("complete", "run", f"patient={text(ADA)}"), "patient is Sealed"),
-        (("run", "intake", f"patient={text(ADA)}", "--event", f"named={SECRET}"), "named is Sealed"),
-        (("run", "intake", f"patient={text(ADA)}", f"codes={text({'a': SECRET})}"), "codes.a is Sealed"),
-        (("list", "intake", "--where", f"patient.ssn={SECRET}"), "patient.ssn is Sealed"),
-    ],
+    sample(
+        [
+            (("send", "signed", "17", {"by": SECRET}), 'signed.by is Sealed; write {"$sealed": {"value": …}}'),
+            (("send", "signed", "17", {"by": sealed("a"), "witness": SECRET}), "signed.witness is Sealed"),
+            (("send", "signed", "17", {"by": {"$sealed": SECRET}}), "signed.by is Sealed"),
+            (("send", "signed", "17", {"by": {"$stored": {"value": SECRET}}}), "signed.by is Sealed"),
+            (("send", "signed", "17", {"bye": SECRET}), "signed has no field 'bye'"),
+            (("send", "named", "17", SECRET), "named is Sealed"),
+            (("send", "signed", "17", f'{{"by": {SECRET}'), "invalid JSON"),
+            (("send", "decided", "17", [{"reason": "no"}, {"by": SECRET}]), "decided[1].by is Sealed"),
+            (("send", "decided", "17", [SECRET]), "decided[0] has a Stored or Sealed part"),
+            (("request", "run", "asked", ADA), "asked is Sealed"),
+            (("interrupt", "run", "named", {"a": SECRET}), "named is Sealed"),
+            (("complete", "run", f"patient={text(ADA)}"), "patient is Sealed"),
+            (("run", "intake", f"patient={text(ADA)}", "--event", f"named={SECRET}"), "named is Sealed"),
+            (("run", "intake", f"patient={text(ADA)}", f"codes={text({'a': SECRET})}"), "codes.a is Sealed"),
+            (("list", "intake", "--where", f"patient.ssn={SECRET}"), "patient.ssn is Sealed"),
+        ],
+        every=3,
+    ),
 )
 def test_a_command_names_the_place_and_its_marker(cluster, arguments, message):
     assert message in konik(*map(text, arguments), code=2).stderr

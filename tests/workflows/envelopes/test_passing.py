@@ -24,6 +24,7 @@ from konik.sdk import (
     workflow,
 )
 from konik.testing import Cluster
+from tests.samples import sample
 from tests.workflows.envelopes.clinic import (
     SECRET,
     Notes,
@@ -76,24 +77,27 @@ class Salted:
 
 @pytest.mark.parametrize(
     ("kind", "value"),
-    [
-        (Secret, SECRET),
-        (Notes, SECRET),
-        (Annotated[bytes, Sealed()], SECRET.encode()),
-        (Annotated[dict[str, Decimal], Sealed(), Stored()], {SECRET: Decimal("1.50")}),
-        (Annotated[Patient, Sealed()], Patient(SECRET, SECRET, b"scan")),
-        (Annotated[str | None, Sealed()], SECRET),
-        (Annotated[str, Sealed], SECRET),
-        (list[Secret | None], [SECRET, None]),
-        (dict[str, Notes], {"a": SECRET}),
-        (Patient, Patient("Ada", SECRET, b"scan")),
-        (Model, Model(ssn=SECRET, notes=SECRET)),
-        (Packed, Packed(SECRET)),
-        (Card, Card(SECRET)),
-        (Pair, Pair(SECRET, 1)),
-        (Row, {"ssn": SECRET}),
-        (Salted, Salted(SECRET)),
-    ],
+    sample(
+        [
+            (Secret, SECRET),
+            (Notes, SECRET),
+            (Annotated[bytes, Sealed()], SECRET.encode()),
+            (Annotated[dict[str, Decimal], Sealed(), Stored()], {SECRET: Decimal("1.50")}),
+            (Annotated[Patient, Sealed()], Patient(SECRET, SECRET, b"scan")),
+            (Annotated[str | None, Sealed()], SECRET),
+            (Annotated[str, Sealed], SECRET),
+            (list[Secret | None], [SECRET, None]),
+            (dict[str, Notes], {"a": SECRET}),
+            (Patient, Patient("Ada", SECRET, b"scan")),
+            (Model, Model(ssn=SECRET, notes=SECRET)),
+            (Packed, Packed(SECRET)),
+            (Card, Card(SECRET)),
+            (Pair, Pair(SECRET, 1)),
+            (Row, {"ssn": SECRET}),
+            (Salted, Salted(SECRET)),
+        ],
+        every=3,
+    ),
     ids=lambda each: getattr(each, "__name__", ""),
 )
 def test_a_value_passes_through_a_task_and_a_child_and_is_nowhere_in_the_state(kind, value, objects):

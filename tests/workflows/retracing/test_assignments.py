@@ -387,7 +387,7 @@ def handling(rate: int) -> None:
 
 
 @pytest.mark.parametrize("flow", [drawing, dating, handling])
-@pytest.mark.parametrize(("rates", "calls"), sample([([-2], 1), ([-3], 1), ([5, -2], 1), ([-1, -1], 2)], every=3))
+@pytest.mark.parametrize(("rates", "calls"), sample([([-2], 1), ([-3], 1), ([5, -2], 1), ([-1, -1], 2)], every=6))
 def test_a_retry_is_a_new_call_only_if_the_value_itself_changes_its_arguments(flow, rates, calls):
     cluster, run = started(flow, -2, hold_failures=DAY)
     cluster.skip(HOUR)

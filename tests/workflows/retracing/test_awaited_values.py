@@ -6,13 +6,16 @@ from enum import Enum
 import pytest
 
 from konik.sdk import CompleteLater, Event, sleep, task, workflow
+from tests.samples import sample
 from tests.workflows.retracing.library import DAY, deploy, findings, started
 
 
 @pytest.mark.parametrize("mover", ["parent", "child"])
 @pytest.mark.parametrize(
     "name, members, moves",
-    [("cents", "FREE GOLD", True), ("price", "FREE GOLD", False), ("cents", "FREE SILVER GOLD", False)],
+    sample(
+        [("cents", "FREE GOLD", True), ("price", "FREE GOLD", False), ("cents", "FREE SILVER GOLD", False)], every=3
+    ),
 )
 def test_renamed_classes_hide_no_change_in_the_result_of_a_child(mover, name, members, moves):
     def quoting(prefix, name, members):
@@ -41,11 +44,14 @@ def test_renamed_classes_hide_no_change_in_the_result_of_a_child(mover, name, me
 @pytest.mark.parametrize("source", ["event", "task"])
 @pytest.mark.parametrize(
     "edit, found",
-    [
-        ({"name": "price"}, ["value:Card.cents"]),
-        ({"members": "FREE SILVER GOLD"}, ["value:Tier.GOLD"]),
-        ({"default": 1}, []),
-    ],
+    sample(
+        [
+            ({"name": "price"}, ["value:Card.cents"]),
+            ({"members": "FREE SILVER GOLD"}, ["value:Tier.GOLD"]),
+            ({"default": 1}, []),
+        ],
+        every=3,
+    ),
 )
 def test_a_queued_event_or_a_result_in_flight_keeps_its_meaning(source, edit, found):
     def receiving(name="cents", members="FREE GOLD", default=0):

@@ -38,7 +38,7 @@ def grading(base, members, source):
     ("base", "source", "members"),
     sample(
         product([Enum, IntEnum, Flag], ["task", "event", "set", "code"], ["FREE SILVER GOLD", "FREE GOLD SILVER"]),
-        every=3,
+        every=6,
     ),
 )
 def test_a_received_member_becomes_another_only_with_a_consent(base, source, members):
@@ -69,7 +69,7 @@ def quoting(fields="cents", members="FREE GOLD"):
     return flow, quote
 
 
-@pytest.mark.parametrize("mover", sample(["parent", "child", "both"], every=2))
+@pytest.mark.parametrize("mover", sample(["parent", "child", "both"], every=4))
 @pytest.mark.parametrize(
     ("edit", "is_safe"),
     [({"fields": "price"}, False), ({"members": "FREE SILVER GOLD"}, False), ({"fields": "cents tax"}, True)],

@@ -3,6 +3,7 @@
 import pytest
 
 from konik.sdk import KonikError, interrupt, parallel, restart, sleep, undo, workflow
+from tests.samples import sample
 from tests.workflows.retracing.library import (
     DAY,
     HOUR,
@@ -64,13 +65,16 @@ def slower() -> int:
 
 @pytest.mark.parametrize(
     ("new", "consent"),
-    [
-        (inserted, "skip:check"),
-        (inserted_namesake, "skip:note"),
-        (removed, "extra:note"),
-        (reworded, "arguments:note"),
-        (slower, "timing:sleep"),
-    ],
+    sample(
+        [
+            (inserted, "skip:check"),
+            (inserted_namesake, "skip:note"),
+            (removed, "extra:note"),
+            (reworded, "arguments:note"),
+            (slower, "timing:sleep"),
+        ],
+        every=2,
+    ),
 )
 def test_a_different_past_needs_its_own_consent_once(new, consent):
     cluster, run = started(base)

@@ -4,6 +4,7 @@ import pytest
 
 from konik.sdk import parallel, sleep, undo
 from konik.statemachine.engines.python.retrace import reordering
+from tests.samples import sample
 from tests.workflows.retracing.library import DAY, charge, check, deploy, findings, note, release, started
 
 UNDECIDED = "a later {} may repeat a past one (not checked)"
@@ -81,7 +82,7 @@ def reordered(shape, is_reversed):
 
 
 @pytest.mark.parametrize(
-    "shape", "long_loop result branches outer_item popped indexed mirrored counted statements".split()
+    "shape", sample("long_loop result branches outer_item popped indexed mirrored counted statements".split(), every=3)
 )
 def test_a_reordered_call_beyond_the_look_ahead_is_not_repeated_unasked(shape):
     assert consents(reordered(shape, False), reordered(shape, True)) == ["arguments:note", "again:note"]
@@ -132,7 +133,7 @@ def priced(shape, cents):
     return locals()[shape]
 
 
-@pytest.mark.parametrize("shape", ["constant", "metered", "by_month", "discounted"])
+@pytest.mark.parametrize("shape", sample(["constant", "metered", "by_month", "discounted"], every=3))
 @pytest.mark.parametrize("days", [1, 8])
 def test_a_price_fix_in_an_endless_loop_needs_one_consent(shape, days):
     assert consents(priced(shape, 10), priced(shape, 31), days) == ["arguments:charge", UNDECIDED.format("charge")]

@@ -3,6 +3,7 @@
 import pytest
 
 from konik.sdk import parallel, undo, workflow
+from tests.samples import sample
 from tests.workflows.retracing.library import DAY, charge, check, deploy, note, paid, release, started
 
 with_and_without_holds = pytest.mark.parametrize("options", [{}, {"hold_failures": DAY}])
@@ -50,7 +51,7 @@ def failing(cluster):
 
 
 @with_and_without_holds
-@pytest.mark.parametrize("flow", [direct, nested, compensating, branching])
+@pytest.mark.parametrize("flow", sample([direct, nested, compensating, branching], every=3))
 def test_a_rewind_closes_the_incident_of_the_failed_child(flow, options):
     cluster, run = started(flow, -1, **options)
     assert {"billing", "flow"} <= set(failing(cluster))

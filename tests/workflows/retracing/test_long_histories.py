@@ -8,6 +8,7 @@ from konik.sdk import parallel
 from konik.statemachine import limits
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
+from tests.samples import sample
 from tests.workflows.retracing.library import DAY, check, deploy, findings, paid, started
 
 
@@ -50,7 +51,7 @@ def test_a_run_beyond_the_limits_stays(monkeypatch):
 
 @pytest.mark.parametrize(
     "action",
-    [{"migrate": {"wf_spec_id": {"name": "flow", "revision": 1}}}, {"rewind": {"position": 12}}],
+    sample([{"migrate": {"wf_spec_id": {"name": "flow", "revision": 1}}}, {"rewind": {"position": 12}}], every=2),
     ids=["migrate", "rewind"],
 )
 @pytest.mark.parametrize("keys_per_batch", [7, limits.DELETED_PER_TRANSACTION_MAX])

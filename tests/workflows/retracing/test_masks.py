@@ -84,12 +84,15 @@ def flows(kind):
 
 @pytest.mark.parametrize(
     "old, new",
-    [
-        *(("named", each) for each in ("renamed", "contained", "argument", "logged", "parsed", "inherited")),
-        ("argument", "named"),
-        ("ignored", "named"),
-        ("branched", "branched"),
-    ],
+    sample(
+        [
+            *(("named", each) for each in ("renamed", "contained", "argument", "logged", "parsed", "inherited")),
+            ("argument", "named"),
+            ("ignored", "named"),
+            ("branched", "branched"),
+        ],
+        every=3,
+    ),
 )
 def test_a_run_moves_only_if_the_new_code_masks_its_secret(old, new):
     cluster, run = started(flows(Secret)[old], "1234")

@@ -6,6 +6,7 @@ import pytest
 
 from konik.testing import Cluster
 from tests.engine import invariants
+from tests.samples import sample
 from tests.workflows.python import module_of
 from tests.workflows.retracing.library import DAY
 
@@ -55,7 +56,7 @@ def holders(cluster):
 
 
 @pytest.mark.parametrize("how", ["from_now_on", "migrate"])
-@pytest.mark.parametrize(("old", "new"), EDITS)
+@pytest.mark.parametrize(("old", "new"), sample(EDITS, every=2))
 def test_no_other_run_enters_the_block(old, new, how):
     cluster, runs = two_runs(flow(*BLOCKS[old]))
     cluster.deploy(flow(*BLOCKS[new]), accept=CONSENTS, **{how: True})

@@ -13,6 +13,7 @@ from konik.api.cli.init import configuration
 from konik.api.pki.ca import issue_for_node
 from konik.cluster.config import Config, load
 from konik.sdk.cli.main import app
+from tests.samples import sample
 
 DEPLOY = Path(__file__).parents[4] / "deploy"
 HOSTS = {f"konik-{number}": f"konik-{number}.example.org" for number in (1, 2, 3)}
@@ -97,7 +98,7 @@ def test_the_end_of_an_ipv6_address_is_not_taken_for_a_port(host: str, tmp_path:
     assert 'client = "[2001:db8::1:2023]:2023"' in (tmp_path / "a" / "konik.toml").read_text()
 
 
-@pytest.mark.parametrize("has_stray_cas", (False, True))
+@pytest.mark.parametrize("has_stray_cas", sample((False, True), every=2))
 @pytest.mark.parametrize(
     ("command", "ca"), ((["client", "bob"], "clients/bob/ca.pem"), (["node", "b"], "nodes/b/clients-ca.pem"))
 )

@@ -329,6 +329,7 @@ def test_killed_at_any_later_step_it_leaves_what_no_node_starts_on_and_what_can_
     assert_recovered(config)
 
 
+@pytest.mark.thorough
 def test_what_was_interrupted_goes_on_into_the_same_cluster_alone(config: Config) -> None:
     kill(config, HALF_DONE["when the state is marked"])
     assert_refused(configuration(config.data_dir, "another"), RecoveryRefused, "with the same cluster_id")

@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.samples import sample
+
 PREPARE = """
 import os, signal, sys
 from collections import deque
@@ -113,15 +115,18 @@ def test_killed_when_a_checkpoint_is_reported_the_new_state_stands(tmp_path: Pat
 
 @pytest.mark.parametrize(
     ("kill", "expected"),
-    [
-        pytest.param("incoming._file.flush(); die()", OLD, id="half received"),
-        pytest.param("before(snapshot.os, 'fsync')", OLD, id="before the sync"),
-        pytest.param("before(snapshot, 'adopt')", OLD, id="before it is marked as ours"),
-        pytest.param("before(snapshot.os, 'replace')", OLD, id="before the rename"),
-        pytest.param("after(snapshot.os, 'replace')", NEW, id="after the rename"),
-        pytest.param("before(snapshot, 'remove_incoming')", NEW, id="before tidying up"),
-        pytest.param("pass", NEW, id="at the end"),
-    ],
+    sample(
+        [
+            pytest.param("incoming._file.flush(); die()", OLD, id="half received"),
+            pytest.param("before(snapshot.os, 'fsync')", OLD, id="before the sync"),
+            pytest.param("before(snapshot, 'adopt')", OLD, id="before it is marked as ours"),
+            pytest.param("before(snapshot.os, 'replace')", OLD, id="before the rename"),
+            pytest.param("after(snapshot.os, 'replace')", NEW, id="after the rename"),
+            pytest.param("before(snapshot, 'remove_incoming')", NEW, id="before tidying up"),
+            pytest.param("pass", NEW, id="at the end"),
+        ],
+        every=3,
+    ),
 )
 def test_killed_at_any_step_of_an_install_the_state_is_the_old_or_the_new_one(
     tmp_path: Path, kill: str, expected: tuple[int, bytes]

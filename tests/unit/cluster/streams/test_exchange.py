@@ -14,6 +14,7 @@ from konik.cluster.streams.exchange import Exchange, Wanted
 from konik.statemachine.entry import DONE, refused
 from konik.statemachine.queries.shared.stream_cursors import StreamPosition
 from konik.statemachine.rejection import Code
+from tests.samples import sample
 
 NODES = ("a", "b", "c")
 
@@ -84,7 +85,7 @@ def quick(monkeypatch):
 
 
 @pytest.mark.asyncio
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.parametrize("seed", sample(range(10), every=3))
 async def test_each_piece_arrives_once_and_in_order_from_every_cursor(seed):
     chance, network, written = Random(seed), Network(), []
     for task in range(12):

@@ -254,6 +254,7 @@ def test_the_command_line_imports_no_other_room() -> None:
     assert {name for name in loaded if not name.startswith(shared)} == {"konik.api"}
 
 
+@pytest.mark.thorough
 def test_a_shell_completes_the_names_of_commands() -> None:
     words = {"_KONIK_COMPLETE": "complete_bash", "COMP_WORDS": "konik resc", "COMP_CWORD": "1"}
     konik = [sys.executable, "-m", "konik.sdk.cli"]

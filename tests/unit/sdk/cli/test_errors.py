@@ -1,7 +1,7 @@
 """Whatever is wrong with a command line, one line says so, for every command there is."""
 
 import asyncio
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +12,7 @@ from typer.testing import CliRunner
 from konik.api import process
 from konik.sdk import Client
 from konik.sdk.cli.main import app
+from tests.samples import sample
 
 CONFIGURATION = """
 cluster_id = "c"
@@ -136,7 +137,8 @@ def with_options(*but: str, only_single: bool = False) -> list[Any]:
     ]
 
 
-every_command = pytest.mark.parametrize("path", [pytest.param(path, id=" ".join(path)) for path in COMMANDS])
+def for_commands(paths: Iterable[tuple[str, ...]]) -> pytest.MarkDecorator:
+    return pytest.mark.parametrize("path", sample([pytest.param(path, id=" ".join(path)) for path in paths], every=5))
 
 
 @pytest.fixture
@@ -166,23 +168,19 @@ def said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     return run
 
 
-@every_command
+@for_commands(COMMANDS)
 def test_an_option_that_there_is_not(said: Any, path: tuple[str, ...]) -> None:
     code, line = said(*path, *needed(COMMANDS[path]), "--colour")
     assert code == 2 and "--colour" in line and f"`konik {' '.join(path)} --help`" in line
 
 
-@pytest.mark.parametrize(
-    "path", [pytest.param(path, id=" ".join(path)) for path, command in COMMANDS.items() if not takes_any(command)]
-)
+@for_commands(path for path, command in COMMANDS.items() if not takes_any(command))
 def test_an_argument_too_many(said: Any, path: tuple[str, ...]) -> None:
     code, line = said(*path, *needed(COMMANDS[path]), "3", "more")
     assert code == 2 and "more" in line
 
 
-@pytest.mark.parametrize(
-    "path", [path for path, command in COMMANDS.items() if any(each.required for each in command.params)]
-)
+@for_commands(path for path, command in COMMANDS.items() if any(each.required for each in command.params))
 def test_an_argument_too_few(said: Any, path: tuple[str, ...]) -> None:
     code, line = said(*path)
     assert code == 2 and "Missing argument" in line

@@ -11,6 +11,7 @@ from konik.sdk import Event, Request, WorkflowEvent, interrupt, task, workflow
 from konik.sdk.cli import output
 from konik.sdk.cli.commands import outcomes
 from konik.testing import Cluster
+from tests.samples import sample
 from tests.unit.sdk.cli.terminal import connect, konik
 
 TEXT = "a\x1b]0;title\x07\x1b[2J\x9b\u202e\r[link=http://x]b[/link][/]"
@@ -57,24 +58,27 @@ def cluster(deployed, monkeypatch):
 
 @pytest.mark.parametrize(
     ("command", "code"),
-    [
-        *((f"show {run}", 0) for run in ("failed", "finished", "waiting")),
-        ("result finished", 0),
-        ("request waiting ask why", 1),
-        ("variables finished", 0),
-        ("variables finished text", 0),
-        ("variables finished parts", 0),
-        ("events finished said", 0),
-        ("list", 0),
-        ("list -o json", 0),
-        ("list -o yaml", 0),
-        ("incidents", 0),
-        ("get wfRun failed", 0),
-        ("get variable failed 0 text", 0),
-        ("send done TEXT? x", 0),
-        ("schedule start speaks CRON text=TEXT parts=[] --id TEXT", 0),
-        ("schedule list", 0),
-    ],
+    sample(
+        [
+            *((f"show {run}", 0) for run in ("failed", "finished", "waiting")),
+            ("result finished", 0),
+            ("request waiting ask why", 1),
+            ("variables finished", 0),
+            ("variables finished text", 0),
+            ("variables finished parts", 0),
+            ("events finished said", 0),
+            ("list", 0),
+            ("list -o json", 0),
+            ("list -o yaml", 0),
+            ("incidents", 0),
+            ("get wfRun failed", 0),
+            ("get variable failed 0 text", 0),
+            ("send done TEXT? x", 0),
+            ("schedule start speaks CRON text=TEXT parts=[] --id TEXT", 0),
+            ("schedule list", 0),
+        ],
+        every=3,
+    ),
 )
 def test_a_command_shows_control_characters_as_escapes(monkeypatch, command, code):
     monkeypatch.setattr(outcomes, "is_terminal", lambda: True)

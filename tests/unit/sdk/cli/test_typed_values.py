@@ -16,6 +16,7 @@ from konik.sdk.cli import envelopes
 from konik.sdk.resources.input_types import Enclosed
 from konik.sdk.values.markers import Marking
 from konik.testing import Cluster
+from tests.samples import sample
 from tests.unit.sdk.cli.terminal import connect, konik
 
 LONG = "1234567890.12345678"
@@ -114,27 +115,30 @@ def started(*arguments):
 
 @pytest.mark.parametrize(
     ("argument", "expected"),
-    [
-        (f'line={{"price": {LONG}, "weight": {LONG}}}', f"{LONG} {float(LONG)} None None"),
-        ('line={"price": 19.90, "weight": 2.50, "notes": {"a": 1.50}}', "19.90 2.5 None None"),
-        ('line={"notes": {"printed by C": 0.10000000000000001}}', "0 0.0 None None"),
-        (f'fee={{"amount": {LONG}}}', LONG),
-        ('fee={"amount": 0.5}', "0.5"),
-        ('fee={"amount": 5}', "5"),
-        (f'bill={{"total": {LONG}}}', f"{LONG} None"),
-        (f"prices=[{LONG}]", LONG),
-        ("prices=[1e400]", "1E+400"),
-        ("price=1_000.50", "1000.50"),
-        ("day=20260105", "2026-01-05"),
-        ("day=2026-W02-1", "2026-01-05"),
-        ("day=2026/1/5", "2026-01-05"),
-        ('line={"day": "20260105", "due": "20260105T1800+0100"}', "0 0.0 2026-01-05 1:00:00"),
-        ('line={"due": "2026-01-05T18:00+01:00[Europe/Berlin]"}', "0 0.0 None 1:00:00"),
-        ('bill={"due": "2026-01-05T18:00"}', "0 2026-01-05 18:00:00"),
-        ("clock=1830", "18:30:00"),
-        (f"id={{{ID}}}", ID),
-        (f"id=urn:uuid:{ID}", ID),
-    ],
+    sample(
+        [
+            (f'line={{"price": {LONG}, "weight": {LONG}}}', f"{LONG} {float(LONG)} None None"),
+            ('line={"price": 19.90, "weight": 2.50, "notes": {"a": 1.50}}', "19.90 2.5 None None"),
+            ('line={"notes": {"printed by C": 0.10000000000000001}}', "0 0.0 None None"),
+            (f'fee={{"amount": {LONG}}}', LONG),
+            ('fee={"amount": 0.5}', "0.5"),
+            ('fee={"amount": 5}', "5"),
+            (f'bill={{"total": {LONG}}}', f"{LONG} None"),
+            (f"prices=[{LONG}]", LONG),
+            ("prices=[1e400]", "1E+400"),
+            ("price=1_000.50", "1000.50"),
+            ("day=20260105", "2026-01-05"),
+            ("day=2026-W02-1", "2026-01-05"),
+            ("day=2026/1/5", "2026-01-05"),
+            ('line={"day": "20260105", "due": "20260105T1800+0100"}', "0 0.0 2026-01-05 1:00:00"),
+            ('line={"due": "2026-01-05T18:00+01:00[Europe/Berlin]"}', "0 0.0 None 1:00:00"),
+            ('bill={"due": "2026-01-05T18:00"}', "0 2026-01-05 18:00:00"),
+            ("clock=1830", "18:30:00"),
+            (f"id={{{ID}}}", ID),
+            (f"id=urn:uuid:{ID}", ID),
+        ],
+        every=3,
+    ),
 )
 def test_an_input_arrives_as_it_was_typed(cluster, argument, expected):
     assert result(cluster, echo, started("echo", argument)) == expected

@@ -13,6 +13,7 @@ from konik.api.pb.bulk_migration_pb2 import MigrateWfRunsRequest
 from konik.sdk import Finding, InvalidArgument, MigrationGroup, MigrationReport, Var, sleep, workflow
 from konik.sdk.cli.main import app
 from konik.testing import Cluster
+from tests.samples import sample
 from tests.workflows import test_incident_repairs as incidents
 from tests.workflows import test_migrating_deploys as shop
 
@@ -91,16 +92,19 @@ def test_a_run_with_the_name_of_a_workflow_is_meant_unless_all_are(cluster):
 
 @pytest.mark.parametrize(
     ("words", "message"),
-    [
-        (("deploy", NEW, "--migrate", "--accept", "skipp:check_fraud"), "did you mean skip:check_fraud?"),
-        (("deploy", NEW, "--accept", "skip:check_fraud"), "--accept needs --migrate"),
-        (("migrate", "by"), "there is no workflow or run by"),
-        (("set", "large", "totl=1"), "has no variable 'totl'; did you mean 'total'?"),
-        (("set", "large", "total=much"), "total: expected a decimal number"),
-        (("set", "large", "total"), "write NAME=VALUE"),
-        (("rewind", "small", "--to", "paid"), "there is no run small"),
-        (("show", "large", "--at", "paid", "--watch"), "cannot be combined"),
-    ],
+    sample(
+        [
+            (("deploy", NEW, "--migrate", "--accept", "skipp:check_fraud"), "did you mean skip:check_fraud?"),
+            (("deploy", NEW, "--accept", "skip:check_fraud"), "--accept needs --migrate"),
+            (("migrate", "by"), "there is no workflow or run by"),
+            (("set", "large", "totl=1"), "has no variable 'totl'; did you mean 'total'?"),
+            (("set", "large", "total=much"), "total: expected a decimal number"),
+            (("set", "large", "total"), "write NAME=VALUE"),
+            (("rewind", "small", "--to", "paid"), "there is no run small"),
+            (("show", "large", "--at", "paid", "--watch"), "cannot be combined"),
+        ],
+        every=3,
+    ),
 )
 def test_a_mistake_is_a_usage_error(cluster, words, message):
     assert message in konik(*words, code=2).stderr

@@ -48,7 +48,7 @@ def check(edit, old):
     assert (list(map(summary, found.loops.values())) or [set()]) == expected
 
 
-@pytest.mark.parametrize("name", sample(EDITS, every=4))
+@pytest.mark.parametrize("name", sample(EDITS, every=8))
 @pytest.mark.filterwarnings("ignore:.*can still lose after")
 def test_an_edit(name):
     check(EDITS[name], plan_of(EDITS[name].source(False)))

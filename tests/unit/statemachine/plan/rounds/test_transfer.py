@@ -26,7 +26,7 @@ def calls_of(first, *later):
     return calls
 
 
-@pytest.mark.parametrize("name", sample([name for name, edit in EDITS.items() if edit.calls is not None], every=3))
+@pytest.mark.parametrize("name", sample([name for name, edit in EDITS.items() if edit.calls is not None], every=6))
 def test_a_run_continues_on_the_new_code(name):
     edit = EDITS[name]
     assert calls_of(edit.source(False), edit.source(True)) == edit.calls

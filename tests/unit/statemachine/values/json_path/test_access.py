@@ -9,6 +9,7 @@ from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.json_path import access
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.text.json_text import Json
+from tests.samples import sample
 
 DOCUMENT = '{"a":{"b":1,"n":null,"s":"text","d-e":2.0,"l":[1,2,{"x":5}]},"k 1":3,"it\'s":4}'
 BOOKS = """{"store": {"limit": 10, "books": [
@@ -221,7 +222,9 @@ def test_an_aggregate_of_no_numbers_is_an_error(path: str) -> None:
         access.read(json_text.parse(DOCUMENT), path)
 
 
-@pytest.mark.parametrize("path", ["$..*..*..*..*..*", "$[?($..* == $..*)]", "$[?($ == $)]", "$[?($..* anyof $..*)]"])
+@pytest.mark.parametrize(
+    "path", sample(["$..*..*..*..*..*", "$[?($..* == $..*)]", "$[?($ == $)]", "$[?($..* anyof $..*)]"], every=2)
+)
 def test_a_path_that_looks_at_too_much_is_stopped(path: str) -> None:
     with pytest.raises(EvaluationError, match="looks at more than"):
         access.read([[[[0] * 10] * 10] * 10 for _ in range(100)], path)

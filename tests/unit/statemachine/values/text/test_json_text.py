@@ -230,6 +230,7 @@ def test_the_quick_parser_agrees_on_every_character_and_on_numbers():
             assert json_text.identical(json_text.parse_stored(stored), document)
 
 
+@pytest.mark.thorough
 def test_the_quick_parser_changes_no_result_and_no_error():
     random, deep = Random(1), "[" * (JSON_DEPTH_MAX - 1) + '"]", 1' + "]" * (JSON_DEPTH_MAX - 1)
     for _ in range(6_000):
