@@ -30,7 +30,7 @@ from konik.sdk.errors import KonikError
 K = TypeVar("K")
 T = TypeVar("T")
 
-COLD_RAMP_UP_S = 60.0
+COLD_RAMP_UP_S = 240.0
 """A cold LittleHorse lets task claims time out if the full load arrives at once."""
 WARM_UP_MIN_S = 300.0
 """A JVM's CPU per task can stay level for minutes and then fall again."""
