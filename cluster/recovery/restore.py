@@ -17,7 +17,7 @@ from collections.abc import Callable, Sequence
 from contextlib import ExitStack, closing
 from functools import partial
 from pathlib import Path
-from typing import BinaryIO, NamedTuple
+from typing import NamedTuple
 
 from konik.api.pb.cluster_pb2 import BackupDescription
 from konik.api.pb.routing_pb2 import Placement, RoutingTable
@@ -30,21 +30,16 @@ from konik.cluster.data_directory import (
     refuse_an_audit_trail,
 )
 from konik.cluster.files import sync_directory
-from konik.cluster.format0.directory import migrate_restored_state
 from konik.cluster.journal.identity import DirectoryRefused, Identity, WrongDirectory
 from konik.cluster.journal.journal import LINEAGE_TERMS, bootstrap
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.placement.planner import first_placements
 from konik.cluster.raft.messages import Entry
 from konik.cluster.recovery import backup_file
-from konik.cluster.recovery.backup_file import BackupRefused
-from konik.cluster.store.errors import StoreError, UnknownStateFormat
+from konik.cluster.recovery.base import OnProgress, unpack_state
 from konik.cluster.store.image import MAP_BYTES, MEMBERS, PAGE_BYTES, Checkpoint, Image
-from konik.cluster.store.snapshot import DATA_FILE
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
-from konik.cluster.store.store import Store
 from konik.statemachine import meta, version
-from konik.statemachine.partitions import backups
 from konik.statemachine.release import THIS
 from konik.statemachine.topology import routing
 from konik.statemachine.topology.routing import DEFINITIONS, SINGLE, Routing
@@ -62,7 +57,9 @@ class _Unpacked(NamedTuple):
     routing: Routing
 
 
-def restore_data_directory(config: Config, path: Path, new_id: NewId = secrets.token_bytes) -> BackupDescription:
+def restore_data_directory(
+    config: Config, path: Path, new_id: NewId = secrets.token_bytes, progress: OnProgress = lambda *_: None
+) -> BackupDescription:
     """Creates the data directory of `config` from the backup file `path`. It is durable when this returns.
 
     The members are taken from the configuration. Raises BackupRefused, DirectoryRefused, ConfigurationError,
@@ -73,7 +70,7 @@ def restore_data_directory(config: Config, path: Path, new_id: NewId = secrets.t
         _check(description, config)
         backup_file.verify(file, description)
         config.data_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
-        place = partial(_place_states, config, file, backup_file.snapshots(description), new_id)
+        place = partial(_place_states, config, path, backup_file.snapshots(description), new_id, progress)
         try:
             _create_log(config, config.data_dir, backup_file.snapshots(description)[DEFINITIONS], new_id, place)
         except WrongDirectory:
@@ -103,7 +100,9 @@ def _create_log(
     bootstrap(str(directory / LOG_DIRECTORY), identity, founders(config), last, term=term, before=before)
 
 
-def _place_states(config: Config, file: BinaryIO, snapshots: Sequence[BackupDescription], new_id: NewId) -> None:
+def _place_states(
+    config: Config, path: Path, snapshots: Sequence[BackupDescription], new_id: NewId, progress: OnProgress
+) -> None:
     """Builds the state of partition 0 and the directories of the node's other partitions.
 
     They are renamed into place once all are complete and durable. Nothing is left behind if one is refused.
@@ -118,19 +117,20 @@ def _place_states(config: Config, file: BinaryIO, snapshots: Sequence[BackupDesc
             return directory
 
         state, built = config.data_dir / STATE_DIRECTORY, temporary(config.data_dir / RESTORED_DIRECTORY)
-        first = _unpack(built, file, snapshots, DEFINITIONS, config)
+        unpack_state(path, DEFINITIONS, built, progress)
+        first = _assign(built, config, None)
         renames = [(built, state)] if _is_missing(state, state, first.checkpoint) else []
         held = [n for n, placement in enumerate(first.routing.table.placements) if config.node in placement.nodes]
         if others := set(layout.stored_partitions(config)) - set(held):
             raise _foreign(layout.data_directory(config, min(others)))
         for number in range(DEFINITIONS + 1, len(snapshots)):
             if number not in held:
-                file.seek(snapshots[number].size, os.SEEK_CUR)
                 continue
             own = layout.partition_config(config, number, first.routing)
             built = temporary(own.data_dir.with_suffix(UNFINISHED))
             (built / STATE_DIRECTORY).mkdir(mode=0o700)
-            made = _unpack(built / STATE_DIRECTORY, file, snapshots, number, own, first.routing)
+            unpack_state(path, number, built / STATE_DIRECTORY, progress)
+            made = _assign(built / STATE_DIRECTORY, own, first.routing)
             _create_log(own, built, snapshots[number], new_id, lambda: None)
             if _is_missing(own.data_dir, own.data_dir / STATE_DIRECTORY, made.checkpoint):
                 renames.append((built, own.data_dir))
@@ -156,65 +156,6 @@ def _foreign(directory: Path) -> DirectoryRefused:
         f"{directory} is {what}, and is not from an interrupted restore of this file: name another data_dir, or move "
         "this one away if its data is no longer needed"
     )
-
-
-def _unpack(
-    directory: Path,
-    file: BinaryIO,
-    snapshots: Sequence[BackupDescription],
-    number: int,
-    config: Config,
-    placed: Routing | None = None,
-) -> _Unpacked:
-    """Copies and verifies the next snapshot, migrates it if it is of format 0, and assigns it to the new node.
-
-    `config` has the settings of that partition. `placed` is the new cluster's table, which partition 0 determines.
-    """
-    _copy(file, snapshots[number], directory / DATA_FILE)
-    try:
-        _verify(directory, file, snapshots, number)
-        migrate_restored_state(directory)
-        made = _assign(directory, config, placed)
-    except UnknownStateFormat as error:
-        raise BackupRefused(f"{file.name} cannot be restored: {error}") from error
-    except StoreError as error:
-        raise BackupRefused(
-            f"the state in {file.name} was damaged before the backup was taken ({error}): take a backup from another "
-            "node"
-        ) from error
-    sync_directory(directory)
-    return made
-
-
-def _copy(file: BinaryIO, description: BackupDescription, to: Path) -> None:
-    """Writes the backup's snapshot to its own file, and syncs it."""
-    with to.open("xb") as copy:
-        for chunk in backup_file.read_copy(file, description):
-            copy.write(chunk)
-        copy.flush()
-        os.fsync(copy.fileno())
-
-
-def _verify(directory: Path, file: BinaryIO, snapshots: Sequence[BackupDescription], number: int) -> None:
-    """Checks the state itself, because a file with fewer snapshots than partitions would restore part of a cluster."""
-    description = snapshots[number]
-    with closing(Image(directory, MAP_BYTES)) as image:
-        found = image.checkpoint()
-        if found is None or (found.index, found.term) != (description.index, description.term):
-            raise BackupRefused(f"the state in {file.name} does not match its description: take another backup")
-        if Store(image).recount() != found.hash:
-            raise BackupRefused(f"the state in {file.name} has a wrong checksum: take a backup from another node")
-        table = routing.current(image)
-        if len(table.partitions) != len(snapshots):
-            raise BackupRefused(
-                f"{file.name} holds {len(snapshots)} of the cluster's {len(table.partitions)} partitions: take "
-                "another backup"
-            )
-        of_cut = number, snapshots[DEFINITIONS].routing_version, (snapshots[DEFINITIONS].backup_number, found.index)
-        if len(snapshots) > 1 and (routing.own_number(image), table.version, backups.latest(image)) != of_cut:
-            raise BackupRefused(
-                f"the snapshot of partition {number} in {file.name} does not belong to that backup: take another one"
-            )
 
 
 def _assign(directory: Path, config: Config, placed: Routing | None) -> _Unpacked:
