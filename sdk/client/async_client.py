@@ -2,7 +2,7 @@
 
 import random
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterable, Mapping, Sequence
-from datetime import timedelta
+from datetime import datetime, timedelta
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeAlias, TypeVar, Unpack, overload
 from uuid import UUID
@@ -45,7 +45,7 @@ from konik.sdk.language.primitives import Event
 from konik.sdk.language.tasks import RepeatedTask, Task, TaskStart
 from konik.sdk.logs import logger
 from konik.sdk.options import takes_options
-from konik.sdk.resources import dropped_events, jobs, limits, migrations, owners, repetitions
+from konik.sdk.resources import deletions, dropped_events, jobs, limits, migrations, owners, repetitions
 from konik.sdk.resources.definitions import missing_masks, task_def_differences, workflow_event_def_differences
 from konik.sdk.resources.jobs import BulkJob
 from konik.sdk.resources.limits import LimitKeyStatus, LimitStatus
@@ -243,6 +243,26 @@ class Client(Connection):
         return await migrations.migrate(
             self, [current], consents, dry_run=dry_run, failed=failed, from_now_on=from_now_on, on_progress=on_progress
         )
+
+    async def delete_runs(
+        self,
+        workflow: Runnable[Any] | str,
+        *,
+        status: Status,
+        until: datetime,
+        since: datetime | None = None,
+        dry_run: bool = False,
+    ) -> int:
+        """Permanently deletes the finished or paused runs that started in a period. Returns how many matched at first.
+
+        With `dry_run`, it only counts them. The cluster does the work as a bulk job, which continues if the caller
+        stops waiting. Raises WorkflowError if the job has to keep a run, such as one with a failed compensation.
+        """
+        name = workflow if isinstance(workflow, str) else standalone.typed(workflow).name
+        operations = deletions.select(name, status, since, until)
+        if (count := await deletions.count(self, operations)) and not dry_run:
+            await deletions.delete(self, operations)
+        return count
 
     async def bulk_jobs(self) -> list[BulkJob]:
         """Returns the running bulk jobs, then the latest 20 that have completed and the latest 20 that have not."""
@@ -527,29 +547,38 @@ class Client(Connection):
         return await incidents.run_ids(self, incident, limit)
 
     async def rescue_incident(
-        self, incident: Incident, *, skip: bool = False, on_progress: OnProgress | None = None
+        self, incident: Incident, *, skip: bool = False, dry_run: bool = False, on_progress: OnProgress | None = None
     ) -> Resolution:
         """Retries the failed step of every run of the incident, or with `skip` continues after that step.
 
         Retrying runs make their next attempt now. It returns once every run has resumed or refused, and calls
         `on_progress` meanwhile. The cluster does the work as a bulk job, which continues if the caller stops waiting.
+        With `dry_run`, it only counts the runs that the incident has now.
         """
         require_incident(incident)
+        if dry_run:
+            return await incidents.preview(self, incident)
         return await incidents.rescue(self, incident, skip, on_progress)
 
     async def abort_incident(
-        self, incident: Incident, reason: str = "", *, on_progress: OnProgress | None = None
+        self, incident: Incident, reason: str = "", *, dry_run: bool = False, on_progress: OnProgress | None = None
     ) -> Resolution:
         """Aborts every run of the incident, as a bulk job like `rescue_incident`.
 
         Failed runs have already ended. They leave the incident, and keep their status and history.
         """
         require_incident(incident)
+        if dry_run:
+            return await incidents.preview(self, incident)
         return await incidents.abort(self, incident, reason, on_progress)
 
-    async def fail_incident(self, incident: Incident, *, on_progress: OnProgress | None = None) -> Resolution:
+    async def fail_incident(
+        self, incident: Incident, *, dry_run: bool = False, on_progress: OnProgress | None = None
+    ) -> Resolution:
         """Lets every held run of the incident fail, as a bulk job like `rescue_incident`. It needs REPAIR."""
         require_incident(incident)
+        if dry_run:
+            return await incidents.preview(self, incident)
         return await incidents.fail(self, incident, on_progress)
 
     async def repair_incident(
@@ -561,6 +590,7 @@ class Client(Connection):
         compensate: bool = False,
         migrate: bool = False,
         accept: Iterable[str] = (),
+        dry_run: bool = False,
         on_progress: OnProgress | None = None,
     ) -> Resolution:
         """Repairs every run of the incident, as a bulk job like `rescue_incident`. It needs REPAIR.
@@ -570,6 +600,8 @@ class Client(Connection):
         """
         require_incident(incident)
         action = await incidents.repair_action(self, incident, set, rewind, compensate, migrate, accept)
+        if dry_run:
+            return await incidents.preview(self, incident)
         return await incidents.repair(self, incident, action, on_progress)
 
     async def step_counts(self, workflow: Runnable[Any] | str) -> list[StepCount]:

@@ -77,6 +77,7 @@ class Resolution:
 
     Of the `total` runs, the action has `succeeded` for some and was `refused` by others. The rest had left the incident
     before their turn, or are still to come. `refusals` maps the ids of the first ten refused runs to the reasons.
+    A dry run has only the `total`, and an empty `job_id`.
     """
 
     job_id: str
@@ -198,6 +199,15 @@ async def run_ids(client: ApiClient, incident: Incident, limit: int) -> list[str
         if len(ids) == limit:
             break
     return ids
+
+
+async def preview(client: ApiClient, incident: Incident) -> Resolution:
+    """Counts the runs that an action would reach now."""
+    request = pb.ListIncidentsRequest(wf_spec_name=incident.workflow)
+    with _requiring_incidents():
+        found: list[pb.Incident] = await every_page(client, "ListIncidents", request, pb.IncidentList)
+    total = sum(each.wf_runs for each in found if each.id == incident.id)
+    return Resolution(job_id="", is_finished=True, total=total, succeeded=0, refused=0, refusals={})
 
 
 async def rescue(client: ApiClient, incident: Incident, skip: bool, on_progress: OnProgress | None) -> Resolution:

@@ -70,11 +70,10 @@ async def follow(client: "ApiClient", job: pb.BulkJob) -> AsyncIterator[pb.BulkJ
         await client.clock.sleep(_POLL_S)
         job = await _get(client, job.id)
     ended = _described(job)
-    advice = f". It has changed {ended.runs:,} of the runs, and these changes stay. {_AGAIN} to handle the others"
-    raise WorkflowError(
-        f"the job {ended.id} ({ended.workflow}: {ended.action}) has stopped, because {ended.reason.rstrip('.')}"
-        + ("" if _AGAIN in ended.reason else advice)
-    )
+    message = f"the job {ended.id} ({ended.workflow}: {ended.action}) has stopped, because {ended.reason.rstrip('.')}"
+    if ended.runs is not None and _AGAIN not in ended.reason:
+        message += f". It has changed {ended.runs:,} of the runs, and these changes stay. {_AGAIN} to handle the others"
+    raise WorkflowError(message)
 
 
 async def finish_switches(client: "ApiClient") -> None:

@@ -34,6 +34,7 @@ if TYPE_CHECKING:
 Page = TypeVar("Page", bound=Message)
 
 _INT_BITS: Final = 64
+_PAGE_IDS: Final = 1_000
 
 Status: TypeAlias = Literal["running", "paused", "halted", "completed", "failed", "error", "exception"]
 
@@ -73,6 +74,12 @@ async def pages(client: "ApiClient", method: str, request: Any, page_type: type[
 async def every_page(client: "ApiClient", method: str, request: Any, page_type: type[Any]) -> list[Any]:
     """Returns the results of all `pages`."""
     return [result async for page in pages(client, method, request, page_type) for result in page.results]
+
+
+async def count_runs(client: "ApiClient", request: SearchWfRunRequest) -> int:
+    """Returns how many runs match. It overwrites `request.limit`."""
+    request.limit = _PAGE_IDS
+    return sum([len(page.results) async for page in pages(client, "SearchWfRun", request, WfRunIdList)])
 
 
 def search_request(

@@ -85,9 +85,7 @@ def test_full_disk(tmp_path: Path, disks: list[SmallDisk]) -> None:
             assert client.ended(waiting).status == LHStatus.COMPLETED
             assert refusal_of_start(client, "refused") is not None
 
-            machines.follow(delete.replace("=30d", "=0s"))
-            ask = delete.splitlines()[-1]
-            eventually(lambda: "BULK_JOB_COMPLETED" in machines.follow(ask), "the runs are deleted", 120)
+            assert "deleted " in machines.follow(delete.replace(" 30d", " 0s"))
             before = [shutil.disk_usage(disk.place).free for disk in disks]
             printed = machines.follow(compact)
             assert [line.partition(": from ")[0] for line in sorted(printed.splitlines())] == [

@@ -1,4 +1,4 @@
-"""`konik bulk` lists and cancels bulk jobs."""
+"""`konik bulk` deletes many runs, and lists and cancels bulk jobs."""
 
 from dataclasses import asdict
 from typing import Annotated
@@ -8,9 +8,16 @@ from google.protobuf.timestamp_pb2 import Timestamp
 from rich.table import Column, Table
 from rich.text import Text
 
+from konik.sdk.cli.arguments import Yes
+from konik.sdk.cli.commands.runs import Since
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
+from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.filters import period
 from konik.sdk.cli.output import Format, Output, print_all
+from konik.sdk.cli.parameters import current_spec, spec_name
+from konik.sdk.cli.previews import CountOnly, approved, counted, spinner
 from konik.sdk.cli.values import moment
+from konik.sdk.resources import deletions
 from konik.sdk.resources.jobs import BulkJob
 
 app = typer.Typer(
@@ -33,6 +40,45 @@ def cancel(
 ) -> None:
     """Cancel a job, and show its state. The changes that it has made stay."""
     _print(output, [ask_cluster(server, certificates, lambda client: client.cancel_bulk_job(id))])
+
+
+@app.command()
+def delete(
+    workflow: Annotated[str, typer.Argument(help="The name of the workflow or task.")],
+    status: Annotated[str, typer.Option(help="The runs' status: completed, failed, exception, error or paused.")],
+    until: Annotated[
+        str,
+        typer.Option(
+            metavar="TIME", help="Only runs that started then or earlier, such as 30d ago. A date includes its day."
+        ),
+    ],
+    since: Since = None,
+    dry_run: CountOnly = False,
+    yes: Yes = False,
+    server: Server = None,
+    certificates: Certificates = None,
+) -> None:
+    """Permanently delete a workflow's runs with their history, after showing how many match.
+
+    `konik list` with the same filters shows the runs. The cluster does the work, and continues after Ctrl-C.
+    """
+    start, end = period(since, until)
+    assert end is not None
+    name = ask_cluster(server, certificates, lambda client: spec_name(client, workflow))
+    try:
+        operations = deletions.select(name, status, start, end)
+    except ValueError as error:
+        raise UsageError(str(error)) from None
+    with spinner("Counting the runs…"):
+        count = ask_cluster(server, certificates, lambda client: deletions.count(client, operations))
+    runs = f"{counted(count)} of {name}"
+    if not count:
+        ask_cluster(server, certificates, lambda client: current_spec(client, name))  # Raises if it is misspelt.
+        typer.echo(f"no run of {name} matches")
+    elif approved(f"permanently delete {runs}", yes=yes, dry_run=dry_run):
+        with spinner("Deleting the runs…"):
+            ask_cluster(server, certificates, lambda client: deletions.delete(client, operations))
+        typer.echo(f"deleted {runs}")
 
 
 def _print(output: Format, jobs: list[BulkJob]) -> None:

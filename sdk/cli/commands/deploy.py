@@ -8,7 +8,9 @@ from typing import Annotated
 
 import typer
 
+from konik.api.pb.enums_pb2 import HALTED, HALTING, RUNNING
 from konik.api.pb.ids_pb2 import TaskDefId, WfSpecId
+from konik.api.pb.queries_pb2 import SearchWfRunRequest
 from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.cli.arguments import Yes, confirmed
@@ -27,11 +29,13 @@ from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.loader import workflows_in
 from konik.sdk.cli.outline import outline
 from konik.sdk.cli.output import Format, Output, printable
+from konik.sdk.cli.previews import CountOnly, approved, counted, spinner
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.deployment import plans, rollouts
 from konik.sdk.client.deployment.plans import DeployPlan, WorkflowChange
 from konik.sdk.drawing import drawing
 from konik.sdk.errors import PermissionDenied, abridged
+from konik.sdk.names import TASK_PREFIX
 from konik.sdk.registration import specs
 from konik.sdk.registration.specs import nodes_of, task_calls, version_text
 from konik.sdk.registration.tasks import TaskChange
@@ -40,6 +44,7 @@ from konik.sdk.resources import migrations
 from konik.sdk.resources.machine_version import language_of, require_version
 from konik.sdk.resources.migration_reports import MigrationReport
 from konik.sdk.resources.migrations import Destination
+from konik.sdk.resources.searches import count_runs
 
 Where = Annotated[
     str, typer.Argument(metavar="MODULE[:WORKFLOW]", help="A module, file or folder: `orders:buy`, `orders.py` or `.`.")
@@ -240,6 +245,7 @@ def undeploy(
     name: Annotated[str, typer.Argument(help="The name of the workflow, or with --task that of the task.")],
     version: Annotated[str | None, typer.Argument(help="One version, such as 0.3 (default: all).")] = None,
     task: Annotated[bool, typer.Option("--task", help="Delete a task instead of a workflow.")] = False,
+    dry_run: CountOnly = False,
     yes: Yes = False,
     force: Annotated[
         bool, typer.Option("--force", help="Delete it even if runs or schedules need it, which may then fail.")
@@ -252,15 +258,23 @@ def undeploy(
         raise UsageError("a task is deleted with all its revisions; leave out the version")
     what = f"the task {name}" if task else f"{name} {version}" if version else f"all versions of {name}"
 
-    async def find(client: Client) -> None:
+    async def count_live(client: Client) -> int:
+        search = SearchWfRunRequest(wf_spec_name=TASK_PREFIX * task + name, statuses=(RUNNING, HALTING, HALTED))
+        await require_version(client, "checking a deletion")
         if task:
-            await require_version(client, "checking a deletion")
             await client.call("GetTaskDef", TaskDefId(name=name), TaskDef)
         else:
-            await plans.stored_versions(client, name, version)
+            found, *_ = await plans.stored_versions(client, name, version)
+            if version:
+                search.wf_spec_major_version, search.wf_spec_revision = found.major_version, found.revision
+        with suppress(PermissionDenied), spinner("Counting the runs…"):
+            return await count_runs(client, search) if force or dry_run else 0
+        return 0
 
-    ask_cluster(server, certificates, find)
-    if not yes and not confirmed(f"delete {what}?"):
+    live = ask_cluster(server, certificates, count_live)
+    runs = counted(live, "unfinished job" if task else "live run")
+    effect = f", although {runs} may then fail" if force else f" only with --force, because of {runs}"
+    if not approved(f"delete {what}{effect if live else ''}", yes=yes, dry_run=dry_run):
         return
 
     async def delete(client: Client) -> None:

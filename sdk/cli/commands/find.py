@@ -2,6 +2,7 @@
 
 import json
 import time
+from contextlib import suppress
 from pathlib import Path
 from typing import Annotated, Any, cast
 
@@ -15,6 +16,7 @@ from rich.table import Column, Table
 
 from konik.api.inputs.cron_steps import step_warnings
 from konik.api.inputs.documents import parse_json, read_text
+from konik.api.pb.bulk_job_pb2 import BulkDeleteWfRun, CreateBulkJobRequest
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import ScheduleWfRequest
 from konik.api.pb.values_pb2 import VariableValue
@@ -22,10 +24,13 @@ from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.filters import refuse_doubled_equals
 from konik.sdk.cli.output import Format, Output, Watch, as_dict, print_all, print_one, watch
+from konik.sdk.cli.previews import counted, spinner
 from konik.sdk.cli.requests import METHODS, answer_type, empty, id_of, kinds, method_for, method_named, request_of
 from konik.sdk.cli.values import in_full, moment, shortened
 from konik.sdk.client.async_client import Client
+from konik.sdk.errors import KonikError
 from konik.sdk.ids import wf_run_id_text
+from konik.sdk.resources import deletions
 
 PAGE = 1_000
 COLUMNS_MAX = 5
@@ -113,7 +118,7 @@ def count(
     method = method_for("Count", kind)
     request = request_of(method, filters or [])
 
-    def counted() -> str:
+    def read() -> str:
         answer: Any = ask_cluster(
             server, certificates, lambda client: client.call(method.name, request, answer_type(method))
         )
@@ -122,9 +127,9 @@ def count(
         return str(number)
 
     if watched:
-        watch(time.sleep, counted)
+        watch(time.sleep, read)
     else:
-        typer.echo(counted())
+        typer.echo(read())
 
 
 def call(
@@ -155,8 +160,18 @@ def call(
         request = from_file
     for warning in step_warnings(request.cron_expression) if isinstance(request, ScheduleWfRequest) else ():
         typer.echo(warning, err=True)
+    if isinstance(request, CreateBulkJobRequest) and (deletion := request.bulk_delete_wf_run).wf_spec_name:
+        ask_cluster(server, certificates, lambda client: _announce(client, deletion))
     answer = ask_cluster(server, certificates, lambda client: client.call(found.name, request, answer_type(found)))
     print_one(output, as_dict(answer), lambda: _fields(answer))
+
+
+async def _announce(client: Client, deletion: BulkDeleteWfRun) -> None:
+    """Shows the size of a deletion. Scripts use `konik call`, so it asks nothing and needs no permission to read."""
+    with suppress(KonikError):
+        with spinner("Counting the runs…"):
+            runs = counted(await deletions.count(client, [deletion]))
+        typer.echo(f"The deletion matches {runs}. `konik bulk delete` asks first, and has --dry-run.", err=True)
 
 
 def _fields(found: Message) -> Table:

@@ -17,7 +17,7 @@ from typer.core import TyperGroup
 from konik.api.pb.incidents_pb2 import IncidentRun
 from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk.cli.arguments import Yes, confirmed
+from konik.sdk.cli.arguments import Yes
 from konik.sdk.cli.commands.migrate import Accept, DryRun, checked, conclude
 from konik.sdk.cli.commands.repair import Compensate, To, Values, assignment, step_of
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
@@ -25,6 +25,7 @@ from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import inputs_of
 from konik.sdk.cli.output import LINE_EVERY_S, Format, Output, Watch, as_dict, print_all, printable, watch
 from konik.sdk.cli.parameters import spec_name
+from konik.sdk.cli.previews import CountOnly, approved, counted
 from konik.sdk.cli.values import moment
 from konik.sdk.client import incidents
 from konik.sdk.client.async_client import Client
@@ -107,6 +108,7 @@ def rescue(
     id: Id,
     skip: Annotated[bool, typer.Option("--skip", help="Skip the failed step instead of repeating it.")] = False,
     workflow: OfWorkflow = None,
+    dry_run: CountOnly = False,
     yes: Yes = False,
     server: Server = None,
     certificates: Certificates = None,
@@ -117,7 +119,7 @@ def rescue(
     """
     incident = ask_cluster(server, certificates, lambda client: _find(client, id, workflow))
     verb = "skip" if skip else "close the incident at" if incident.state == "stuck" else "rescue"
-    if yes or confirmed(f"{verb} {incident.step} in {_runs_of(incident)}?"):
+    if approved(f"{verb} {incident.step} in {_runs_of(incident)}", yes=yes, dry_run=dry_run):
         _follow("rescued", lambda client, show: incidents.rescue(client, incident, skip, show), server, certificates)
         if not skip and incident.step.startswith("undo "):
             typer.echo(f"The compensations have started. `konik incidents {incident.workflow}` lists new failures.")
@@ -128,6 +130,7 @@ def abort(
     id: Id,
     reason: Annotated[str, typer.Option(metavar="TEXT", help="The reason, which becomes the failure message.")] = "",
     workflow: OfWorkflow = None,
+    dry_run: CountOnly = False,
     yes: Yes = False,
     server: Server = None,
     certificates: Certificates = None,
@@ -139,13 +142,18 @@ def abort(
     """
     incident = ask_cluster(server, certificates, lambda client: _find(client, id, workflow))
     question, done = ("abort", "aborted") if incident.state != "failed" else ("dismiss", "dismissed")
-    if yes or confirmed(f"{question} {_runs_of(incident)}?"):
+    if approved(f"{question} {_runs_of(incident)}", yes=yes, dry_run=dry_run):
         _follow(done, lambda client, show: incidents.abort(client, incident, reason, show), server, certificates)
 
 
 @app.command()
 def fail(
-    id: Id, workflow: OfWorkflow = None, yes: Yes = False, server: Server = None, certificates: Certificates = None
+    id: Id,
+    workflow: OfWorkflow = None,
+    dry_run: CountOnly = False,
+    yes: Yes = False,
+    server: Server = None,
+    certificates: Certificates = None,
 ) -> None:
     """Let every held run of an incident fail now, with its `finally` blocks and compensations.
 
@@ -154,7 +162,7 @@ def fail(
     incident = ask_cluster(server, certificates, lambda client: _find(client, id, workflow))
     if incident.state != "held":
         raise UsageError(f"the runs of incident {incident.id} are {incident.state}, and `fail` takes only held ones")
-    if yes or confirmed(f"let {_runs_of(incident)} fail?"):
+    if approved(f"let {_runs_of(incident)} fail", yes=yes, dry_run=dry_run):
         _follow("failed", lambda client, show: incidents.fail(client, incident, show), server, certificates)
 
 
@@ -163,6 +171,7 @@ def set_variables(
     id: Id,
     values: Values,
     workflow: OfWorkflow = None,
+    dry_run: CountOnly = False,
     yes: Yes = False,
     server: Server = None,
     certificates: Certificates = None,
@@ -180,7 +189,7 @@ def set_variables(
         return await assignment(client, await client.call("GetWfSpec", current.id, WfSpec), given)
 
     action = ask_cluster(server, certificates, parse)
-    if yes or confirmed(f"set {', '.join(given)} in {_runs_of(incident)}?"):
+    if approved(f"set {', '.join(given)} in {_runs_of(incident)}", yes=yes, dry_run=dry_run):
         _follow("changed", lambda client, show: incidents.repair(client, incident, action, show), server, certificates)
 
 
@@ -191,6 +200,7 @@ def rewind(
     compensate: Compensate = False,
     accept: Accept = None,
     workflow: OfWorkflow = None,
+    dry_run: CountOnly = False,
     yes: Yes = False,
     server: Server = None,
     certificates: Certificates = None,
@@ -202,7 +212,7 @@ def rewind(
     """
     action = repairs.rewinding(step_of(to), compensate, checked(accept))
     incident = ask_cluster(server, certificates, lambda client: _find(client, id, workflow))
-    if yes or confirmed(f"rewind {_runs_of(incident)} to {to}?"):
+    if approved(f"rewind {_runs_of(incident)} to {to}", yes=yes, dry_run=dry_run):
         _follow("rewound", lambda client, show: incidents.repair(client, incident, action, show), server, certificates)
 
 
@@ -232,7 +242,9 @@ def migrate(
 
     if dry_run:
         conclude(ask_cluster(server, certificates, preview), Format.TABLE, dry_run=True)
-    elif yes or confirmed(f"move {_runs_of(incident)} to version {version_text(action.migrate.wf_spec_id)}?"):
+    elif approved(
+        f"move {_runs_of(incident)} to version {version_text(action.migrate.wf_spec_id)}", yes=yes, dry_run=dry_run
+    ):
         _follow("moved", lambda client, show: incidents.repair(client, incident, action, show), server, certificates)
 
 
@@ -294,21 +306,17 @@ def _follow(
         end = ask_cluster(server, certificates, lambda client: resolve(client, show))
     left = end.total - end.succeeded - end.refused
     others = [f"{count:,} {what}" for count, what in ((end.refused, "refused"), (left, "no longer in it")) if count > 0]
-    typer.echo(", ".join((f"{end.succeeded:,} of {_count(end.total)} {done}", *others)))
+    typer.echo(", ".join((f"{end.succeeded:,} of {counted(end.total)} {done}", *others)))
     for run, reason in end.refusals.items():
         typer.echo(printable(f"{run}: {reason}"), err=True)
     if end.refused:
         raise typer.Exit(1)
 
 
-def _count(runs: int, *words: str) -> str:
-    return " ".join((f"{runs:,}", *words, "run" if runs == 1 else "runs"))
-
-
 def _runs_of(incident: Incident) -> str:
     if incident.is_business_error:
-        return f"{_count(incident.runs)} of {incident.workflow} with a business error"
-    return f"{_count(incident.runs, incident.state)} of {incident.workflow}"
+        return f"{counted(incident.runs)} of {incident.workflow} with a business error"
+    return f"{counted(incident.runs, f'{incident.state} run')} of {incident.workflow}"
 
 
 def _as_dict(incident: Incident) -> dict[str, Any]:

@@ -5,14 +5,14 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import asdict, replace
-from typing import Annotated, Final
+from typing import Annotated
 
 import typer
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
 from konik.api.pb.enums_pb2 import ERROR, HALTED, RUNNING, LHStatus
-from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
+from konik.api.pb.queries_pb2 import SearchWfRunRequest
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import RUNS_STAY, UsageError
@@ -23,7 +23,7 @@ from konik.sdk.registration.specs import latest_version, versions
 from konik.sdk.resources import migrations
 from konik.sdk.resources.migration_reports import MigrationGroup, MigrationReport, table
 from konik.sdk.resources.migrations import Destination
-from konik.sdk.resources.searches import pages
+from konik.sdk.resources.searches import count_runs
 
 Accept = Annotated[
     list[str] | None,
@@ -40,8 +40,6 @@ FromNowOn = Annotated[
         "--from-now-on", help="Switch each live run at the next round of its loop, and leave its past as it is."
     ),
 ]
-
-_PAGE: Final = 1_000
 
 
 def migrate(
@@ -155,10 +153,8 @@ async def _count(client: Client, destination: Destination, statuses: Sequence[LH
                 wf_spec_major_version=id.major_version,
                 wf_spec_revision=id.revision,
                 status=status,
-                limit=_PAGE,
             )
-            async for page in pages(client, "SearchWfRun", request, WfRunIdList):
-                count += len(page.results)
+            count += await count_runs(client, request)
     return count
 
 
