@@ -7,7 +7,7 @@ import typer
 from rich.console import Console
 
 from konik.sdk.cli.arguments import confirmed
-from konik.sdk.cli.output import printable
+from konik.sdk.cli.output import is_terminal, printable
 
 CountOnly = Annotated[bool, typer.Option("--dry-run", help="Show how many runs it would affect, and change nothing.")]
 
@@ -15,14 +15,14 @@ CountOnly = Annotated[bool, typer.Option("--dry-run", help="Show how many runs i
 def approved(action: str, *, yes: bool, dry_run: bool) -> bool:
     """Shows an action such as "delete 3 runs", and returns whether to carry it out.
 
-    With `yes` it goes to standard error, because scripts read the outcome from standard output.
+    A script that passes `yes` reads only the outcome.
     """
     action = printable(action)
     if dry_run:
         typer.echo(f"would {action}")
         return False
-    if yes:
-        typer.echo(f"about to {action}", err=True)
+    if yes and is_terminal():
+        typer.echo(f"about to {action}")
     return yes or confirmed(f"{action}?")
 
 

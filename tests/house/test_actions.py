@@ -87,7 +87,7 @@ def test_commands_of_one_kind_share_their_flags():
     assert flags("start") - flags("rerun") == {"--if-exists", "--event"}
     assert flags("migrate") - flags("deploy") == {"--failed", "--all"}
     for verb in ("abort", "fail", "set", "rewind"):
-        assert flags("incidents", verb) == flags(verb) | {"--workflow", "--yes"}
+        assert flags("incidents", verb) == flags(verb) | {"--workflow", "--yes", "--dry-run"}
 
 
 def test_the_help_fits_on_one_screen_and_names_every_command(monkeypatch):

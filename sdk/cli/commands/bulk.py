@@ -14,7 +14,7 @@ from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.filters import period
 from konik.sdk.cli.output import Format, Output, print_all
-from konik.sdk.cli.parameters import current_spec, spec_name
+from konik.sdk.cli.parameters import current_spec
 from konik.sdk.cli.previews import CountOnly, approved, counted, spinner
 from konik.sdk.cli.values import moment
 from konik.sdk.resources import deletions
@@ -64,7 +64,7 @@ def delete(
     """
     start, end = period(since, until)
     assert end is not None
-    name = ask_cluster(server, certificates, lambda client: spec_name(client, workflow))
+    name = ask_cluster(server, certificates, lambda client: current_spec(client, workflow)).id.name
     try:
         operations = deletions.select(name, status, start, end)
     except ValueError as error:
@@ -73,7 +73,6 @@ def delete(
         count = ask_cluster(server, certificates, lambda client: deletions.count(client, operations))
     runs = f"{counted(count)} of {name}"
     if not count:
-        ask_cluster(server, certificates, lambda client: current_spec(client, name))  # Raises if it is misspelt.
         typer.echo(f"no run of {name} matches")
     elif approved(f"permanently delete {runs}", yes=yes, dry_run=dry_run):
         with spinner("Deleting the runs…"):

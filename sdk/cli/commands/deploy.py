@@ -34,7 +34,7 @@ from konik.sdk.client.async_client import Client
 from konik.sdk.client.deployment import plans, rollouts
 from konik.sdk.client.deployment.plans import DeployPlan, WorkflowChange
 from konik.sdk.drawing import drawing
-from konik.sdk.errors import PermissionDenied, abridged
+from konik.sdk.errors import InvalidArgument, PermissionDenied, abridged
 from konik.sdk.names import TASK_PREFIX
 from konik.sdk.registration import specs
 from konik.sdk.registration.specs import nodes_of, task_calls, version_text
@@ -267,7 +267,7 @@ def undeploy(
             found, *_ = await plans.stored_versions(client, name, version)
             if version:
                 search.wf_spec_major_version, search.wf_spec_revision = found.major_version, found.revision
-        with suppress(PermissionDenied), spinner("Counting the runs…"):
+        with suppress(PermissionDenied, InvalidArgument), spinner("Counting the runs…"):  # A task may have no WfSpec.
             return await count_runs(client, search) if force or dry_run else 0
         return 0
 

@@ -22,10 +22,10 @@ def release() -> None:
 
 
 @workflow
-async def rest(seconds: int) -> None:
+def rest(seconds: int) -> None:
     if seconds == 99:
         undo(release)
-    await sleep(seconds)
+    sleep(seconds)
 
 
 @pytest.fixture
@@ -50,7 +50,7 @@ def test_a_deletion_counts_asks_and_deletes_what_it_has_counted(cluster):
     assert "permanently delete 3 runs of rest?" in CliRunner().invoke(app, deletion(), input="n\n").stdout
     assert konik(*deletion(), "--since", "2099-01-01").stdout == "no run of rest matches\n"
     assert left() == 5
-    assert konik(*deletion(), "--yes") == ("deleted 3 runs of rest\n", "about to permanently delete 3 runs of rest\n")
+    assert konik(*deletion(), "--yes").stdout == "deleted 3 runs of rest\n"
     assert left() == 2
 
 
@@ -72,7 +72,7 @@ def test_a_deletion_says_which_run_it_has_kept(cluster):
 
 
 def test_the_plain_call_shows_the_count_and_asks_nothing(cluster):
-    fields = "wf_spec_name=rest", "wf_run_status=completed", "earliest_start=2000-01-01", "latest_start=2100-01-01"
+    fields = "wf_spec_name=rest", "wf_run_status=completed", "earliest_start=1970-01-01Z", "latest_start=2100-01-01"
     done = konik("call", "CreateBulkJob", *(f"bulk_delete_wf_run.{each}" for each in fields))
     assert "matches 3 runs" in done.stderr and json.loads(done.stdout)["id"]
 
