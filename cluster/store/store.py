@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from heapq import merge
 from operator import itemgetter
 
-from konik.cluster.store.image import TABLES, Checkpoint, Image
+from konik.cluster.store.image import HEAD, TABLES, Checkpoint, Image
 from konik.cluster.store.overlay import Change, Overlay, overlaid
 from konik.cluster.store.state_checksum import MODULUS, Fold, StateChecksum, pair_hash
 from konik.statemachine.storage.gaps import Gaps
@@ -62,7 +62,7 @@ class Store:
         """The checksum of all three layers. Every write must be recorded in it."""
         self._gaps = Gaps()
         """Ranges that have no key in any layer. Every put must be reported to it."""
-        self._scrubbed = b"\0"
+        self.scrubbed = b"\0"
         """The key at which `scrub` continues."""
 
     # Reading and writing
@@ -170,14 +170,14 @@ class Store:
         pairs = (pair for table in TABLES for pair in self.scan(bytes([table]), bytes([table + 1])))
         return sum(pair_hash(key, value) for key, value in pairs) % MODULUS
 
-    def scrub(self, records: int) -> bool:
+    def scrub(self, records: int, bytes_max: int = 1 << 20) -> bool:
         """Verify the next records of the image. Returns True at the end, and then starts over.
 
         Runs on the state thread. Raises CorruptState.
         """
-        following = self.image.verify(self._scrubbed, records)
-        self._scrubbed = following or b"\0"
-        return following is None
+        last, _ = self.image.records(self.scrubbed, records, bytes_max, lambda: None)[-1]
+        self.scrubbed = b"\0" if last == HEAD else last + b"\0"
+        return last == HEAD
 
     # The steps of a checkpoint: freeze, then settle
 

@@ -58,7 +58,7 @@ async def test_the_loop_goes_on_while_what_is_stored_is_read_through(
 ) -> None:
     loop, reads, came = asyncio.get_running_loop(), asyncio.Event(), threading.Event()
 
-    def slow(store: Store, records: int) -> bool:
+    def slow(store: Store, records: int, bytes_max: int) -> bool:
         loop.call_soon_threadsafe(reads.set)
         assert came.wait(timeout=5), "the loop waits for the disk"
         return True
@@ -75,7 +75,7 @@ async def test_the_loop_goes_on_while_what_is_stored_is_read_through(
 async def test_damage_that_is_found_by_reading_through_ends_the_node(
     config: Config, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def found(store: Store, records: int) -> bool:
+    def found(store: Store, records: int, bytes_max: int) -> bool:
         raise CorruptState("a bit is flipped")
 
     monkeypatch.setattr(Store, "scrub", found)

@@ -171,7 +171,7 @@ def test_the_scrub_walks_everything_in_slices_and_begins_again(bench) -> None:
         store.put(b"t%02d" % number, b"")
     bench.checkpoint(store, 1)
     for _ in range(2):
-        assert [store.scrub(10) for _ in range(4)] == [False, False, False, True]
+        assert [store.scrub(10) for _ in range(3)] == [False, False, True]
 
 
 def test_a_range_that_was_empty_has_a_first_pair_once_a_checkpoint_has_brought_one_there(bench) -> None:
