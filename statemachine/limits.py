@@ -551,6 +551,9 @@ STEPS_SUMMARISED_MAX = 3
 INPUTS_SUMMARISED_MAX = 2
 """Identifying inputs in the summary of a WfRun."""
 
+ARGUMENTS_SUMMARISED_MAX = 8
+"""Arguments in the summary of a standalone task."""
+
 TASK_RUNS_TIMED_MAX = 200
 """The number of recent TaskRuns from which a TaskDef's timings are computed."""
 

@@ -116,7 +116,7 @@ class PutCheckpointResponse(_message.Message):
     def __init__(self, flow_control_continue_type: _Optional[_Union[PutCheckpointResponse.FlowControlContinue, str]] = ..., created_checkpoint: _Optional[_Union[_task_run_pb2.Checkpoint, _Mapping]] = ...) -> None: ...
 
 class ScheduledTask(_message.Message):
-    __slots__ = ("task_run_id", "task_def_id", "attempt_number", "variables", "created_at", "source", "total_observed_checkpoints", "signature", "is_limited", "call_permits", "retries_left", "has_retries", "non_retryable", "is_supervised")
+    __slots__ = ("task_run_id", "task_def_id", "attempt_number", "variables", "created_at", "source", "total_observed_checkpoints", "signature", "is_limited", "call_permits", "retries_left", "has_retries", "non_retryable", "retry_on", "has_expired", "is_supervised")
     TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     TASK_DEF_ID_FIELD_NUMBER: _ClassVar[int]
     ATTEMPT_NUMBER_FIELD_NUMBER: _ClassVar[int]
@@ -130,6 +130,8 @@ class ScheduledTask(_message.Message):
     RETRIES_LEFT_FIELD_NUMBER: _ClassVar[int]
     HAS_RETRIES_FIELD_NUMBER: _ClassVar[int]
     NON_RETRYABLE_FIELD_NUMBER: _ClassVar[int]
+    RETRY_ON_FIELD_NUMBER: _ClassVar[int]
+    HAS_EXPIRED_FIELD_NUMBER: _ClassVar[int]
     IS_SUPERVISED_FIELD_NUMBER: _ClassVar[int]
     task_run_id: _ids_pb2.TaskRunId
     task_def_id: _ids_pb2.TaskDefId
@@ -144,8 +146,10 @@ class ScheduledTask(_message.Message):
     retries_left: int
     has_retries: bool
     non_retryable: _containers.RepeatedScalarFieldContainer[str]
+    retry_on: _containers.RepeatedScalarFieldContainer[str]
+    has_expired: bool
     is_supervised: bool
-    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., attempt_number: _Optional[int] = ..., variables: _Optional[_Iterable[_Union[_task_run_pb2.VarNameAndVal, _Mapping]]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[_Union[_task_run_pb2.TaskRunSource, _Mapping]] = ..., total_observed_checkpoints: _Optional[int] = ..., signature: _Optional[bytes] = ..., is_limited: bool = ..., call_permits: _Optional[int] = ..., retries_left: _Optional[int] = ..., has_retries: bool = ..., non_retryable: _Optional[_Iterable[str]] = ..., is_supervised: bool = ...) -> None: ...
+    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., attempt_number: _Optional[int] = ..., variables: _Optional[_Iterable[_Union[_task_run_pb2.VarNameAndVal, _Mapping]]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[_Union[_task_run_pb2.TaskRunSource, _Mapping]] = ..., total_observed_checkpoints: _Optional[int] = ..., signature: _Optional[bytes] = ..., is_limited: bool = ..., call_permits: _Optional[int] = ..., retries_left: _Optional[int] = ..., has_retries: bool = ..., non_retryable: _Optional[_Iterable[str]] = ..., retry_on: _Optional[_Iterable[str]] = ..., has_expired: bool = ..., is_supervised: bool = ...) -> None: ...
 
 class PollTaskResponse(_message.Message):
     __slots__ = ("result",)

@@ -32,20 +32,22 @@ IN: Comparator
 NOT_IN: Comparator
 
 class TypeDefinition(_message.Message):
-    __slots__ = ("primitive_type", "struct_def_id", "inline_array_def", "inline_struct_def", "inline_map_def", "masked")
+    __slots__ = ("primitive_type", "struct_def_id", "inline_array_def", "inline_struct_def", "inline_map_def", "masked", "is_any")
     PRIMITIVE_TYPE_FIELD_NUMBER: _ClassVar[int]
     STRUCT_DEF_ID_FIELD_NUMBER: _ClassVar[int]
     INLINE_ARRAY_DEF_FIELD_NUMBER: _ClassVar[int]
     INLINE_STRUCT_DEF_FIELD_NUMBER: _ClassVar[int]
     INLINE_MAP_DEF_FIELD_NUMBER: _ClassVar[int]
     MASKED_FIELD_NUMBER: _ClassVar[int]
+    IS_ANY_FIELD_NUMBER: _ClassVar[int]
     primitive_type: _enums_pb2.VariableType
     struct_def_id: _ids_pb2.StructDefId
     inline_array_def: InlineArrayDef
     inline_struct_def: InlineStructDef
     inline_map_def: InlineMapDef
     masked: bool
-    def __init__(self, primitive_type: _Optional[_Union[_enums_pb2.VariableType, str]] = ..., struct_def_id: _Optional[_Union[_ids_pb2.StructDefId, _Mapping]] = ..., inline_array_def: _Optional[_Union[InlineArrayDef, _Mapping]] = ..., inline_struct_def: _Optional[_Union[InlineStructDef, _Mapping]] = ..., inline_map_def: _Optional[_Union[InlineMapDef, _Mapping]] = ..., masked: bool = ...) -> None: ...
+    is_any: bool
+    def __init__(self, primitive_type: _Optional[_Union[_enums_pb2.VariableType, str]] = ..., struct_def_id: _Optional[_Union[_ids_pb2.StructDefId, _Mapping]] = ..., inline_array_def: _Optional[_Union[InlineArrayDef, _Mapping]] = ..., inline_struct_def: _Optional[_Union[InlineStructDef, _Mapping]] = ..., inline_map_def: _Optional[_Union[InlineMapDef, _Mapping]] = ..., masked: bool = ..., is_any: bool = ...) -> None: ...
 
 class InlineArrayDef(_message.Message):
     __slots__ = ("array_type",)

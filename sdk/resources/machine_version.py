@@ -63,6 +63,9 @@ OPTIONAL_LOCKS: Final = 5
 PARTIAL_PAUSES: Final = 5
 """The first version of the state machine in which a limit's pause can be told to leave out the overridden keys."""
 
+JOB_OPTIONS: Final = 5
+"""The first version of the state machine that has `expires`, `unless_waiting`, and task parameters of any type."""
+
 SHARED_POLLS: Final = 5
 """The first version of the state machine in which one poll asks for several tasks."""
 
