@@ -81,7 +81,8 @@ _FIELDS_BY_LIMIT: Final = {
         PutSubscriptionRequest.name DeleteSubscriptionRequest.name AwaitChangesRequest.name AwaitChangesRequest.id
         AcknowledgeChangesRequest.name AcknowledgeChangesRequest.id PutSubscriptionRequest.workflows[]
         WorkRequest.process WorkRequest.shared_polls[] SharedPoll.worker SharedPoll.excluded
-        TaskSet.Queue.task_def TaskSet.Queue.queue
+        TaskSet.Queue.task_def TaskSet.Queue.queue QueueSelection.task QueueSelection.queue
+        ResolveIncidentRequest.to_queue ListTaskQueuesRequest.task ListCallsRequest.worker_id
         HeldAttempts.process TransferLeadershipRequest.node AddMemberRequest.node RemoveMemberRequest.node
     """,
     CRON_BYTES_MAX: "ScheduleWfRequest.cron_expression",
@@ -118,6 +119,7 @@ _FIELDS_BY_LIMIT: Final = {
         SearchWfRunRequest.bookmark SearchWfSpecRequest.bookmark SearchWorkflowEventDefRequest.bookmark
         SearchWorkflowEventRequest.bookmark SearchWorkflowMigrationPlanRequest.bookmark
         PreviewMigrationRequest.bookmark ListLimitsRequest.bookmark ListLimitKeysRequest.bookmark
+        ListCallsRequest.bookmark
         ListClaimsRequest.bookmark ReadStreamRequest.after StreamChunk.pieces[] Header.value
     """,
     # First the data, and then the references.

@@ -15,7 +15,7 @@ from konik.api.pb.struct_def_pb2 import StructDef
 from konik.statemachine import limits, meta, version
 from konik.statemachine.budget import FuelBudget
 from konik.statemachine.entry import Command, Effect
-from konik.statemachine.indexing import index_entries
+from konik.statemachine.indexing import call_lists, index_entries
 from konik.statemachine.indexing.indexes import STATUSES
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.registry import Permission
@@ -26,6 +26,7 @@ from konik.statemachine.storage import counts, keys
 from konik.statemachine.storage.tables import (
     DEFINITIONS,
     STRUCT_DEFS,
+    TASK_RUNS,
     WF_SPECS,
     Table,
     deleted_wf_spec_key,
@@ -127,6 +128,9 @@ class Plans:
 
 class Reader:
     """The context of a query: read-only access to the state."""
+
+    lag_ms = 0
+    """For a query: how far the node's clock is ahead of `now_ms`, which stands still while no entry is applied."""
 
     def __init__(
         self,
@@ -489,6 +493,8 @@ class Context(Reader):
             self.txn.put(key, raw)
         if table in counts.COUNTED:
             counts.update(self, table, stored, message, slot.was)
+            if table is TASK_RUNS:
+                call_lists.update(self, key, message, is_new=stored is None)
         status = index_entries.update(self, table, stored, message, slot.was)
         if self.written is not None:
             self.written.append(Written(self.tenant, table, key, stored, raw, slot.was, status))

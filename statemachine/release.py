@@ -156,6 +156,10 @@ _ADDED_IN_4: Final = {
 }
 
 _ADDED_IN_5: Final = {
+    "IncidentTotals": "unserved",
+    "PauseQueuesRequest": "queues resume",
+    "QueueSelection": "task queue",
+    "ResolveIncidentRequest": "queues to_queue",
     "OfferTickets": "task_sets",
     "RegisterTaskWorkerRequest": "only_hosts",
     "SharedPoll": "worker excluded",

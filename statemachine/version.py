@@ -332,6 +332,8 @@ STANDALONE_TASKS: Final = Change(4)
 
 SHARED_POLLS: Final = Change(5)
 """One ticket can serve several queues, and its attempts are supervised. Every attempt is told its remaining retries."""
+CALL_STATES: Final = Change(5)
+"""Waiting calls are indexed and counted by their queue and state. A queue can be paused, aborted and moved."""
 DELIVERED_BATCHES: Final = Change(5)
 """A batch of events that is cut short reaches the code that reads it afterwards."""
 LATE_FAILURES: Final = Change(5)

@@ -23,53 +23,54 @@ _sym_db = _symbol_database.Default()
 
 
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
+from konik.api.pb import calls_pb2 as konik_dot_v1_dot_calls__pb2
 from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
 from konik.api.pb import repairs_pb2 as konik_dot_v1_dot_repairs__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18konik/v1/incidents.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\x1a\x16konik/v1/repairs.proto\"\x86\x02\n\x04Step\x12!\n\x04kind\x18\x01 \x01(\x0e\x32\x13.konik.v1.Step.Kind\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\r\n\x05place\x18\x03 \x01(\t\x12\r\n\x05label\x18\x04 \x01(\t\x12\x1f\n\x16is_failed_compensation\x18\xb8\x08 \x01(\x08\"\x8d\x01\n\x04Kind\x12\x08\n\x04\x43ODE\x10\x00\x12\x08\n\x04TASK\x10\x01\x12\t\n\x05\x45VENT\x10\x02\x12\x08\n\x04\x46ORM\x10\x03\x12\t\n\x05SLEEP\x10\x04\x12\r\n\tCONDITION\x10\x05\x12\x12\n\x0e\x43HILD_WORKFLOW\x10\x06\x12\x0c\n\x08\x42RANCHES\x10\x07\x12\x0b\n\x07PUBLISH\x10\x08\x12\t\n\x05LIMIT\x10\t\x12\x08\n\x04SEND\x10\n\"\xac\x01\n\x0b\x43urrentStep\x12\x1c\n\x04step\x18\x01 \x01(\x0b\x32\x0e.konik.v1.Step\x12\x1a\n\rretried_error\x18\x02 \x01(\tH\x00\x88\x01\x01\x12\x14\n\x07\x66\x61ilure\x18\x03 \x01(\tH\x01\x88\x01\x01\x12/\n\nheld_until\x18\xc4\t \x01(\x0b\x32\x1a.google.protobuf.TimestampB\x10\n\x0e_retried_errorB\n\n\x08_failure\".\n\x10IdentifyingInput\x12\x0c\n\x04path\x18\x01 \x01(\t\x12\x0c\n\x04text\x18\x02 \x01(\t\"_\n\x11\x43ountStepsRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12&\n\nwf_spec_id\x18\x02 \x01(\x0b\x32\x12.konik.v1.WfSpecIdB\x0b\n\t_bookmark\"\x98\x01\n\tStepCount\x12\x18\n\x10thread_spec_name\x18\x01 \x01(\t\x12\x11\n\tnode_name\x18\x02 \x01(\t\x12\x1c\n\x04step\x18\x03 \x01(\x0b\x32\x0e.konik.v1.Step\x12\x0f\n\x07waiting\x18\x04 \x01(\x05\x12\x10\n\x08retrying\x18\x05 \x01(\x05\x12\x0e\n\x06\x66\x61iled\x18\x06 \x01(\x05\x12\r\n\x04held\x18\xc4\t \x01(\x05\"j\n\rStepCountList\x12$\n\x07results\x18\x01 \x03(\x0b\x32\x13.konik.v1.StepCount\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x12\x0f\n\x07wf_runs\x18\x03 \x01(\x05\x42\x0b\n\t_bookmark\"\x85\x03\n\x08Incident\x12\n\n\x02id\x18\x01 \x01(\t\x12\x14\n\x0cwf_spec_name\x18\x02 \x01(\t\x12\'\n\x05state\x18\x03 \x01(\x0e\x32\x18.konik.v1.Incident.State\x12\x1c\n\x04step\x18\x04 \x01(\x0b\x32\x0e.konik.v1.Step\x12\x0f\n\x07pattern\x18\x05 \x01(\t\x12\x0f\n\x07wf_runs\x18\x06 \x01(\x03\x12\x11\n\trescuable\x18\x07 \x01(\x03\x12.\n\nfirst_time\x18\x08 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12%\n\x06latest\x18\t \x01(\x0b\x32\x15.konik.v1.IncidentRun\x12\x1a\n\x11is_business_error\x18\x80\n \x01(\x08\x12/\n\nheld_until\x18\xc4\t \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"7\n\x05State\x12\n\n\x06\x46\x41ILED\x10\x00\x12\x0c\n\x08RETRYING\x10\x01\x12\t\n\x05STUCK\x10\x02\x12\t\n\x04HELD\x10\xc4\t\"\xdd\x01\n\x0bIncidentRun\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12(\n\x04time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\r\n\x05\x65rror\x18\x03 \x01(\t\x12\x11\n\trescuable\x18\x04 \x01(\x08\x12+\n\x06inputs\x18\x80\n \x03(\x0b\x32\x1a.konik.v1.IdentifyingInput\x12/\n\nheld_until\x18\xc4\t \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"n\n\x14ListIncidentsRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05limit\x18\x02 \x01(\x05H\x01\x88\x01\x01\x12\x14\n\x0cwf_spec_name\x18\x03 \x01(\tB\x0b\n\t_bookmarkB\x08\n\x06_limit\"k\n\x0cIncidentList\x12#\n\x07results\x18\x01 \x03(\x0b\x32\x12.konik.v1.Incident\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\nincomplete\x18\x03 \x01(\x08\x42\x0b\n\t_bookmark\"}\n\x17ListIncidentRunsRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05limit\x18\x02 \x01(\x05H\x01\x88\x01\x01\x12\x14\n\x0cwf_spec_name\x18\x03 \x01(\t\x12\n\n\x02id\x18\x04 \x01(\tB\x0b\n\t_bookmarkB\x08\n\x06_limit\"]\n\x0fIncidentRunList\x12&\n\x07results\x18\x01 \x03(\x0b\x32\x15.konik.v1.IncidentRun\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmark\"\xaa\x02\n\x16ResolveIncidentRequest\x12\x14\n\x0cwf_spec_name\x18\x01 \x01(\t\x12\n\n\x02id\x18\x02 \x01(\t\x12\x37\n\x06\x61\x63tion\x18\x03 \x01(\x0e\x32\'.konik.v1.ResolveIncidentRequest.Action\x12\x0e\n\x06reason\x18\x04 \x01(\t\x12(\n\x06totals\x18\x05 \x01(\x0b\x32\x18.konik.v1.IncidentTotals\x12\'\n\x06repair\x18\xce\t \x01(\x0b\x32\x16.konik.v1.RepairAction\"R\n\x06\x41\x63tion\x12\x0f\n\x0bUNSPECIFIED\x10\x00\x12\n\n\x06RESCUE\x10\x01\x12\x08\n\x04SKIP\x10\x02\x12\t\n\x05\x41\x42ORT\x10\x03\x12\t\n\x04\x46\x41IL\x10\xc4\t\x12\x0b\n\x06REPAIR\x10\xce\t\"\x97\x01\n\x0eIncidentTotals\x12\'\n\x05state\x18\x01 \x01(\x0e\x32\x18.konik.v1.Incident.State\x12\x0f\n\x07wf_runs\x18\x02 \x01(\x03\x12\x11\n\trescuable\x18\x03 \x01(\x03\x12\x1f\n\x16is_failed_compensation\x18\xc4\t \x01(\x08\x12\x17\n\x0elast_joined_ms\x18\xf8\n \x01(\x03\"\xbe\x02\n\x12IncidentResolution\x12\x31\n\x07request\x18\x01 \x01(\x0b\x32 .konik.v1.ResolveIncidentRequest\x12\r\n\x05total\x18\x02 \x01(\x03\x12\x0f\n\x07reached\x18\x03 \x01(\x03\x12\x11\n\tsucceeded\x18\x04 \x01(\x03\x12\x0f\n\x07refused\x18\x05 \x01(\x03\x12\x0f\n\x07skipped\x18\x06 \x01(\x03\x12\x36\n\x08refusals\x18\x07 \x03(\x0b\x32$.konik.v1.IncidentResolution.Refusal\x12\'\n\x05state\x18\x08 \x01(\x0e\x32\x18.konik.v1.Incident.State\x1a?\n\x07Refusal\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x0e\n\x06reason\x18\x02 \x01(\tb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18konik/v1/incidents.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14konik/v1/calls.proto\x1a\x12konik/v1/ids.proto\x1a\x16konik/v1/repairs.proto\"\x86\x02\n\x04Step\x12!\n\x04kind\x18\x01 \x01(\x0e\x32\x13.konik.v1.Step.Kind\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\r\n\x05place\x18\x03 \x01(\t\x12\r\n\x05label\x18\x04 \x01(\t\x12\x1f\n\x16is_failed_compensation\x18\xb8\x08 \x01(\x08\"\x8d\x01\n\x04Kind\x12\x08\n\x04\x43ODE\x10\x00\x12\x08\n\x04TASK\x10\x01\x12\t\n\x05\x45VENT\x10\x02\x12\x08\n\x04\x46ORM\x10\x03\x12\t\n\x05SLEEP\x10\x04\x12\r\n\tCONDITION\x10\x05\x12\x12\n\x0e\x43HILD_WORKFLOW\x10\x06\x12\x0c\n\x08\x42RANCHES\x10\x07\x12\x0b\n\x07PUBLISH\x10\x08\x12\t\n\x05LIMIT\x10\t\x12\x08\n\x04SEND\x10\n\"\xac\x01\n\x0b\x43urrentStep\x12\x1c\n\x04step\x18\x01 \x01(\x0b\x32\x0e.konik.v1.Step\x12\x1a\n\rretried_error\x18\x02 \x01(\tH\x00\x88\x01\x01\x12\x14\n\x07\x66\x61ilure\x18\x03 \x01(\tH\x01\x88\x01\x01\x12/\n\nheld_until\x18\xc4\t \x01(\x0b\x32\x1a.google.protobuf.TimestampB\x10\n\x0e_retried_errorB\n\n\x08_failure\".\n\x10IdentifyingInput\x12\x0c\n\x04path\x18\x01 \x01(\t\x12\x0c\n\x04text\x18\x02 \x01(\t\"_\n\x11\x43ountStepsRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12&\n\nwf_spec_id\x18\x02 \x01(\x0b\x32\x12.konik.v1.WfSpecIdB\x0b\n\t_bookmark\"\x98\x01\n\tStepCount\x12\x18\n\x10thread_spec_name\x18\x01 \x01(\t\x12\x11\n\tnode_name\x18\x02 \x01(\t\x12\x1c\n\x04step\x18\x03 \x01(\x0b\x32\x0e.konik.v1.Step\x12\x0f\n\x07waiting\x18\x04 \x01(\x05\x12\x10\n\x08retrying\x18\x05 \x01(\x05\x12\x0e\n\x06\x66\x61iled\x18\x06 \x01(\x05\x12\r\n\x04held\x18\xc4\t \x01(\x05\"j\n\rStepCountList\x12$\n\x07results\x18\x01 \x03(\x0b\x32\x13.konik.v1.StepCount\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x12\x0f\n\x07wf_runs\x18\x03 \x01(\x05\x42\x0b\n\t_bookmark\"\xb2\x03\n\x08Incident\x12\n\n\x02id\x18\x01 \x01(\t\x12\x14\n\x0cwf_spec_name\x18\x02 \x01(\t\x12\'\n\x05state\x18\x03 \x01(\x0e\x32\x18.konik.v1.Incident.State\x12\x1c\n\x04step\x18\x04 \x01(\x0b\x32\x0e.konik.v1.Step\x12\x0f\n\x07pattern\x18\x05 \x01(\t\x12\x0f\n\x07wf_runs\x18\x06 \x01(\x03\x12\x11\n\trescuable\x18\x07 \x01(\x03\x12.\n\nfirst_time\x18\x08 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12%\n\x06latest\x18\t \x01(\x0b\x32\x15.konik.v1.IncidentRun\x12\x1a\n\x11is_business_error\x18\x80\n \x01(\x08\x12/\n\nheld_until\x18\xc4\t \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12+\n\x08unserved\x18\xa4\r \x01(\x0b\x32\x18.konik.v1.QueueSelection\"7\n\x05State\x12\n\n\x06\x46\x41ILED\x10\x00\x12\x0c\n\x08RETRYING\x10\x01\x12\t\n\x05STUCK\x10\x02\x12\t\n\x04HELD\x10\xc4\t\"\xdd\x01\n\x0bIncidentRun\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12(\n\x04time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\r\n\x05\x65rror\x18\x03 \x01(\t\x12\x11\n\trescuable\x18\x04 \x01(\x08\x12+\n\x06inputs\x18\x80\n \x03(\x0b\x32\x1a.konik.v1.IdentifyingInput\x12/\n\nheld_until\x18\xc4\t \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"n\n\x14ListIncidentsRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05limit\x18\x02 \x01(\x05H\x01\x88\x01\x01\x12\x14\n\x0cwf_spec_name\x18\x03 \x01(\tB\x0b\n\t_bookmarkB\x08\n\x06_limit\"k\n\x0cIncidentList\x12#\n\x07results\x18\x01 \x03(\x0b\x32\x12.konik.v1.Incident\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\nincomplete\x18\x03 \x01(\x08\x42\x0b\n\t_bookmark\"}\n\x17ListIncidentRunsRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05limit\x18\x02 \x01(\x05H\x01\x88\x01\x01\x12\x14\n\x0cwf_spec_name\x18\x03 \x01(\t\x12\n\n\x02id\x18\x04 \x01(\tB\x0b\n\t_bookmarkB\x08\n\x06_limit\"]\n\x0fIncidentRunList\x12&\n\x07results\x18\x01 \x03(\x0b\x32\x15.konik.v1.IncidentRun\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmark\"\xf3\x02\n\x16ResolveIncidentRequest\x12\x14\n\x0cwf_spec_name\x18\x01 \x01(\t\x12\n\n\x02id\x18\x02 \x01(\t\x12\x37\n\x06\x61\x63tion\x18\x03 \x01(\x0e\x32\'.konik.v1.ResolveIncidentRequest.Action\x12\x0e\n\x06reason\x18\x04 \x01(\t\x12(\n\x06totals\x18\x05 \x01(\x0b\x32\x18.konik.v1.IncidentTotals\x12\'\n\x06repair\x18\xce\t \x01(\x0b\x32\x16.konik.v1.RepairAction\x12)\n\x06queues\x18\xa4\r \x01(\x0b\x32\x18.konik.v1.QueueSelection\x12\x11\n\x08to_queue\x18\xa5\r \x01(\t\"]\n\x06\x41\x63tion\x12\x0f\n\x0bUNSPECIFIED\x10\x00\x12\n\n\x06RESCUE\x10\x01\x12\x08\n\x04SKIP\x10\x02\x12\t\n\x05\x41\x42ORT\x10\x03\x12\t\n\x04\x46\x41IL\x10\xc4\t\x12\x0b\n\x06REPAIR\x10\xce\t\x12\t\n\x04MOVE\x10\xa4\r\"\xc4\x01\n\x0eIncidentTotals\x12\'\n\x05state\x18\x01 \x01(\x0e\x32\x18.konik.v1.Incident.State\x12\x0f\n\x07wf_runs\x18\x02 \x01(\x03\x12\x11\n\trescuable\x18\x03 \x01(\x03\x12\x1f\n\x16is_failed_compensation\x18\xc4\t \x01(\x08\x12\x17\n\x0elast_joined_ms\x18\xf8\n \x01(\x03\x12+\n\x08unserved\x18\xa4\r \x01(\x0b\x32\x18.konik.v1.QueueSelection\"\xbe\x02\n\x12IncidentResolution\x12\x31\n\x07request\x18\x01 \x01(\x0b\x32 .konik.v1.ResolveIncidentRequest\x12\r\n\x05total\x18\x02 \x01(\x03\x12\x0f\n\x07reached\x18\x03 \x01(\x03\x12\x11\n\tsucceeded\x18\x04 \x01(\x03\x12\x0f\n\x07refused\x18\x05 \x01(\x03\x12\x0f\n\x07skipped\x18\x06 \x01(\x03\x12\x36\n\x08refusals\x18\x07 \x03(\x0b\x32$.konik.v1.IncidentResolution.Refusal\x12\'\n\x05state\x18\x08 \x01(\x0e\x32\x18.konik.v1.Incident.State\x1a?\n\x07Refusal\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x0e\n\x06reason\x18\x02 \x01(\tb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'konik.api.pb.incidents_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
-  _globals['_STEP']._serialized_start=116
-  _globals['_STEP']._serialized_end=378
-  _globals['_STEP_KIND']._serialized_start=237
-  _globals['_STEP_KIND']._serialized_end=378
-  _globals['_CURRENTSTEP']._serialized_start=381
-  _globals['_CURRENTSTEP']._serialized_end=553
-  _globals['_IDENTIFYINGINPUT']._serialized_start=555
-  _globals['_IDENTIFYINGINPUT']._serialized_end=601
-  _globals['_COUNTSTEPSREQUEST']._serialized_start=603
-  _globals['_COUNTSTEPSREQUEST']._serialized_end=698
-  _globals['_STEPCOUNT']._serialized_start=701
-  _globals['_STEPCOUNT']._serialized_end=853
-  _globals['_STEPCOUNTLIST']._serialized_start=855
-  _globals['_STEPCOUNTLIST']._serialized_end=961
-  _globals['_INCIDENT']._serialized_start=964
-  _globals['_INCIDENT']._serialized_end=1353
-  _globals['_INCIDENT_STATE']._serialized_start=1298
-  _globals['_INCIDENT_STATE']._serialized_end=1353
-  _globals['_INCIDENTRUN']._serialized_start=1356
-  _globals['_INCIDENTRUN']._serialized_end=1577
-  _globals['_LISTINCIDENTSREQUEST']._serialized_start=1579
-  _globals['_LISTINCIDENTSREQUEST']._serialized_end=1689
-  _globals['_INCIDENTLIST']._serialized_start=1691
-  _globals['_INCIDENTLIST']._serialized_end=1798
-  _globals['_LISTINCIDENTRUNSREQUEST']._serialized_start=1800
-  _globals['_LISTINCIDENTRUNSREQUEST']._serialized_end=1925
-  _globals['_INCIDENTRUNLIST']._serialized_start=1927
-  _globals['_INCIDENTRUNLIST']._serialized_end=2020
-  _globals['_RESOLVEINCIDENTREQUEST']._serialized_start=2023
-  _globals['_RESOLVEINCIDENTREQUEST']._serialized_end=2321
-  _globals['_RESOLVEINCIDENTREQUEST_ACTION']._serialized_start=2239
-  _globals['_RESOLVEINCIDENTREQUEST_ACTION']._serialized_end=2321
-  _globals['_INCIDENTTOTALS']._serialized_start=2324
-  _globals['_INCIDENTTOTALS']._serialized_end=2475
-  _globals['_INCIDENTRESOLUTION']._serialized_start=2478
-  _globals['_INCIDENTRESOLUTION']._serialized_end=2796
-  _globals['_INCIDENTRESOLUTION_REFUSAL']._serialized_start=2733
-  _globals['_INCIDENTRESOLUTION_REFUSAL']._serialized_end=2796
+  _globals['_STEP']._serialized_start=138
+  _globals['_STEP']._serialized_end=400
+  _globals['_STEP_KIND']._serialized_start=259
+  _globals['_STEP_KIND']._serialized_end=400
+  _globals['_CURRENTSTEP']._serialized_start=403
+  _globals['_CURRENTSTEP']._serialized_end=575
+  _globals['_IDENTIFYINGINPUT']._serialized_start=577
+  _globals['_IDENTIFYINGINPUT']._serialized_end=623
+  _globals['_COUNTSTEPSREQUEST']._serialized_start=625
+  _globals['_COUNTSTEPSREQUEST']._serialized_end=720
+  _globals['_STEPCOUNT']._serialized_start=723
+  _globals['_STEPCOUNT']._serialized_end=875
+  _globals['_STEPCOUNTLIST']._serialized_start=877
+  _globals['_STEPCOUNTLIST']._serialized_end=983
+  _globals['_INCIDENT']._serialized_start=986
+  _globals['_INCIDENT']._serialized_end=1420
+  _globals['_INCIDENT_STATE']._serialized_start=1365
+  _globals['_INCIDENT_STATE']._serialized_end=1420
+  _globals['_INCIDENTRUN']._serialized_start=1423
+  _globals['_INCIDENTRUN']._serialized_end=1644
+  _globals['_LISTINCIDENTSREQUEST']._serialized_start=1646
+  _globals['_LISTINCIDENTSREQUEST']._serialized_end=1756
+  _globals['_INCIDENTLIST']._serialized_start=1758
+  _globals['_INCIDENTLIST']._serialized_end=1865
+  _globals['_LISTINCIDENTRUNSREQUEST']._serialized_start=1867
+  _globals['_LISTINCIDENTRUNSREQUEST']._serialized_end=1992
+  _globals['_INCIDENTRUNLIST']._serialized_start=1994
+  _globals['_INCIDENTRUNLIST']._serialized_end=2087
+  _globals['_RESOLVEINCIDENTREQUEST']._serialized_start=2090
+  _globals['_RESOLVEINCIDENTREQUEST']._serialized_end=2461
+  _globals['_RESOLVEINCIDENTREQUEST_ACTION']._serialized_start=2368
+  _globals['_RESOLVEINCIDENTREQUEST_ACTION']._serialized_end=2461
+  _globals['_INCIDENTTOTALS']._serialized_start=2464
+  _globals['_INCIDENTTOTALS']._serialized_end=2660
+  _globals['_INCIDENTRESOLUTION']._serialized_start=2663
+  _globals['_INCIDENTRESOLUTION']._serialized_end=2981
+  _globals['_INCIDENTRESOLUTION_REFUSAL']._serialized_start=2918
+  _globals['_INCIDENTRESOLUTION_REFUSAL']._serialized_end=2981
 # @@protoc_insertion_point(module_scope)

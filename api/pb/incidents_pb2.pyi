@@ -1,6 +1,7 @@
 import datetime
 
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
+from konik.api.pb import calls_pb2 as _calls_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import repairs_pb2 as _repairs_pb2
 from google.protobuf.internal import containers as _containers
@@ -107,7 +108,7 @@ class StepCountList(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[StepCount, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., wf_runs: _Optional[int] = ...) -> None: ...
 
 class Incident(_message.Message):
-    __slots__ = ("id", "wf_spec_name", "state", "step", "pattern", "wf_runs", "rescuable", "first_time", "latest", "is_business_error", "held_until")
+    __slots__ = ("id", "wf_spec_name", "state", "step", "pattern", "wf_runs", "rescuable", "first_time", "latest", "is_business_error", "held_until", "unserved")
     class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         FAILED: _ClassVar[Incident.State]
@@ -129,6 +130,7 @@ class Incident(_message.Message):
     LATEST_FIELD_NUMBER: _ClassVar[int]
     IS_BUSINESS_ERROR_FIELD_NUMBER: _ClassVar[int]
     HELD_UNTIL_FIELD_NUMBER: _ClassVar[int]
+    UNSERVED_FIELD_NUMBER: _ClassVar[int]
     id: str
     wf_spec_name: str
     state: Incident.State
@@ -140,7 +142,8 @@ class Incident(_message.Message):
     latest: IncidentRun
     is_business_error: bool
     held_until: _timestamp_pb2.Timestamp
-    def __init__(self, id: _Optional[str] = ..., wf_spec_name: _Optional[str] = ..., state: _Optional[_Union[Incident.State, str]] = ..., step: _Optional[_Union[Step, _Mapping]] = ..., pattern: _Optional[str] = ..., wf_runs: _Optional[int] = ..., rescuable: _Optional[int] = ..., first_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latest: _Optional[_Union[IncidentRun, _Mapping]] = ..., is_business_error: bool = ..., held_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    unserved: _calls_pb2.QueueSelection
+    def __init__(self, id: _Optional[str] = ..., wf_spec_name: _Optional[str] = ..., state: _Optional[_Union[Incident.State, str]] = ..., step: _Optional[_Union[Step, _Mapping]] = ..., pattern: _Optional[str] = ..., wf_runs: _Optional[int] = ..., rescuable: _Optional[int] = ..., first_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latest: _Optional[_Union[IncidentRun, _Mapping]] = ..., is_business_error: bool = ..., held_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., unserved: _Optional[_Union[_calls_pb2.QueueSelection, _Mapping]] = ...) -> None: ...
 
 class IncidentRun(_message.Message):
     __slots__ = ("wf_run_id", "time", "error", "rescuable", "inputs", "held_until")
@@ -199,7 +202,7 @@ class IncidentRunList(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[IncidentRun, _Mapping]]] = ..., bookmark: _Optional[bytes] = ...) -> None: ...
 
 class ResolveIncidentRequest(_message.Message):
-    __slots__ = ("wf_spec_name", "id", "action", "reason", "totals", "repair")
+    __slots__ = ("wf_spec_name", "id", "action", "reason", "totals", "repair", "queues", "to_queue")
     class Action(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         UNSPECIFIED: _ClassVar[ResolveIncidentRequest.Action]
@@ -208,39 +211,47 @@ class ResolveIncidentRequest(_message.Message):
         ABORT: _ClassVar[ResolveIncidentRequest.Action]
         FAIL: _ClassVar[ResolveIncidentRequest.Action]
         REPAIR: _ClassVar[ResolveIncidentRequest.Action]
+        MOVE: _ClassVar[ResolveIncidentRequest.Action]
     UNSPECIFIED: ResolveIncidentRequest.Action
     RESCUE: ResolveIncidentRequest.Action
     SKIP: ResolveIncidentRequest.Action
     ABORT: ResolveIncidentRequest.Action
     FAIL: ResolveIncidentRequest.Action
     REPAIR: ResolveIncidentRequest.Action
+    MOVE: ResolveIncidentRequest.Action
     WF_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     TOTALS_FIELD_NUMBER: _ClassVar[int]
     REPAIR_FIELD_NUMBER: _ClassVar[int]
+    QUEUES_FIELD_NUMBER: _ClassVar[int]
+    TO_QUEUE_FIELD_NUMBER: _ClassVar[int]
     wf_spec_name: str
     id: str
     action: ResolveIncidentRequest.Action
     reason: str
     totals: IncidentTotals
     repair: _repairs_pb2.RepairAction
-    def __init__(self, wf_spec_name: _Optional[str] = ..., id: _Optional[str] = ..., action: _Optional[_Union[ResolveIncidentRequest.Action, str]] = ..., reason: _Optional[str] = ..., totals: _Optional[_Union[IncidentTotals, _Mapping]] = ..., repair: _Optional[_Union[_repairs_pb2.RepairAction, _Mapping]] = ...) -> None: ...
+    queues: _calls_pb2.QueueSelection
+    to_queue: str
+    def __init__(self, wf_spec_name: _Optional[str] = ..., id: _Optional[str] = ..., action: _Optional[_Union[ResolveIncidentRequest.Action, str]] = ..., reason: _Optional[str] = ..., totals: _Optional[_Union[IncidentTotals, _Mapping]] = ..., repair: _Optional[_Union[_repairs_pb2.RepairAction, _Mapping]] = ..., queues: _Optional[_Union[_calls_pb2.QueueSelection, _Mapping]] = ..., to_queue: _Optional[str] = ...) -> None: ...
 
 class IncidentTotals(_message.Message):
-    __slots__ = ("state", "wf_runs", "rescuable", "is_failed_compensation", "last_joined_ms")
+    __slots__ = ("state", "wf_runs", "rescuable", "is_failed_compensation", "last_joined_ms", "unserved")
     STATE_FIELD_NUMBER: _ClassVar[int]
     WF_RUNS_FIELD_NUMBER: _ClassVar[int]
     RESCUABLE_FIELD_NUMBER: _ClassVar[int]
     IS_FAILED_COMPENSATION_FIELD_NUMBER: _ClassVar[int]
     LAST_JOINED_MS_FIELD_NUMBER: _ClassVar[int]
+    UNSERVED_FIELD_NUMBER: _ClassVar[int]
     state: Incident.State
     wf_runs: int
     rescuable: int
     is_failed_compensation: bool
     last_joined_ms: int
-    def __init__(self, state: _Optional[_Union[Incident.State, str]] = ..., wf_runs: _Optional[int] = ..., rescuable: _Optional[int] = ..., is_failed_compensation: bool = ..., last_joined_ms: _Optional[int] = ...) -> None: ...
+    unserved: _calls_pb2.QueueSelection
+    def __init__(self, state: _Optional[_Union[Incident.State, str]] = ..., wf_runs: _Optional[int] = ..., rescuable: _Optional[int] = ..., is_failed_compensation: bool = ..., last_joined_ms: _Optional[int] = ..., unserved: _Optional[_Union[_calls_pb2.QueueSelection, _Mapping]] = ...) -> None: ...
 
 class IncidentResolution(_message.Message):
     __slots__ = ("request", "total", "reached", "succeeded", "refused", "skipped", "refusals", "state")

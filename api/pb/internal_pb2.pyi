@@ -569,18 +569,20 @@ class IncidentFilling(_message.Message):
     def __init__(self, begin: _Optional[bytes] = ...) -> None: ...
 
 class IncidentAction(_message.Message):
-    __slots__ = ("job", "wf_run_id", "request", "entry", "begin")
+    __slots__ = ("job", "wf_run_id", "request", "entry", "begin", "task_guid")
     JOB_FIELD_NUMBER: _ClassVar[int]
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     REQUEST_FIELD_NUMBER: _ClassVar[int]
     ENTRY_FIELD_NUMBER: _ClassVar[int]
     BEGIN_FIELD_NUMBER: _ClassVar[int]
+    TASK_GUID_FIELD_NUMBER: _ClassVar[int]
     job: _ids_pb2.BulkJobId
     wf_run_id: _ids_pb2.WfRunId
     request: _incidents_pb2.ResolveIncidentRequest
     entry: bytes
     begin: bytes
-    def __init__(self, job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., request: _Optional[_Union[_incidents_pb2.ResolveIncidentRequest, _Mapping]] = ..., entry: _Optional[bytes] = ..., begin: _Optional[bytes] = ...) -> None: ...
+    task_guid: str
+    def __init__(self, job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., request: _Optional[_Union[_incidents_pb2.ResolveIncidentRequest, _Mapping]] = ..., entry: _Optional[bytes] = ..., begin: _Optional[bytes] = ..., task_guid: _Optional[str] = ...) -> None: ...
 
 class IncidentOutcome(_message.Message):
     __slots__ = ("job", "wf_run_id", "skipped", "refusal")
@@ -731,6 +733,14 @@ class LimitSweep(_message.Message):
     stop: bytes
     reviews: bool
     def __init__(self, start: _Optional[bytes] = ..., stop: _Optional[bytes] = ..., reviews: bool = ...) -> None: ...
+
+class RemainingKeys(_message.Message):
+    __slots__ = ("start", "stop")
+    START_FIELD_NUMBER: _ClassVar[int]
+    STOP_FIELD_NUMBER: _ClassVar[int]
+    start: bytes
+    stop: bytes
+    def __init__(self, start: _Optional[bytes] = ..., stop: _Optional[bytes] = ...) -> None: ...
 
 class PermitReview(_message.Message):
     __slots__ = ("limit", "start")

@@ -2,6 +2,7 @@ import datetime
 
 from google.protobuf import empty_pb2 as _empty_pb2
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
+from konik.api.pb import calls_pb2 as _calls_pb2
 from konik.api.pb import enums_pb2 as _enums_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import incidents_pb2 as _incidents_pb2
@@ -17,7 +18,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class RunSummary(_message.Message):
-    __slots__ = ("id", "wf_spec_id", "status", "start_time", "end_time", "error_message", "steps", "inputs", "failure_name", "delayed_until")
+    __slots__ = ("id", "wf_spec_id", "status", "start_time", "end_time", "error_message", "steps", "inputs", "failure_name", "delayed_until", "call_state")
     ID_FIELD_NUMBER: _ClassVar[int]
     WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -28,6 +29,7 @@ class RunSummary(_message.Message):
     INPUTS_FIELD_NUMBER: _ClassVar[int]
     FAILURE_NAME_FIELD_NUMBER: _ClassVar[int]
     DELAYED_UNTIL_FIELD_NUMBER: _ClassVar[int]
+    CALL_STATE_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.WfRunId
     wf_spec_id: _ids_pb2.WfSpecId
     status: _enums_pb2.LHStatus
@@ -38,7 +40,8 @@ class RunSummary(_message.Message):
     inputs: _containers.RepeatedCompositeFieldContainer[_incidents_pb2.IdentifyingInput]
     failure_name: str
     delayed_until: _timestamp_pb2.Timestamp
-    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error_message: _Optional[str] = ..., steps: _Optional[_Iterable[_Union[_incidents_pb2.CurrentStep, _Mapping]]] = ..., inputs: _Optional[_Iterable[_Union[_incidents_pb2.IdentifyingInput, _Mapping]]] = ..., failure_name: _Optional[str] = ..., delayed_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    call_state: _calls_pb2.OpenCall.State
+    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error_message: _Optional[str] = ..., steps: _Optional[_Iterable[_Union[_incidents_pb2.CurrentStep, _Mapping]]] = ..., inputs: _Optional[_Iterable[_Union[_incidents_pb2.IdentifyingInput, _Mapping]]] = ..., failure_name: _Optional[str] = ..., delayed_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., call_state: _Optional[_Union[_calls_pb2.OpenCall.State, str]] = ...) -> None: ...
 
 class RunList(_message.Message):
     __slots__ = ("results", "bookmark")
@@ -100,30 +103,40 @@ class RecentRuns(_message.Message):
     def __init__(self, minutes: _Optional[_Iterable[_Union[RecentRuns.Minute, _Mapping]]] = ...) -> None: ...
 
 class ListTaskQueuesRequest(_message.Message):
-    __slots__ = ("bookmark", "limit")
+    __slots__ = ("bookmark", "limit", "task")
     BOOKMARK_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
+    TASK_FIELD_NUMBER: _ClassVar[int]
     bookmark: bytes
     limit: int
-    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ...) -> None: ...
+    task: str
+    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., task: _Optional[str] = ...) -> None: ...
 
 class TaskQueue(_message.Message):
-    __slots__ = ("name", "waiting", "workers")
+    __slots__ = ("name", "waiting", "workers", "queues", "workers_of_all_queues")
     NAME_FIELD_NUMBER: _ClassVar[int]
     WAITING_FIELD_NUMBER: _ClassVar[int]
     WORKERS_FIELD_NUMBER: _ClassVar[int]
+    QUEUES_FIELD_NUMBER: _ClassVar[int]
+    WORKERS_OF_ALL_QUEUES_FIELD_NUMBER: _ClassVar[int]
     name: str
     waiting: int
     workers: _containers.RepeatedCompositeFieldContainer[_task_requests_pb2.TaskWorkerMetadata]
-    def __init__(self, name: _Optional[str] = ..., waiting: _Optional[int] = ..., workers: _Optional[_Iterable[_Union[_task_requests_pb2.TaskWorkerMetadata, _Mapping]]] = ...) -> None: ...
+    queues: _containers.RepeatedCompositeFieldContainer[_calls_pb2.QueueSummary]
+    workers_of_all_queues: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, name: _Optional[str] = ..., waiting: _Optional[int] = ..., workers: _Optional[_Iterable[_Union[_task_requests_pb2.TaskWorkerMetadata, _Mapping]]] = ..., queues: _Optional[_Iterable[_Union[_calls_pb2.QueueSummary, _Mapping]]] = ..., workers_of_all_queues: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class TaskQueueList(_message.Message):
-    __slots__ = ("results", "bookmark")
+    __slots__ = ("results", "bookmark", "paused", "incomplete")
     RESULTS_FIELD_NUMBER: _ClassVar[int]
     BOOKMARK_FIELD_NUMBER: _ClassVar[int]
+    PAUSED_FIELD_NUMBER: _ClassVar[int]
+    INCOMPLETE_FIELD_NUMBER: _ClassVar[int]
     results: _containers.RepeatedCompositeFieldContainer[TaskQueue]
     bookmark: bytes
-    def __init__(self, results: _Optional[_Iterable[_Union[TaskQueue, _Mapping]]] = ..., bookmark: _Optional[bytes] = ...) -> None: ...
+    paused: _containers.RepeatedCompositeFieldContainer[_calls_pb2.QueueSelection]
+    incomplete: bool
+    def __init__(self, results: _Optional[_Iterable[_Union[TaskQueue, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., paused: _Optional[_Iterable[_Union[_calls_pb2.QueueSelection, _Mapping]]] = ..., incomplete: bool = ...) -> None: ...
 
 class TaskTimes(_message.Message):
     __slots__ = ("count", "waited", "worked")

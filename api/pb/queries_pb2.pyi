@@ -1,6 +1,7 @@
 import datetime
 
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
+from konik.api.pb import calls_pb2 as _calls_pb2
 from konik.api.pb import enums_pb2 as _enums_pb2
 from konik.api.pb import external_event_pb2 as _external_event_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
@@ -35,7 +36,7 @@ class InputMatch(_message.Message):
     def __init__(self, path: _Optional[str] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ...) -> None: ...
 
 class SearchWfRunRequest(_message.Message):
-    __slots__ = ("bookmark", "limit", "wf_spec_name", "wf_spec_major_version", "wf_spec_revision", "status", "earliest_start", "latest_start", "variable_filters", "parent_wf_run_id", "show_full_tree", "id_prefix", "roots_only", "input_filters", "statuses")
+    __slots__ = ("bookmark", "limit", "wf_spec_name", "wf_spec_major_version", "wf_spec_revision", "status", "earliest_start", "latest_start", "variable_filters", "parent_wf_run_id", "show_full_tree", "id_prefix", "roots_only", "input_filters", "statuses", "call_state")
     BOOKMARK_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     WF_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
@@ -51,6 +52,7 @@ class SearchWfRunRequest(_message.Message):
     ROOTS_ONLY_FIELD_NUMBER: _ClassVar[int]
     INPUT_FILTERS_FIELD_NUMBER: _ClassVar[int]
     STATUSES_FIELD_NUMBER: _ClassVar[int]
+    CALL_STATE_FIELD_NUMBER: _ClassVar[int]
     bookmark: bytes
     limit: int
     wf_spec_name: str
@@ -66,7 +68,8 @@ class SearchWfRunRequest(_message.Message):
     roots_only: bool
     input_filters: _containers.RepeatedCompositeFieldContainer[InputMatch]
     statuses: _containers.RepeatedScalarFieldContainer[_enums_pb2.LHStatus]
-    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., wf_spec_name: _Optional[str] = ..., wf_spec_major_version: _Optional[int] = ..., wf_spec_revision: _Optional[int] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., earliest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., variable_filters: _Optional[_Iterable[_Union[VariableMatch, _Mapping]]] = ..., parent_wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., show_full_tree: bool = ..., id_prefix: _Optional[str] = ..., roots_only: bool = ..., input_filters: _Optional[_Iterable[_Union[InputMatch, _Mapping]]] = ..., statuses: _Optional[_Iterable[_Union[_enums_pb2.LHStatus, str]]] = ...) -> None: ...
+    call_state: _calls_pb2.OpenCall.State
+    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., wf_spec_name: _Optional[str] = ..., wf_spec_major_version: _Optional[int] = ..., wf_spec_revision: _Optional[int] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., earliest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., variable_filters: _Optional[_Iterable[_Union[VariableMatch, _Mapping]]] = ..., parent_wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., show_full_tree: bool = ..., id_prefix: _Optional[str] = ..., roots_only: bool = ..., input_filters: _Optional[_Iterable[_Union[InputMatch, _Mapping]]] = ..., statuses: _Optional[_Iterable[_Union[_enums_pb2.LHStatus, str]]] = ..., call_state: _Optional[_Union[_calls_pb2.OpenCall.State, str]] = ...) -> None: ...
 
 class WfRunIdList(_message.Message):
     __slots__ = ("results", "bookmark")

@@ -1,6 +1,7 @@
 from google.protobuf import empty_pb2 as _empty_pb2
 from konik.api.pb import bulk_job_pb2 as _bulk_job_pb2
 from konik.api.pb import bulk_migration_pb2 as _bulk_migration_pb2
+from konik.api.pb import calls_pb2 as _calls_pb2
 from konik.api.pb import enums_pb2 as _enums_pb2
 from konik.api.pb import external_event_pb2 as _external_event_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2

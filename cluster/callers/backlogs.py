@@ -5,7 +5,7 @@ from itertools import islice
 from typing import Final
 
 from konik.statemachine.entry import QueueChanged
-from konik.statemachine.runs.tasks import queue
+from konik.statemachine.runs.tasks import queue, queue_pauses
 from konik.statemachine.storage.transaction import View
 
 COUNTED_MAX: Final = 100
@@ -18,6 +18,7 @@ class Backlog:
     def __init__(self, tenant: str, task_def: str, revision: int, report: Callable[[int], None]) -> None:
         self.tenant, self.report = tenant, report
         self.prefix, self.stop = queue.servable(tenant, task_def, revision)
+        self.task_def, _, self.queue = task_def.partition("/")
         self.tasks = 0
         """The number that was reported last."""
 
@@ -46,6 +47,8 @@ class Backlogs:
     def on_change(self, change: QueueChanged) -> None:
         if change.prefix in self._watched:
             self._changed[change.prefix] = None
+        elif not change.prefix:
+            self._changed = dict.fromkeys(self._watched)
 
     def on_applied(self) -> None:
         """Reports at the end of an entry. Within it, a task often waits for a ticket that a later command offers."""
@@ -62,6 +65,10 @@ class Backlogs:
     def count(self, backlog: Backlog) -> None:
         """Reports the backlog. An unchanged number is reported too, because gateways subtract the tasks they get."""
         tasks = sum(1 for _ in islice(self._view().scan(backlog.prefix, backlog.stop), COUNTED_MAX))
+        if tasks and queue_pauses.covers(
+            queue_pauses.read(self._view(), backlog.tenant), backlog.task_def, backlog.queue
+        ):
+            tasks = 0
         if tasks or backlog.tasks:
             backlog.tasks = tasks
             backlog.report(tasks)

@@ -1,4 +1,4 @@
-"""ResolveIncident: a bulk job that rescues, aborts or repairs the WfRuns of an incident."""
+"""ResolveIncident: a bulk job that rescues, aborts or repairs the WfRuns of an incident, or acts on waiting calls."""
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.ids_pb2 import BulkJobId
@@ -13,10 +13,12 @@ from konik.statemachine.rejection import failed_precondition, invalid, not_found
 from konik.statemachine.runs import bulk_migration
 from konik.statemachine.runs.failures import cut
 from konik.statemachine.runs.incidents import records
+from konik.statemachine.runs.queues import actions
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import BULK_REPAIRS, INCIDENTS, bulk_repair_key
 from konik.statemachine.topology import routing, slots
+from konik.statemachine.values.value import MASK
 
 _ACTIONS = (ResolveIncidentRequest.RESCUE, ResolveIncidentRequest.SKIP, ResolveIncidentRequest.ABORT)
 
@@ -26,7 +28,7 @@ def _own_totals(reader: Reader, request: ResolveIncidentRequest) -> IncidentTota
     """Returns this partition's share of the incident."""
     incident = reader.load(INCIDENTS, records.incident_key(reader.tenant, request.wf_spec_name, request.id))
     if incident is None:
-        return IncidentTotals()
+        return actions.totals(reader, request) if version.CALL_STATES.is_active(reader.txn) else IncidentTotals()
     return IncidentTotals(
         state=incident.state,
         wf_runs=incident.wf_runs,
@@ -46,6 +48,10 @@ def _last_joined_ms(reader: Reader, request: ResolveIncidentRequest) -> int:
 def resolve_incident(context: Context, request: ResolveIncidentRequest) -> BulkJob:
     """Starts the job. Raises INVALID_ARGUMENT, NOT_FOUND, or FAILED_PRECONDITION if the action fits no WfRun."""
     routing.require_slot(context.txn, slots.of_bulk_jobs(context.tenant))
+    is_surveyed = request.HasField("totals") and context.is_partitioned
+    incident = request.totals if is_surveyed else _own_totals(context, request)
+    if request.HasField("queues") or incident.HasField("unserved"):
+        return _act_on_calls(context, request, incident)
     is_release = request.action == ResolveIncidentRequest.FAIL and version.FAILURE_HOLDS.is_active(context.txn)
     has_repairs = version.INCIDENT_REPAIRS.is_active(context.txn)
     is_repair = request.action == ResolveIncidentRequest.REPAIR and has_repairs
@@ -55,8 +61,6 @@ def resolve_incident(context: Context, request: ResolveIncidentRequest) -> BulkJ
         raise invalid("the action REPAIR, and no other, needs a repair: migrate, assign or rewind")
     if not request.wf_spec_name or not request.id:
         raise invalid("an incident is identified by wf_spec_name and id; pass both")
-    is_surveyed = request.HasField("totals") and context.is_partitioned
-    incident = request.totals if is_surveyed else _own_totals(context, request)
     if not incident.wf_runs:
         raise not_found(
             f"workflow {request.wf_spec_name} has no incident {request.id}; its runs may have recovered since"
@@ -64,13 +68,8 @@ def resolve_incident(context: Context, request: ResolveIncidentRequest) -> BulkJ
     # These actions change what a run does, or give up on its failure, so RUN alone is not enough.
     if is_release or is_repair or incident.is_failed_compensation:
         context.require((ACL_WORKFLOW, REPAIR), request.wf_spec_name)
-    job = BulkJob(id=BulkJobId(id=context.new_id()))
+    job = _new_job(context, request, incident)
     stored = job.incident_resolution.request
-    stored.wf_spec_name, stored.id, stored.action = request.wf_spec_name, request.id, request.action
-    stored.reason = cut(request.reason, limits.INCIDENT_ERROR_BYTES_MAX)
-    if incident.last_joined_ms > context.now_ms:
-        stored.totals.last_joined_ms = min(incident.last_joined_ms, limits.TIME_MS_MAX)
-    job.incident_resolution.total, job.incident_resolution.state = incident.wf_runs, incident.state
     if is_repair:
         repair = _repair(context, request, incident)
         context.create(BULK_REPAIRS, bulk_repair_key(context.tenant, job.id), repair)
@@ -79,6 +78,33 @@ def resolve_incident(context: Context, request: ResolveIncidentRequest) -> BulkJ
             value.Clear()
     else:
         _check_action(request, incident)
+    return bulk_jobs.start(context, job)
+
+
+def _new_job(context: Context, request: ResolveIncidentRequest, incident: IncidentTotals) -> BulkJob:
+    job = BulkJob(id=BulkJobId(id=context.new_id()))
+    stored = job.incident_resolution.request
+    stored.wf_spec_name, stored.id, stored.action = request.wf_spec_name, request.id, request.action
+    stored.reason = cut(request.reason, limits.INCIDENT_ERROR_BYTES_MAX)
+    if incident.last_joined_ms > context.now_ms:
+        stored.totals.last_joined_ms = min(incident.last_joined_ms, limits.TIME_MS_MAX)
+    job.incident_resolution.total, job.incident_resolution.state = incident.wf_runs, incident.state
+    return job
+
+
+def _act_on_calls(context: Context, request: ResolveIncidentRequest, found: IncidentTotals) -> BulkJob:
+    if bool(request.id) == bool(request.queues.task or request.queues.queue):
+        raise invalid("name either an incident, or a task, a queue or both")
+    job = _new_job(context, request, found)
+    stored = job.incident_resolution.request
+    stored.queues.CopyFrom(found.unserved if request.id else request.queues)
+    if request.action == ResolveIncidentRequest.MOVE:
+        context.require((ACL_WORKFLOW, REPAIR), request.wf_spec_name)
+        if not 0 < len(request.to_queue.encode()) <= limits.PERMIT_TEXT_BYTES_MAX or request.to_queue == MASK.str:
+            raise invalid(f"the new queue needs a name of 1 to {limits.PERMIT_TEXT_BYTES_MAX} bytes, such as `default`")
+        stored.to_queue = request.to_queue
+    elif request.action != ResolveIncidentRequest.ABORT:
+        raise failed_precondition("these calls have not failed; start a worker for them, move them or abort them")
     return bulk_jobs.start(context, job)
 
 

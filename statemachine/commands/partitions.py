@@ -28,7 +28,7 @@ from konik.api.pb.routing_pb2 import (
 )
 from konik.api.pb.splits_pb2 import Split
 from konik.statemachine import version
-from konik.statemachine.commands.definitions import limit_defs, task_defs, wf_specs
+from konik.statemachine.commands.definitions import limit_defs, queue_pauses, task_defs, wf_specs
 from konik.statemachine.context import Context
 from konik.statemachine.feed import subscriptions
 from konik.statemachine.partitions import backups, definitions, inbox, outbox
@@ -36,7 +36,7 @@ from konik.statemachine.registry import internal
 from konik.statemachine.rejection import Code, Rejection, failed_precondition, invalid
 from konik.statemachine.splits import phases, plans
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import DEFINITIONS, LIMIT_DEFS, SUBSCRIPTIONS, TASK_DEFS, WF_SPECS
+from konik.statemachine.storage.tables import DEFINITIONS, LIMIT_DEFS, QUEUE_PAUSES, SUBSCRIPTIONS, TASK_DEFS, WF_SPECS
 from konik.statemachine.topology import removals, routing
 
 
@@ -134,6 +134,8 @@ def _change(context: Context, change: DefinitionChange) -> None:
         raise invalid(f"{change.key!r} is not the key of a definition")
     if table is SUBSCRIPTIONS:
         subscriptions.store(context, SUBSCRIPTIONS.parse(change.value).subscriptions[:])
+    elif table is QUEUE_PAUSES:
+        queue_pauses.store(context, QUEUE_PAUSES.parse(change.value))
     elif change.HasField("value"):
         if table is WF_SPECS:
             wf_specs.store(context, WF_SPECS.parse(change.value))

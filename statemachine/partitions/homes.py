@@ -100,6 +100,7 @@ _HOMES: Final[dict[type[Message], Home | None]] = {
     RunWfRequest: None,  # Only version 1 sends it, which has one partition.
     internal.BulkBatch: None,
     internal.LimitSweep: None,
+    internal.RemainingKeys: None,
     internal.MigrationStart: None,
     FeedTrim: None,
     Empty: None,

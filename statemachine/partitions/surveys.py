@@ -40,6 +40,7 @@ def conclude(method: str, request: bytes, answers: Sequence[Result]) -> bytes | 
             wf_runs=sum(share.wf_runs for share in shares),
             rescuable=sum(share.rescuable for share in shares),
             is_failed_compensation=any(share.is_failed_compensation for share in shares),
+            unserved=next((share.unserved for share in shares if share.HasField("unserved")), None),
             last_joined_ms=max(share.last_joined_ms for share in shares),
         )
     )

@@ -1,7 +1,6 @@
-"""Current figures for a dashboard: the runs of the last hour, and the workers and the queue of each TaskDef."""
+"""Current figures for a dashboard: the runs of the last hour."""
 
 from collections.abc import Iterable, Iterator
-from itertools import islice
 from typing import Final
 
 from konik.api.pb.enums_pb2 import WORKFLOW_METRIC
@@ -9,25 +8,19 @@ from konik.api.pb.ids_pb2 import MetricWindowId
 from konik.api.pb.metrics_pb2 import MetricWindow
 from konik.api.pb.overview_pb2 import (
     CountRecentRunsRequest,
-    ListTaskQueuesRequest,
     RecentRuns,
-    TaskQueue,
-    TaskQueueList,
 )
-from konik.api.pb.security_pb2 import ACL_TASK, ACL_TASK_WORKER_GROUP, ACL_WORKFLOW, READ
+from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.metrics import subject
 from konik.statemachine.metrics.subject import Subject
-from konik.statemachine.queries.shared.pagination import everything, fill
-from konik.statemachine.queries.tasks import workers_of
 from konik.statemachine.registry import query
-from konik.statemachine.storage import counts, keys
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import (
     METRIC_WINDOWS,
-    TASK_DEFS,
     metric_window_key,
     metric_windows_prefix,
 )
@@ -89,22 +82,3 @@ def _indexed_window(reader: Reader, id: MetricWindowId) -> MetricWindow:
     window = reader.load(METRIC_WINDOWS, key)
     assert window is not None, "an index entry without its metric window"
     return window
-
-
-@query("ListTaskQueues", ListTaskQueuesRequest, (ACL_TASK_WORKER_GROUP, READ))
-def list_task_queues(reader: Reader, request: ListTaskQueuesRequest) -> TaskQueueList:
-    """Lists the TaskDefs by name. The caller also needs the permission to read all TaskDefs."""
-    reader.require((ACL_TASK, READ), "")
-
-    def pick(raw: bytes) -> bytes:
-        name = TASK_DEFS.parse(raw).id.name
-        queue = TaskQueue(
-            name=name, waiting=counts.number(reader.txn.get(counts.waiting_task_runs(reader.tenant, name)))
-        )
-        workers = islice(workers_of(reader, name), limits.PAGE_RESULTS_MAX)
-        queue.workers.extend({each.task_worker_id: each for each in workers}.values())
-        reader.loaded_bytes += sum(each.ByteSize() for each in queue.workers)
-        return queue.SerializeToString()
-
-    wanted = everything(keys.TASK_DEF + keys.text(reader.tenant))
-    return fill(reader, request, TaskQueueList(), wanted, pick=pick, at_least=limits.PAGE_LOOKUPS_MIN)

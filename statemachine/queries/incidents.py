@@ -1,6 +1,10 @@
 """Reading incidents and their WfRuns."""
 
+import heapq
+from collections.abc import Iterator
+
 from konik.api.pb.enums_pb2 import EXCEPTION
+from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.incidents_pb2 import (
     Incident,
     IncidentList,
@@ -13,11 +17,13 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.statemachine import version
 from konik.statemachine.context import Reader
 from konik.statemachine.limits import PAGE_LOOKUPS_MIN
-from konik.statemachine.queries.shared.pagination import everything, fill
+from konik.statemachine.queries import calls, unserved
+from konik.statemachine.queries.shared.pagination import Pair, ShareReader, everything, fill
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import Code, Rejection, invalid
 from konik.statemachine.runs import indexed_inputs
 from konik.statemachine.runs.incidents import backfill, records
+from konik.statemachine.runs.queues import groups
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import INCIDENTS, WF_RUNS, wf_run_key
 
@@ -28,8 +34,18 @@ def list_incidents(reader: Reader, request: ListIncidentsRequest) -> IncidentLis
     if not version.INCIDENTS.is_active(reader.txn):
         raise Rejection(Code.UNIMPLEMENTED, "incidents are recorded once every node of the cluster has been upgraded")
 
+    def scan(start: bytes, stop: bytes) -> Iterator[Pair]:
+        derived = (
+            (key, each.SerializeToString())
+            for each in unserved.incidents(reader, request.wf_spec_name)
+            if start <= (key := records.incident_key(reader.tenant, each.wf_spec_name, each.id)) < stop
+        )
+        stored = (reader.scan_back if reader.last_first else reader.scan)(start, stop)
+        yield from heapq.merge(stored, sorted(derived, reverse=reader.last_first), reverse=reader.last_first)
+
     def pick(raw: bytes) -> bytes:
-        incident = INCIDENTS.parse(raw)
+        if (incident := INCIDENTS.parse(raw)).HasField("unserved"):
+            return raw
         prefix = records.wf_runs_prefix(reader.tenant, incident.wf_spec_name, incident.id)
         _, first = next(reader.scan(prefix, keys.after(prefix)))
         _, last = next(reader.scan_back(prefix, keys.after(prefix)))
@@ -43,7 +59,9 @@ def list_incidents(reader: Reader, request: ListIncidentsRequest) -> IncidentLis
 
     wanted = everything(records.incidents_prefix(reader.tenant, request.wf_spec_name))
     page = IncidentList(incomplete=backfill.is_running(reader))
-    return fill(reader, request, page, wanted, pick=pick, at_least=PAGE_LOOKUPS_MIN)
+    if isinstance(reader, ShareReader):
+        reader.share.heartbeat_tasks.extend(unserved.heartbeat_tasks(reader))
+    return fill(reader, request, page, wanted, scan=scan, pick=pick, at_least=PAGE_LOOKUPS_MIN)
 
 
 def is_business_error(reader: Reader, incident: Incident, member: IncidentRun) -> bool:
@@ -62,11 +80,17 @@ def list_incident_runs(reader: Reader, request: ListIncidentRunsRequest) -> Inci
     if not request.wf_spec_name or not request.id:
         raise invalid("an incident is identified by wf_spec_name and id; pass both")
 
-    def pick(raw: bytes) -> bytes:
-        member = IncidentRun.FromString(raw)
+    waiting, seen = [each.prefix for each in groups.of_incident(reader, request.wf_spec_name, request.id)], set[str]()
+
+    def pick(raw: bytes) -> bytes | None:
+        member = unserved.member(reader, TaskRunId.FromString(raw)) if waiting else IncidentRun.FromString(raw)
+        if (id := keys.wf_run_text(member.wf_run_id)) in seen:
+            return None
+        seen.add(id)
         if (wf_run := reader.load(WF_RUNS, wf_run_key(reader.tenant, member.wf_run_id))) is not None:
             member.inputs.extend(indexed_inputs.identifying(reader, wf_run))
         return member.SerializeToString()
 
     prefix = records.wf_runs_prefix(reader.tenant, request.wf_spec_name, request.id)
-    return fill(reader, request, IncidentRunList(), everything(prefix), pick=pick, at_least=PAGE_LOOKUPS_MIN)
+    scan = calls.union(reader, waiting, prefix) if waiting else None
+    return fill(reader, request, IncidentRunList(), everything(prefix), scan=scan, pick=pick, at_least=PAGE_LOOKUPS_MIN)

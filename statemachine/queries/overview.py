@@ -22,6 +22,7 @@ from konik.statemachine import version
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_BYTES_MAX, RUNS_LISTED_MAX, TASK_RUNS_TIMED_MAX
+from konik.statemachine.queries import calls
 from konik.statemachine.queries.schedules import shown
 from konik.statemachine.queries.shared.lookups import get
 from konik.statemachine.queries.shared.pagination import everything, fill, in_key, limit_of
@@ -60,6 +61,7 @@ def list_runs(reader: Reader, request: SearchWfRunRequest) -> RunList:
             run.error_message = wf_run.thread_runs[0].error_message
         run.steps.extend(current_steps(reader, wf_run))
         run.inputs.extend(indexed_inputs.identifying(reader, wf_run))
+        run.call_state = max(calls.states_of(reader, wf_run), default=run.call_state)
         run.failure_name = wf_run.failure.failure_name
         if wf_run.is_delayed and not wf_run.HasField("end_time"):
             run.delayed_until.CopyFrom(wf_run.delayed_until)

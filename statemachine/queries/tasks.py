@@ -113,11 +113,14 @@ def get_task_worker_group(reader: Reader, request: TaskDefId) -> TaskWorkerGroup
     return group
 
 
+def heartbeats_of(reader: Reader, task_def: str) -> Iterator[TaskWorkerMetadata]:
+    prefix = task_workers_prefix(reader.tenant, task_def)
+    return (TASK_WORKERS.parse(raw) for _, raw in reader.scan(prefix, keys.after(prefix)))
+
+
 def workers_of(reader: Reader, task_def: str) -> Iterator[TaskWorkerMetadata]:
     """Yields the workers that send heartbeats, and those that are connected with shared polls."""
-    prefix = task_workers_prefix(reader.tenant, task_def)
-    for _, raw in reader.scan(prefix, keys.after(prefix)):
-        yield TASK_WORKERS.parse(raw)
+    yield from heartbeats_of(reader, task_def)
     for record in presence.serving(reader, task_def):
         worker = TaskWorkerMetadata(task_worker_id=record.worker_id)
         set_timestamp(worker.latest_heartbeat, reader.now_ms)

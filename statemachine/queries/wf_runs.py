@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator, Sequence
 from google.protobuf.message import Message
 
 from konik.api.pb.enums_pb2 import LHStatus
-from konik.api.pb.ids_pb2 import VariableId, WfRunId
+from konik.api.pb.ids_pb2 import TaskRunId, VariableId, WfRunId
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.api.pb.wf_run_pb2 import WfRun
@@ -13,7 +13,7 @@ from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_ENTRIES_MIN, PAGE_LOOKUPS_MIN, PAGE_MISSES_MAX, PAGE_SKIPPED_IDS_MAX
 from konik.statemachine.names import is_task_name
-from konik.statemachine.queries import switch_previews
+from konik.statemachine.queries import calls, switch_previews
 from konik.statemachine.queries.shared.input_filters import groups_of
 from konik.statemachine.queries.shared.intersections import Condition, intersection
 from konik.statemachine.queries.shared.joins import Entries, joined, rarest_first
@@ -72,9 +72,12 @@ def find(reader: Reader, request: SearchWfRunRequest, page: Page, show: Show | N
     filters = filters_of(reader, request) if request.wf_spec_name else []
     if not in_key(request.status):
         return page
+    is_narrow = request.id_prefix or request.input_filters or request.HasField("parent_wf_run_id")
 
     def add(wanted: Range, pick: Pick | None, scan: Scan | None = None, looks_up: bool = bool(filters)) -> Page:
         """Fills the page from a range. `looks_up` says that each candidate needs a lookup outside the range."""
+        if request.call_state and is_narrow:
+            pick = _with_call(reader, pick, request)
         is_index_only = pick is None and scan is None
         if request.roots_only or request.id_prefix:
             pick = _by_id(pick, request)
@@ -83,6 +86,14 @@ def find(reader: Reader, request: SearchWfRunRequest, page: Page, show: Show | N
         at_least = PAGE_LOOKUPS_MIN if looks_up else PAGE_ENTRIES_MIN
         return fill(reader, request, page, wanted, scan=scan, pick=shown, at_least=at_least, misses_max=misses_max)
 
+    if request.call_state and not is_narrow:
+        in_state = calls.in_state(reader, request.call_state, wf_spec=request.wf_spec_name)
+        return add(
+            everything(calls.common_prefix(reader)),
+            _pick(reader, filters, _caller_once(), request),
+            in_state,
+            looks_up=True,
+        )
     if request.id_prefix and not request.input_filters and not request.HasField("parent_wf_run_id"):
         if reader.last_first:
             raise invalid("a search with id_prefix cannot be reversed; use the default order")
@@ -119,6 +130,30 @@ def find(reader: Reader, request: SearchWfRunRequest, page: Page, show: Show | N
             return add(everything(prefix), pick)
     pick = _pick(reader, filters, WfRunId.FromString) if filters else None
     return add(created(_index(reader, request), request), pick)
+
+
+def _caller_once() -> Callable[[bytes], WfRunId | None]:
+    """Returns a function that gives the WfRun of a serialised TaskRunId, unless it has given that WfRun before."""
+    seen = set[str]()
+
+    def caller(raw: bytes) -> WfRunId | None:
+        id = TaskRunId.FromString(raw).wf_run_id
+        if (text := keys.wf_run_text(id)) in seen:
+            return None
+        seen.add(text)
+        return id
+
+    return caller
+
+
+def _with_call(reader: Reader, pick: Pick | None, request: SearchWfRunRequest) -> Pick:
+    def picked(raw: bytes) -> bytes | None:
+        if (id := pick(raw) if pick else raw) is None:
+            return None
+        wf_run = get(reader, WF_RUNS, wf_run_key(reader.tenant, WfRunId.FromString(id)))
+        return id if request.call_state in calls.states_of(reader, wf_run) else None
+
+    return picked
 
 
 def _by_id(pick: Pick | None, request: SearchWfRunRequest) -> Pick:

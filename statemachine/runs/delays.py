@@ -40,6 +40,7 @@ def holds(run: Run) -> bool:
     wf_run = run.wf_run
     if wf_run.is_delayed and milliseconds(wf_run.delayed_until) <= run.now_ms:
         wf_run.is_delayed = False
+        run.unlist_delay()
         run.save()
     return wf_run.is_delayed
 

@@ -12,6 +12,7 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.entry import KeyChanged
+from konik.statemachine.indexing import call_lists
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.events import correlation, guids, open_batches
@@ -168,6 +169,8 @@ def _delete_with_children(run: Run, begin: NodeRunId) -> None:
 def _remove(context: Context, part: bytes, key: bytes, raw: bytes) -> None:
     table = PARTS.get(part)
     if table is None:
+        if part == keys.PART_LISTED_CALL:
+            call_lists.remove(context, key)
         context.txn.delete(key)
         if part == keys.PART_TIMER:
             context.txn.delete(raw)

@@ -5,7 +5,7 @@ from typing import Final
 
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, HALTED, RUNNING, LHStatus
 from konik.api.pb.expressions_pb2 import VariableAssignment
-from konik.api.pb.ids_pb2 import NodeRunId, WfRunId, WfSpecId
+from konik.api.pb.ids_pb2 import NodeRunId, TaskRunId, WfRunId, WfSpecId
 from konik.api.pb.internal_pb2 import ScheduledRunReport, Timer
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.wf_run_pb2 import InactiveThreadRun, ThreadRun, WfRun
@@ -14,6 +14,7 @@ from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.definitions import is_latest
 from konik.statemachine.entry import KeyChanged
+from konik.statemachine.indexing import call_lists
 from konik.statemachine.metrics import counters
 from konik.statemachine.plan.compiled import NodePlan, Plan, ThreadPlan
 from konik.statemachine.rejection import not_found
@@ -220,12 +221,19 @@ class Run:
         set_timestamp(self.wf_run.end_time, self.now_ms)
         self.wake_callers()
         self.start_retention()
+        if self.wf_run.is_delayed:
+            self.unlist_delay()
         if self.wf_run.id.HasField("parent_wf_run_id"):
             wake_parent(self.context, self.wf_run.id, self.wf_run)
         if self.wf_run.HasField("scheduled_by"):
             report_to_schedule(self.context, self.wf_run, status)
         if self.wf_run.may_have_successor:
             self.context.send(START_SUCCESSOR, self.wf_run.id)
+
+    def unlist_delay(self) -> None:
+        call_lists.remove(
+            self.context, call_lists.pointer_key(self.context.tenant, TaskRunId(wf_run_id=self.wf_run.id))
+        )
 
     def expiry_ms(self, plan: Plan) -> int | None:
         """Returns when a version's retention deletes the finished WfRun, or None if it keeps it."""

@@ -25,6 +25,7 @@ from konik.api.pb import (
     security_pb2,
     service_pb2,
 )
+from konik.api.pb.calls_pb2 import QueueSelection
 from konik.api.pb.cluster_pb2 import AuditRecord
 from konik.api.pb.ids_pb2 import CorrelatedEventId, WfRunId
 from konik.api.pb.repairs_pb2 import RepairAction
@@ -37,13 +38,18 @@ REQUEST_BYTES_MAX: Final = 4_096
 
 ABOUT_CHARACTERS_MAX: Final = 1_024
 
-TEXTS: Final = frozenset(("id", "name", "guid", "wf_spec_name", "cron_expression", "user_id", "user_group"))
+TEXTS: Final = frozenset(("id", "name", "guid", "wf_spec_name", "cron_expression", "user_id", "user_group", "to_queue"))
 """The string fields that are kept: names of objects and people, and a schedule's cron expression."""
 
 _HARMLESS: Final = (bulk_job_pb2.DESCRIPTOR, ids_pb2.DESCRIPTOR, security_pb2.DESCRIPTOR, timestamp_pb2.DESCRIPTOR)
 _SECRET_ID: Final = CorrelatedEventId.DESCRIPTOR
 """The only id that contains user data: its key may come from a masked variable."""
-_DECISIONS: Final = (RepairAction.DESCRIPTOR, RepairAction.Migrate.DESCRIPTOR, limits_pb2.LimitSettings.DESCRIPTOR)
+_DECISIONS: Final = (
+    RepairAction.DESCRIPTOR,
+    RepairAction.Migrate.DESCRIPTOR,
+    limits_pb2.LimitSettings.DESCRIPTOR,
+    QueueSelection.DESCRIPTOR,
+)
 
 _CONTRACT: Final = {
     **service_pb2.DESCRIPTOR.services_by_name["LittleHorse"].methods_by_name,

@@ -12,6 +12,7 @@ from typing import Final
 from konik.api.pb.enums_pb2 import TASK_SCHEDULED
 from konik.api.pb.forks_pb2 import SplitPlan, SplitState
 from konik.statemachine import limits
+from konik.statemachine.indexing import call_lists
 from konik.statemachine.splits import records
 from konik.statemachine.storage import counts, keys
 from konik.statemachine.storage.tables import INCIDENT_MEMBERSHIPS, NODE_RUNS, TASK_RUNS
@@ -27,7 +28,9 @@ TALLY: Final = keys.META + b"split tally"
 RESCUABLE: Final = b"rescuable"
 """Follows the key of an incident in the tally of its rescuable WfRuns."""
 
-_COUNTED_PARTS: Final = frozenset((keys.PART_NODE_RUN, keys.PART_TASK_RUN, keys.PART_INCIDENT_MEMBERSHIP))
+_COUNTED_PARTS: Final = frozenset(
+    (keys.PART_NODE_RUN, keys.PART_TASK_RUN, keys.PART_LISTED_CALL, keys.PART_INCIDENT_MEMBERSHIP)
+)
 
 
 def run_batch(stored: View, split: SplitState) -> None:
@@ -84,6 +87,8 @@ def _counted_in(key: bytes, raw: bytes | None) -> Iterator[bytes]:
         task_run = TASK_RUNS.parse(raw)
         if task_run.status == TASK_SCHEDULED:
             yield _in_tenant_of(key, counts.waiting_task_runs("", task_run.task_def_id.name))
+    elif part == keys.PART_LISTED_CALL:
+        yield call_lists.count_key(raw)
     else:
         membership = INCIDENT_MEMBERSHIPS.parse(raw)
         yield membership.incident

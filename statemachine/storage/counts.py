@@ -80,5 +80,5 @@ def _add(context: Writer, key: bytes, by: int) -> None:
 
 
 def number(stored: bytes | None) -> int:
-    """Decodes a stored count."""
-    return int.from_bytes(stored or b"", "big")
+    """Decodes a stored count. Further bytes can follow it."""
+    return int.from_bytes(stored[:8], "big") if stored else 0

@@ -10,6 +10,7 @@ from google.protobuf.timestamp_pb2 import Timestamp
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.bulk_migration_pb2 import SwitchRule
+from konik.api.pb.calls_pb2 import QueuePauses
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent, ExternalEventDef
 from konik.api.pb.feed_pb2 import Subscriptions
 from konik.api.pb.ids_pb2 import (
@@ -98,6 +99,7 @@ TASK_WORKER_GROUPS = Table(TaskWorkerGroup)
 TASK_WORKERS = Table(TaskWorkerMetadata)
 MIGRATION_PLANS = Table(WorkflowMigrationPlan)
 SWITCH_RULES = Table(SwitchRule)
+QUEUE_PAUSES = Table(QueuePauses)
 SCHEDULED_WF_RUNS = Table(ScheduledWfRun)
 SCHEDULE_STATES = Table(ScheduleState)
 BULK_JOBS = Table(BulkJob)
@@ -149,6 +151,7 @@ DEFINITIONS: dict[bytes, Table[Any]] = {
     keys.WF_SPEC: WF_SPECS,
     keys.MIGRATION_PLAN: MIGRATION_PLANS,
     keys.SWITCH_RULE: SWITCH_RULES,
+    keys.QUEUE_PAUSES: QUEUE_PAUSES,
     keys.SUBSCRIPTIONS: SUBSCRIPTIONS,
 }
 """The tables that are the same in every partition, by their key byte. Each refers only to those before it."""

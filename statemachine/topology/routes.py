@@ -168,7 +168,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
         PutWorkflowEventDef DeleteWorkflowEventDef SearchWorkflowEventDef PutLimit DeleteLimit
         PutTenant SearchTenant PutPrincipal DeletePrincipal SearchPrincipal PutQuota DeleteQuota SearchQuota
         RegisterTaskWorker GetTaskWorkerGroup ListQuotaUsageMetrics GetMachineVersion
-        PutSubscription DeleteSubscription
+        PutSubscription DeleteSubscription PauseQueues
     """,
     # Reads of one definition, of which every partition has a copy.
     _always(ANY): """
@@ -180,7 +180,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
     _always(ALL): """
         SearchVariable SearchNodeRun SearchTaskRun SearchUserTaskRun SearchScheduledWfRun ListSchedules
         SearchExternalEvent SearchWorkflowEvent SearchCorrelatedEvent ListIncidents ListIncidentRuns
-        CountNodeRun CountTaskRun CountSteps CountRecentRuns ListTaskQueues GetTaskTimes
+        CountNodeRun CountTaskRun CountSteps CountRecentRuns ListTaskQueues ListCalls GetTaskTimes
         ListWfMetrics ListTaskMetrics GetMetricWindow SearchWfMetricWindow
         GetWfSpecMetricsWindow GetTaskDefMetricsWindow PollTask ListLimits ListLimitKeys ListSubscriptions
     """,

@@ -28,6 +28,7 @@ PACKAGES = (".konik.v1.", ".littlehorse.")
 # Ours beyond the contract.
 ADDITIONS = {
     "bulk_migration_pb2",
+    "calls_pb2",
     "changes_pb2",
     "cluster_pb2",
     "courier_pb2",

@@ -7,9 +7,10 @@ from typing import Final
 from google.protobuf.message import Message
 
 from konik.api.pb import queries_pb2 as queries
-from konik.api.pb.incidents_pb2 import IncidentList, IncidentRunList
+from konik.api.pb.calls_pb2 import OpenCallList
+from konik.api.pb.incidents_pb2 import IncidentRunList
 from konik.api.pb.limits_pb2 import LimitKeyList, LimitList
-from konik.api.pb.overview_pb2 import RunList, ScheduleList, TaskQueueList
+from konik.api.pb.overview_pb2 import RunList, ScheduleList
 from konik.api.pb.shares_pb2 import Share
 from konik.statemachine.context import Reader
 from konik.statemachine.entry import Result, ok, refused
@@ -42,11 +43,12 @@ MERGES: Final[Mapping[str, Merge]] = MappingProxyType(
         "CountSteps": summaries.STEPS,
         "PreviewMigration": summaries.MIGRATION,
         "GetTaskTimes": summaries.TASK_TIMES,
-        "ListTaskQueues": paged(TaskQueueList, summaries.join_task_queues),
+        "ListTaskQueues": summaries.TASK_QUEUES,
+        "ListCalls": paged(OpenCallList),
         "ListLimits": paged(LimitList, summaries.join_limits),
         "ListSubscriptions": summaries.SUBSCRIPTIONS,
         "ListLimitKeys": paged(LimitKeyList),
-        "ListIncidents": paged(IncidentList, summaries.join_incidents),
+        "ListIncidents": summaries.INCIDENTS,
         "ListIncidentRuns": paged(IncidentRunList),
         "CountRecentRuns": Merge(windows.recent_runs),
         "ListWfMetrics": windows.listed(metrics.list_wf_metrics),

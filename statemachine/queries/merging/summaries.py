@@ -6,18 +6,17 @@ from itertools import islice
 from konik.api.pb.bulk_migration_pb2 import MigrationPreview, MigrationReport, PreviewMigrationRequest
 from konik.api.pb.changes_pb2 import SubscriptionList
 from konik.api.pb.ids_pb2 import TaskDefId
-from konik.api.pb.incidents_pb2 import CountStepsRequest, Incident, StepCountList
+from konik.api.pb.incidents_pb2 import CountStepsRequest, Incident, IncidentList, StepCountList
 from konik.api.pb.limits_pb2 import LimitSummary
-from konik.api.pb.overview_pb2 import TaskQueue, TaskTimes
+from konik.api.pb.overview_pb2 import TaskQueue, TaskQueueList, TaskTimes
 from konik.api.pb.queries_pb2 import Count, ScheduledWfRunIdList, SearchScheduledWfRunRequest
 from konik.api.pb.shares_pb2 import TaskTime
 from konik.statemachine.limits import PAGE_RESULTS_MAX, TASK_RUNS_TIMED_MAX
-from konik.statemachine.queries import migration_previews, overview, schedules, steps, switch_previews
+from konik.statemachine.queries import migration_previews, overview, queues, schedules, steps, switch_previews
 from konik.statemachine.queries.merging import pages
 from konik.statemachine.queries.merging.merge import Merge, Shares
 from konik.statemachine.queries.shared.pagination import ShareReader
 from konik.statemachine.runs.incidents import records
-from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 
 COUNT = Merge(lambda shares: Count(value=sum(Count.FromString(share.response).value for share in shares.each)))
@@ -97,17 +96,18 @@ def _combine_schedule_ids(shares: Shares) -> ScheduledWfRunIdList:
 SCHEDULE_IDS = Merge(_combine_schedule_ids, _collect_schedule_ids)
 
 
-def join_task_queues(rows: Sequence[bytes]) -> bytes:
-    """Adds up the waiting tasks. A worker that several partitions know is listed once, with its last heartbeat."""
-    queues = [TaskQueue.FromString(row) for row in rows]
-    known = (worker for queue in queues for worker in queue.workers)
-    oldest_first = sorted(known, key=lambda worker: milliseconds(worker.latest_heartbeat))
-    workers = {keys.rare_text(worker.task_worker_id): worker for worker in oldest_first}
-    return TaskQueue(
-        name=queues[0].name,
-        waiting=sum(queue.waiting for queue in queues),
-        workers=[workers[key] for key in sorted(workers)[:PAGE_RESULTS_MAX]],
-    ).SerializeToString()
+def _join_task_queues(rows: Sequence[bytes]) -> bytes:
+    return queues.added_up([TaskQueue.FromString(row) for row in rows]).SerializeToString()
+
+
+def _task_queues(shares: Shares) -> TaskQueueList:
+    """Every partition has a copy of the pauses, and that of partition 0 counts."""
+    page: TaskQueueList = pages.page_of(shares, TaskQueueList, _join_task_queues)
+    del page.paused[len(TaskQueueList.FromString(shares.each[0].response).paused) :]
+    return page
+
+
+TASK_QUEUES = Merge(_task_queues)
 
 
 def join_limits(rows: Sequence[bytes]) -> bytes:
@@ -117,7 +117,7 @@ def join_limits(rows: Sequence[bytes]) -> bytes:
     return LimitSummary(limit=parts[0].limit, waiters=waiters, waiting_since=oldest).SerializeToString()
 
 
-def join_incidents(rows: Sequence[bytes]) -> bytes:
+def _join_incidents(rows: Sequence[bytes]) -> bytes:
     """An incident has the same id in every partition, because the id is derived from the step and the error."""
     parts = [Incident.FromString(row) for row in rows]
     incident, *others = sorted(parts, key=lambda part: milliseconds(part.first_time))
@@ -127,6 +127,17 @@ def join_incidents(rows: Sequence[bytes]) -> bytes:
         if records.position(part.latest) > records.position(incident.latest):
             incident.latest.CopyFrom(part.latest)
     return incident.SerializeToString()
+
+
+def _incidents(shares: Shares) -> IncidentList:
+    page: IncidentList = pages.page_of(shares, IncidentList, _join_incidents)
+    served = set(shares.each[0].heartbeat_tasks) - {""}
+    for each in [each for each in page.results if each.unserved.task in served]:
+        page.results.remove(each)
+    return page
+
+
+INCIDENTS = Merge(_incidents)
 
 
 def _subscriptions(shares: Shares) -> SubscriptionList:

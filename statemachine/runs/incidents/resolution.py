@@ -63,7 +63,7 @@ def _on_action(context: Context, action: IncidentAction) -> None:
         holds.decide(run, request.action, request.id)
     elif incident.state == Incident.STUCK and losses.dismiss(run, request.id):
         if is_abort and run.wf_run.status not in TERMINAL:
-            _abort(run, request.reason)
+            abort(run, request.reason)
     elif incident.step.is_failed_compensation:
         if request.action == ResolveIncidentRequest.RESCUE and not joined.rescuable:
             raise failed_precondition(
@@ -74,7 +74,7 @@ def _on_action(context: Context, action: IncidentAction) -> None:
         context.send(compensations.act, action)
     elif records.incident_of(context, run.prefix, membership.FAILURE) != request.id:
         if is_abort:
-            _abort(run, request.reason)
+            abort(run, request.reason)
         else:
             _retry_now(run, request.id)
     elif is_abort:
@@ -113,7 +113,7 @@ def _on_retry_now(context: Context, id: TaskRunId) -> None:
         attempts.skip_backoff(task)
 
 
-def _abort(run: Run, reason: str) -> None:
+def abort(run: Run, reason: str) -> None:
     if run.wf_run.status in TERMINAL:
         raise failed_precondition("the run has already ended; its task stops after its last attempt")
     if run.threads[0].aborted and not _has_survived_abort(run):

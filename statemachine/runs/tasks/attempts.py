@@ -59,7 +59,7 @@ def schedule(task: Task, *, first: bool = False, pending_ms: int = 0) -> None:
 
     `pending_ms` is the backoff that the attempt has waited for. Without its permits, the attempt waits for a grant.
     """
-    if task.task_run.permits and not task.require_permits():
+    if task.task_run.permits and (holds.hold_for_queue(task) or not task.require_permits()):
         return
     task.set_status(TASK_SCHEDULED)
     counters.task_run_changed(task.context, task.task_def, "taskattempt_pending_to_scheduled", pending_ms)

@@ -7,7 +7,7 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.statemachine import limits
 from konik.statemachine.plan.task_options import POLICY
 from konik.statemachine.runs.permits import claims
-from konik.statemachine.runs.tasks import attempts, holds, queue
+from konik.statemachine.runs.tasks import attempts, holds, queue, queue_pauses
 from konik.statemachine.runs.tasks.task_runs import ROUTE, Task, copy_fields
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import TASK_RUNS
@@ -41,6 +41,18 @@ def apply(task: Task, wanted: TaskRun) -> None:
             _reroute(task, wanted, has_other_call=has_other_call)
     if is_due:  # Only now does the retry have its new queue and limits.
         attempts.end_backoff(task)
+    task.save()
+
+
+def move(task: Task, to: str) -> None:
+    """Puts a call that is not running into another queue."""
+    task_run = task.task_run
+    queued = queue.take_out(task) if task_run.status == TASK_SCHEDULED else None
+    task_run.queue, task_run.is_queue_masked = to, False
+    if task.attempt.paused:
+        attempts.schedule_unless_held(task)
+    elif queued is not None and not (task_run.permits and holds.hold_for_queue(task)):
+        queue.offer_at(task, queued)
     task.save()
 
 
@@ -105,6 +117,9 @@ def _reroute(task: Task, wanted: TaskRun, *, has_other_call: bool) -> None:
         context.create(TASK_RUNS, task.key, task_run, grows_by=limits.TASK_RUN_MARGIN_BYTES)
     copy_fields(wanted, task_run, ROUTE)
     claims.revise(context, task_run.id, task_run.permits)
+    if task.attempt.paused and queue_pauses.stored(context.txn, context.tenant).paused:
+        attempts.schedule_unless_held(task)  # The queue that it has left may have held it.
+        return
     if queued is None and not task.attempt.awaits_permit:
         return
     is_granted = claims.require(context, task_run.id, task_run.permits)

@@ -4,6 +4,7 @@ from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
+from konik.statemachine.indexing.call_lists import DEFAULT_QUEUE
 from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.permits import requests
 from konik.statemachine.runs.tasks import attempts, revisions
@@ -17,8 +18,6 @@ from konik.statemachine.values.casts import to_text
 from konik.statemachine.values.conform import conform
 from konik.statemachine.values.errors import EvaluationError, shortened
 from konik.statemachine.values.expressions.evaluate import evaluate
-
-DEFAULT_QUEUE = "default"
 
 
 def create(run: Run, task_run: TaskRun, node: TaskNode, scope: Scope, *, may_be_held: bool = False) -> None:

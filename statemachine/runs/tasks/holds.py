@@ -5,7 +5,7 @@ Nothing is checked when it leaves the queue, because every task would pay for th
 queued attempts out when a pause begins, and releases the held ones when it ends.
 
 Invariant: a held attempt has a pointer under a thread that is HALTED, or whose release is on its way. The pointer of an
-attempt that was cancelled stays until that release.
+attempt that was cancelled stays until that release. One that its queue holds is found by the index of calls instead.
 """
 
 from konik.api.pb.enums_pb2 import TASK_PENDING
@@ -14,6 +14,7 @@ from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import version
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.engine import engine_of
+from konik.statemachine.runs.tasks import queue_pauses
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
@@ -37,11 +38,23 @@ def hold(task: Task) -> bool:
         return False
     guid = task.task_run.id.task_guid
     context.txn.put(held_by(run, holder) + keys.rare_text(guid), guid.encode())
+    _set_held(task)
+    return True
+
+
+def hold_for_queue(task: Task) -> bool:
+    """Holds an attempt with limits if its queue is paused (`queue_pauses.py`). Returns whether it did."""
+    is_paused = queue_pauses.is_paused(task.context, task.task_def, task.task_run.queue)
+    if is_held := is_paused and version.CALL_STATES.is_active(task.context.txn):
+        _set_held(task)
+    return is_held
+
+
+def _set_held(task: Task) -> None:
     task.release_permits()
     task.set_status(TASK_PENDING)
     task.attempt.paused = True
     task.save()
-    return True
 
 
 def forget(task: Task) -> None:

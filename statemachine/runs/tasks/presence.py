@@ -40,9 +40,14 @@ def attempts_of(tenant: str, worker: bytes) -> bytes:
 def serving(reader: Reader, task_def: str) -> Iterator[WorkerRecord]:
     """Yields the workers of the TaskDef that have missed no check."""
     for digest in dict.fromkeys(task_sets.serving(reader.txn, reader.tenant, task_def)):
-        prefix = _key(reader.tenant, digest)
-        records = (WorkerRecord.FromString(raw) for _, raw in reader.txn.scan(prefix, keys.after(prefix)))
-        yield from (each for each in records if not each.missed_checks)
+        yield from with_set(reader, digest)
+
+
+def with_set(reader: Reader, digest: bytes) -> Iterator[WorkerRecord]:
+    """Like `serving`, for one task set."""
+    prefix = _key(reader.tenant, digest)
+    records = (WorkerRecord.FromString(raw) for _, raw in reader.txn.scan(prefix, keys.after(prefix)))
+    return (each for each in records if not each.missed_checks)
 
 
 def connect(context: Context, ticket: Ticket, tasks: TaskSet) -> bytes:

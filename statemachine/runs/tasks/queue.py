@@ -27,19 +27,19 @@ it is ordered by process, so dropping a process costs only as much as that proce
 among its WfRun's keys, so that it leaves the queue when the WfRun is deleted.
 """
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Iterator
 from itertools import groupby, islice, zip_longest
 from operator import attrgetter
 from struct import Struct
 
 from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SCHEDULED
-from konik.api.pb.internal_pb2 import AttemptRef, Ticket, TicketRef, WaitingTicket
+from konik.api.pb.internal_pb2 import AttemptRef, RemainingKeys, Ticket, TicketRef, WaitingTicket
 from konik.api.pb.task_requests_pb2 import TaskSet
-from konik.statemachine import signatures, version
+from konik.statemachine import messages, signatures, version
 from konik.statemachine.context import Context
 from konik.statemachine.entry import Delivery, Process, ProcessLost, QueueChanged
 from konik.statemachine.metrics import counters
-from konik.statemachine.runs.tasks import holds, presence, revisions, task_runs, task_sets
+from konik.statemachine.runs.tasks import holds, presence, queue_pauses, revisions, task_runs, task_sets
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.runs.tasks.task_sets import DIGEST_BYTES, POSITION, queue_name, queue_prefix
 from konik.statemachine.storage import keys
@@ -86,31 +86,63 @@ def poll(context: Context, process: Process, tickets: Iterable[Ticket]) -> None:
 
     Switches the context to the tenant of each attempt.
     """
-    txn = context.txn
     for (tenant, name, queue, revision, shared), group in groupby(tickets, _WANTED):
         context.enter(tenant)
-        task_def, alike = queue_name(name, queue), list(group)
         if not shared.worker:
-            attempts = revisions.oldest_attempts(
-                txn, queue_prefix(keys.TASK_QUEUE, tenant, task_def), revision, len(alike)
-            )
-            line = queue_prefix(keys.TICKET, tenant, task_def) + revisions.key_part(revision)
+            line = queue_prefix(keys.TICKET, tenant, queue_name(name, queue)) + revisions.key_part(revision)
         elif presence.is_known(context, shared.worker):
-            attempts = islice(task_sets.oldest_attempts(context, shared), len(alike))
             line = task_sets.line(tenant, shared)
         else:  # The ticket has outlasted its connection or overtaken it, so its node must submit both again.
             context.effects.append(ProcessLost(process))
             continue
-        for ticket, found in zip_longest(alike, attempts):
+        alike = list(group)
+        for ticket, found in zip_longest(alike, _attempts_for(context, alike[0], len(alike))):
             if found is None:
                 _enqueue(context, process, ticket, line)
-                continue
-            attempt = TASK_QUEUE.parse(found[1])
-            task = _scheduled(context, attempt)
-            txn.delete(found[0])
-            txn.delete(_pointer_key(task))
-            _signal_change(task)
-            _assign(task, attempt, process, ticket)
+            else:
+                _take(context, found, process, ticket)
+
+
+def _attempts_for(context: Context, ticket: Ticket, count: int) -> Iterator[task_sets.Pair]:
+    if ticket.shared.worker:
+        return islice(task_sets.oldest_attempts(context, ticket.shared), count)
+    if queue_pauses.is_paused(context, ticket.task_def, ticket.queue):
+        return iter(())
+    prefix = queue_prefix(keys.TASK_QUEUE, context.tenant, queue_name(ticket.task_def, ticket.queue))
+    return revisions.oldest_attempts(context.txn, prefix, ticket.task_def_revision, count)
+
+
+def _take(context: Context, queued: task_sets.Pair, process: Process, ticket: Ticket) -> None:
+    attempt = TASK_QUEUE.parse(queued[1])
+    task = _scheduled(context, attempt)
+    context.txn.delete(queued[0])
+    context.txn.delete(_pointer_key(task))
+    _signal_change(task)
+    _assign(task, attempt, process, ticket)
+
+
+def rematch(context: Context) -> None:
+    """Gives the tenant's waiting tickets the attempts that a pause has kept from them, after this transaction."""
+    context.effects.append(QueueChanged(b""))
+    for prefix in keys.TICKET + keys.text(context.tenant), task_sets.all_lines(context.tenant):
+        context.send(_on_rematch, RemainingKeys(start=prefix, stop=keys.after(prefix)))
+
+
+@messages.on("RematchTickets", RemainingKeys)
+def _on_rematch(context: Context, left: RemainingKeys) -> None:
+    """Serves the next ticket, or else skips its whole line."""
+    if (first := context.txn.first(left.start, left.stop)) is None:
+        return
+    waiting, following = TICKETS.parse(first[1]), first[0][: -POSITION.size] + POSITION.pack(context.index + 1, 0)
+    process, ticket = Process(waiting.node, waiting.nonce), waiting.ticket
+    is_lost = ticket.shared.worker and not presence.is_known(context, ticket.shared.worker)
+    if is_lost:
+        following = first[0] + b"\0"
+    elif (found := next(_attempts_for(context, ticket, 1), None)) is not None:
+        withdraw(context, process, TicketRef(stream=ticket.stream, number=ticket.number))
+        _take(context, found, process, ticket)
+        following = first[0]
+    context.send(_on_rematch, RemainingKeys(start=following, stop=left.stop))
 
 
 def remove(task: Task) -> None:
@@ -210,7 +242,7 @@ def _unassign(task: Task, attempt: AttemptRef) -> None:
     for field in ("start_time", "task_worker_id", "task_worker_version", "is_lost"):
         task.attempt.ClearField(field)
     has_permits = task.set_started(False)
-    if holds.hold(task):
+    if holds.hold(task) or (task.task_run.permits and holds.hold_for_queue(task)):
         return
     if has_permits or task.require_permits():
         task.set_status(TASK_SCHEDULED)
@@ -286,7 +318,7 @@ def offer_at(task: Task, attempt: AttemptRef) -> None:
     for shared in task_sets.first_tickets(context, task.task_def, task.task_run.queue, task.task_run.task_def_revision):
         if found is None or shared[0][-POSITION.size :] < found[0][-POSITION.size :]:
             found = shared
-    if found is None:
+    if found is None or queue_pauses.is_paused(context, task.task_def, task.task_run.queue):
         key = queue_prefix(keys.TASK_QUEUE, context.tenant, task_def) + revision + attempt.place
         context.txn.put(key, attempt.SerializeToString(deterministic=True))
         context.txn.put(_pointer_key(task), key)

@@ -17,8 +17,9 @@ from struct import Struct
 from typing import Final
 
 from konik.api.pb.task_requests_pb2 import SharedPoll, TaskSet
-from konik.statemachine.context import Context
-from konik.statemachine.runs.tasks import revisions
+from konik.api.pb.task_run_pb2 import TaskRun
+from konik.statemachine.context import Context, Reader
+from konik.statemachine.runs.tasks import queue_pauses, revisions
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.transaction import Transaction
 
@@ -72,6 +73,26 @@ def serving(txn: Transaction, tenant: str, task_def: str) -> Iterator[bytes]:
     return (key[-DIGEST_BYTES:] for key, _ in txn.scan(prefix, keys.after(prefix)))
 
 
+def served_queues(reader: Reader, task_def: str) -> Iterator[tuple[bytes, str]]:
+    """Like `serving`, with the name of each queue."""
+    prefix = queue_prefix(keys.SERVED_QUEUE, reader.tenant, task_def)
+    for key, served in reader.txn.scan(prefix, keys.after(prefix)):
+        digest = key[-DIGEST_BYTES:]
+        yield digest, _queues_of(reader, digest).names[_SERVED.unpack(served)[0]][1]
+
+
+def is_served(reader: Reader, task_run: TaskRun) -> bool:
+    """Returns whether the set of any worker that is not lost can serve the call."""
+    prefix = _served(reader.tenant, task_run.task_def_id.name, task_run.queue)
+    known = (_SERVED.unpack(served)[1] for _, served in reader.txn.scan(prefix, keys.after(prefix)))
+    return any(revision >= task_run.task_def_revision for revision in known)
+
+
+def all_lines(tenant: str) -> bytes:
+    """Returns the prefix of all of a tenant's lines."""
+    return _SHARED + keys.text(tenant)
+
+
 def line(tenant: str, poll: SharedPoll) -> bytes:
     """Returns the prefix under which such a ticket waits."""
     return _SHARED + keys.text(tenant) + poll.worker[:DIGEST_BYTES] + bytes([len(poll.excluded)]) + poll.excluded
@@ -109,17 +130,14 @@ def oldest_attempts(context: Context, poll: SharedPoll) -> Iterator[Pair]:
 
     The caller must delete each from its queue before it asks for the next.
     """
-    txn, digest = context.txn, poll.worker[:DIGEST_BYTES]
-    key = _key(context.tenant, digest)
-    # A digest always stands for the same set, so the cache needs no eviction.
-    queues: _Queues = context.plans.get(key) or context.plans.put(key, _Queues(context.tenant, _load(context, digest)))
+    txn, queues = context.txn, _queues_of(context, poll.worker[:DIGEST_BYTES])
     heads: list[tuple[bytes, bytes, int, Pair]] = []
 
     def add_head(prefix: bytes, revision: int, first: Pair | None = None) -> None:
         if (attempt := revisions.oldest_attempt(txn, prefix, revision, first)) is not None:
             heapq.heappush(heads, (revisions.place(prefix, attempt[0]), prefix, revision, attempt))
 
-    for found in queues.nonempty(txn, int.from_bytes(poll.excluded, "little")):
+    for found in queues.nonempty(context, int.from_bytes(poll.excluded, "little")):
         add_head(*found)
     while heads:
         _, prefix, revision, attempt = heapq.heappop(heads)
@@ -136,19 +154,27 @@ class _Queues:
             for number, each in enumerate(tasks.queues)
         )
         self._prefixes = [prefix for prefix, _, _ in self._queues]
+        self.names = [(each.task_def, each.queue) for each in tasks.queues]
 
-    def nonempty(self, txn: Transaction, excluded: int) -> Iterator[tuple[bytes, int, Pair]]:
+    def nonempty(self, reader: Reader, excluded: int) -> Iterator[tuple[bytes, int, Pair]]:
         """Yields the prefix, the revision and the first pair of each. One read skips any number of empty queues."""
-        prefixes, at = self._prefixes, 0
+        txn, prefixes, at = reader.txn, self._prefixes, 0
         while at < len(prefixes) and (first := txn.first(prefixes[at], keys.after(prefixes[-1]))) is not None:
             at = bisect_right(prefixes, first[0])
             prefix, number, revision = self._queues[at - 1]
             if first[0].startswith(prefix) and not excluded >> number & 1:
-                yield prefix, revision, first
+                if not queue_pauses.is_paused(reader, *self.names[number]):
+                    yield prefix, revision, first
 
 
-def _load(context: Context, digest: bytes) -> TaskSet:
-    raw = context.txn.get(_key(context.tenant, digest))
+def _queues_of(reader: Reader, digest: bytes) -> _Queues:
+    """A digest always stands for the same set, so the cache needs no eviction."""
+    key = _key(reader.tenant, digest)
+    return reader.plans.get(key) or reader.plans.put(key, _Queues(reader.tenant, _load(reader, digest)))
+
+
+def _load(reader: Reader, digest: bytes) -> TaskSet:
+    raw = reader.txn.get(_key(reader.tenant, digest))
     assert raw is not None, "a worker is stored without its task set"
     return TaskSet.FromString(raw)
 

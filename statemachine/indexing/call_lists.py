@@ -1,0 +1,154 @@
+"""Lists and counts the unfinished calls of each queue by their state, in the transaction that changes a call.
+
+    COUNT + group                   the number of its calls, and two earlier readings of that number
+    INDEX + group + time + id       the call's id
+    WfRun + PART_LISTED_CALL + guid the key of that entry
+
+A call that runs in the default queue is not listed, so one that finds a worker at once costs no write. The index of
+TaskRuns by status has those, with keys that end alike.
+"""
+
+from functools import lru_cache
+from struct import Struct
+from typing import Final, NamedTuple, Protocol
+
+from konik.api.pb.calls_pb2 import OpenCall
+from konik.api.pb.enums_pb2 import TASK_PENDING, TASK_RUNNING, TASK_SCHEDULED
+from konik.api.pb.ids_pb2 import TaskRunId
+from konik.api.pb.task_run_pb2 import TaskRun
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.statemachine import version
+from konik.statemachine.indexing.indexes import CACHED_GROUPS
+from konik.statemachine.names import is_task_name
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds
+from konik.statemachine.storage.tables import WF_RUNS, Table
+from konik.statemachine.storage.transaction import Transaction
+from konik.statemachine.values.value import MASK
+
+LETTER: Final = b"\x40"
+"""Follows the tenant in the keys of both the index and the counts."""
+
+DEFAULT_QUEUE: Final = "default"
+
+READING_MS: Final = 15_000
+"""A change of a count is recorded as a reading if the last reading is at least this old."""
+
+_TRAITS: Final = Struct(">BI?")
+_COUNT: Final = Struct(">5Q")
+
+
+class CallWriter(Protocol):
+    """The part of `Context` that this module needs."""
+
+    tenant: str
+    txn: Transaction
+    now_ms: int
+
+    def load(self, table: Table[WfRun], key: bytes) -> WfRun | None: ...
+
+
+class CallGroup(NamedTuple):
+    """Calls that are alike. The names are encoded by `keys.text`."""
+
+    prefix: bytes
+    """That of its index entries."""
+    task: bytes
+    queue: bytes
+    wf_spec: bytes
+    state: OpenCall.State
+    revision: int
+    has_permits: bool
+    calls: int
+    newer_ms: int
+    newer_calls: int
+    older_ms: int
+    older_calls: int
+
+
+@lru_cache(maxsize=CACHED_GROUPS)
+def group(tenant: str, task: str, queue: str, wf_spec: str, state: int, revision: int, has_permits: bool) -> bytes:
+    """Returns the key of a group without its table."""
+    names = keys.text(task) + keys.text(queue) + keys.text(wf_spec)
+    return keys.text(tenant) + LETTER + names + _TRAITS.pack(state, revision, has_permits)
+
+
+def parse(key: bytes, count: bytes) -> CallGroup:
+    _, task, queue, wf_spec, traits = key.split(b"\0", 4)
+    names = task.removeprefix(LETTER) + b"\0", queue + b"\0", wf_spec + b"\0"
+    return CallGroup(keys.INDEX + key[1:], *names, *_TRAITS.unpack(traits), *_unpack(count))
+
+
+def count_key(entry: bytes) -> bytes:
+    """Returns the key of the count that includes an index entry."""
+    return keys.COUNT + entry[1 : len(entry) - len(entry.split(b"\0", 4)[4]) + _TRAITS.size]
+
+
+def state_of(task_run: TaskRun) -> OpenCall.State:
+    if (status := task_run.status) == TASK_SCHEDULED:
+        return OpenCall.QUEUED
+    if status != TASK_PENDING:
+        return OpenCall.RUNNING if status == TASK_RUNNING else OpenCall.NONE
+    attempt = task_run.attempts[-1]
+    return OpenCall.PAUSED if attempt.paused else OpenCall.LIMITED if attempt.awaits_permit else OpenCall.RETRYING
+
+
+def queue_of(task_run: TaskRun) -> str:
+    """A masked name stays out of the keys, because bookmarks show them."""
+    return MASK.str if task_run.is_queue_masked else task_run.queue or DEFAULT_QUEUE
+
+
+def pointer_key(tenant: str, id: TaskRunId) -> bytes:
+    return keys.wf_run(tenant, id.wf_run_id) + keys.PART_LISTED_CALL + keys.rare_text(id.task_guid)
+
+
+def update(context: CallWriter, key: bytes, task_run: TaskRun | None, *, is_new: bool = False) -> None:
+    """Moves the TaskRun under `key` into the group that it belongs in now. None stands for a deleted one."""
+    state = OpenCall.NONE if task_run is None else state_of(task_run)
+    part = keys.end_of_wf_run(key)
+    pointer = key[:part] + keys.PART_LISTED_CALL + key[part + 1 :]
+    if task_run is None or not state or (state == OpenCall.RUNNING and not task_run.queue):
+        if not is_new:
+            remove(context, pointer)
+    elif version.CALL_STATES.is_active(context.txn):
+        wf_spec, traits = task_run.source.wf_spec_id.name, (state, task_run.task_def_revision, bool(task_run.permits))
+        to = group(context.tenant, task_run.task_def_id.name, queue_of(task_run), wf_spec, *traits)
+        # A job keeps its time when its delay ends, so that a bulk job which has started before still finds it.
+        job = context.load(WF_RUNS, key[:part] + keys.PART_WF_RUN) if is_task_name(wf_spec) else None
+        put(context, pointer, to, task_run.id, milliseconds(task_run.scheduled_at if job is None else job.start_time))
+
+
+def put(context: CallWriter, pointer: bytes, to: bytes, id: TaskRunId, made_ms: int) -> None:
+    """Lists a call in the group `to`, and in no other."""
+    entry = keys.INDEX + to + keys.long(made_ms) + keys.rare_text(f"{keys.wf_run_text(id.wf_run_id)}/{id.task_guid}")
+    if (listed := context.txn.get(pointer)) != entry:
+        if listed is not None:
+            remove(context, pointer)
+        context.txn.put(pointer, entry)
+        context.txn.put(entry, id.SerializeToString(deterministic=True))
+        _add(context, keys.COUNT + to, 1)
+
+
+def remove(context: CallWriter, pointer: bytes) -> None:
+    """Takes a call out of its group, if it is listed."""
+    if (entry := context.txn.get(pointer)) is not None:
+        context.txn.delete(pointer)
+        context.txn.delete(entry)
+        _add(context, count_key(entry), -1)
+
+
+def _add(context: CallWriter, key: bytes, by: int) -> None:
+    calls, newer_ms, newer_calls, older_ms, older_calls = _unpack(context.txn.get(key) or b"")
+    calls += by
+    assert calls >= 0, "a count became negative"
+    if not calls:
+        context.txn.delete(key)
+    elif context.now_ms - newer_ms < READING_MS:
+        context.txn.put(key, _COUNT.pack(calls, newer_ms, newer_calls, older_ms, older_calls))
+    else:
+        context.txn.put(key, _COUNT.pack(calls, context.now_ms, calls, newer_ms, newer_calls))
+
+
+def _unpack(count: bytes) -> tuple[int, ...]:
+    """A split divides a count and drops its readings. A reading that is absent has the time 0."""
+    return _COUNT.unpack(count.ljust(_COUNT.size, b"\0"))

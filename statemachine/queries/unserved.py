@@ -1,0 +1,92 @@
+"""The incidents of calls that no live worker can serve.
+
+They are derived from the queues on request. A worker that comes or goes therefore changes no WfRun, however many wait.
+"""
+
+from collections.abc import Iterator, Sequence
+from itertools import groupby, islice
+from typing import Final
+
+from konik.api.pb.calls_pb2 import OpenCall, QueueSelection
+from konik.api.pb.ids_pb2 import TaskRunId
+from konik.api.pb.incidents_pb2 import Incident, IncidentRun
+from konik.statemachine.context import Reader
+from konik.statemachine.indexing.call_lists import DEFAULT_QUEUE, CallGroup
+from konik.statemachine.limits import PAGE_RESULTS_MAX
+from konik.statemachine.queries import calls
+from konik.statemachine.queries.tasks import heartbeats_of
+from konik.statemachine.runs.incidents import steps
+from konik.statemachine.runs.queues import groups
+from konik.statemachine.runs.tasks import task_sets
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds
+from konik.statemachine.storage.tables import TASK_WORKER_GROUPS
+
+PATIENCE_MS: Final = 30_000
+"""A call waits this long before it is an incident, because its worker may be starting."""
+
+_QUEUES_NAMED_MAX: Final = 5
+
+
+def incidents(reader: Reader, wf_spec: str = "") -> list[Incident]:
+    """Returns this partition's incidents. Only partition 0 can leave out those of the `heartbeat_tasks`."""
+    unserved = (each for each in groups.find(reader, wf_spec=wf_spec) if groups.is_unserved(reader, each))
+    found = (_incident(reader, list(alike)) for _, alike in groupby(unserved, groups.incident_id))
+    return list(islice(filter(None, found), PAGE_RESULTS_MAX))
+
+
+def heartbeat_tasks(reader: Reader) -> Iterator[str]:
+    """Yields the tasks that have a worker which does not name its queues, and may therefore serve any call."""
+    prefix = keys.TASK_WORKER_GROUP + keys.text(reader.tenant)
+    names = (TASK_WORKER_GROUPS.parse(raw).id.task_def_id.name for _, raw in reader.scan(prefix, keys.after(prefix)))
+    return (name for name in names if any(heartbeats_of(reader, name)))
+
+
+def member(reader: Reader, id: TaskRunId) -> IncidentRun:
+    call = calls.describe(reader, id)
+    return IncidentRun(wf_run_id=id.wf_run_id, time=call.since, error=_reason(reader, call))
+
+
+def _incident(reader: Reader, alike: Sequence[CallGroup]) -> Incident | None:
+    heads = (calls.describe(reader, groups.oldest(reader, each)) for each in alike)
+    first = min(heads, key=lambda call: milliseconds(call.since))
+    if reader.now_ms + reader.lag_ms - milliseconds(first.since) < PATIENCE_MS or any(
+        heartbeats_of(reader, first.task)
+    ):
+        return None
+    tails = (next(reader.scan_back(each.prefix, keys.after(each.prefix)))[1] for each in alike)
+    latest = max((member(reader, TaskRunId.FromString(id)) for id in tails), key=lambda run: milliseconds(run.time))
+    return Incident(
+        id=groups.incident_id(alike[0]),
+        wf_spec_name=first.wf_spec_name,
+        state=Incident.STUCK,
+        step=steps.describe_task(reader, groups.task_run_of(reader, first.id)),
+        pattern=latest.error,
+        wf_runs=sum(_runs(reader, each) for each in alike),
+        first_time=first.since,
+        latest=latest,
+        unserved=QueueSelection(task=first.task, queue=first.queue),
+    )
+
+
+def _runs(reader: Reader, group: CallGroup) -> int:
+    """A workflow can have many calls. Each call beyond the first page counts as a run."""
+    if groups.has_jobs(group):
+        return group.calls
+    ids = [keys.wf_run_text(id.wf_run_id) for _, id in islice(groups.entries(reader, group), PAGE_RESULTS_MAX)]
+    return len(set(ids)) + group.calls - len(ids)
+
+
+def _reason(reader: Reader, call: OpenCall) -> str:
+    served = sorted({queue or DEFAULT_QUEUE for _, queue in task_sets.served_queues(reader, call.task)})
+    if not served:
+        return f"No live worker has a task named {call.task}. Start one, or abort the runs if the task was renamed"
+    if call.queue not in served:
+        return (
+            f"No live worker of {call.task} serves the queue {call.queue}; they serve "
+            f"{', '.join(served[:_QUEUES_NAMED_MAX])}. Start a worker for it, or use `konik queue move`"
+        )
+    return (
+        f"No live worker of {call.task} has a signature that fits these calls. "
+        "Start a worker with their caller's version of the task, or abort the runs"
+    )

@@ -1,0 +1,1 @@
+"""The unfinished calls of each queue, as an operator sees and steers them. `indexing/call_lists.py` stores them."""

@@ -1,0 +1,90 @@
+"""The batches of a bulk job that aborts or moves waiting calls. Like an incident's job, it sends each one a message.
+
+It visits a queue's groups in the order of their states, so a call that advances meanwhile is still ahead of it.
+"""
+
+from collections.abc import Iterator
+from itertools import islice
+
+from konik.api.pb.bulk_job_pb2 import BulkJob
+from konik.api.pb.calls_pb2 import OpenCall, QueueSelection
+from konik.api.pb.ids_pb2 import TaskRunId
+from konik.api.pb.incidents_pb2 import Incident, IncidentTotals, ResolveIncidentRequest
+from konik.api.pb.internal_pb2 import BulkBatchResult, IncidentAction, IncidentOutcome
+from konik.statemachine import limits, messages
+from konik.statemachine.context import Context, Reader
+from konik.statemachine.indexing import call_lists
+from konik.statemachine.indexing.call_lists import CallGroup
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.incidents import resolution
+from konik.statemachine.runs.jobs import progress
+from konik.statemachine.runs.queues import backfill, delayed_runs, groups
+from konik.statemachine.runs.tasks import changes, task_runs
+from konik.statemachine.runs.tasks.task_runs import Task
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds
+
+
+def totals(reader: Reader, request: ResolveIncidentRequest) -> IncidentTotals:
+    """Counts this partition's calls. Raises UNAVAILABLE during the backfill, unless the request names an incident."""
+    if not request.id:
+        backfill.require_complete(reader)
+    found = list(_selected(reader, request))
+    counted = IncidentTotals(state=Incident.STUCK, wf_runs=sum(each.calls for each in found))
+    counted.last_joined_ms = reader.now_ms if found else 0
+    if request.id and found:
+        call = groups.task_run_of(reader, groups.oldest(reader, found[0]))
+        counted.unserved.CopyFrom(QueueSelection(task=call.task_def_id.name, queue=call_lists.queue_of(call)))
+    return counted
+
+
+def _selected(reader: Reader, request: ResolveIncidentRequest, begin: bytes = b"") -> Iterator[CallGroup]:
+    if request.id:
+        return groups.of_incident(reader, request.wf_spec_name, request.id, begin)
+    found = groups.find(reader, request.queues, request.wf_spec_name, begin)
+    waiting = (each for each in found if each.state != OpenCall.RUNNING)
+    if request.action == ResolveIncidentRequest.ABORT:
+        return filter(groups.has_jobs, waiting)
+    return (each for each in waiting if each.queue != keys.rare_text(request.to_queue))
+
+
+def run_batch(context: Context, job: BulkJob, begin: bytes) -> BulkBatchResult:
+    """Acts on this partition's next calls. Those that were made after the job's creation are left alone."""
+    request = job.incident_resolution.request
+    end = keys.long(max(milliseconds(job.created_at), request.totals.last_joined_ms) + 1)
+    ranges = ((max(each.prefix, begin), each.prefix + end) for each in _selected(context, request, begin))
+    found = (pair for start, stop in ranges for pair in context.scan(start, stop))
+    batch = list(islice(found, limits.BULK_RESOLVED_PER_BATCH))
+    for _, raw in batch:
+        id = TaskRunId.FromString(raw)
+        action = IncidentAction(job=job.id, wf_run_id=id.wf_run_id, request=request, task_guid=id.task_guid)
+        context.send(_on_action, action)
+    return BulkBatchResult(reached=len(batch), next=batch[-1][0] + b"\0" if batch else None)
+
+
+def _on_refused(context: Context, action: IncidentAction, reason: str) -> None:
+    context.send(progress.OUTCOME, IncidentOutcome(job=action.job, wf_run_id=action.wf_run_id, refusal=reason))
+
+
+@messages.on("ActOnCallOfQueue", IncidentAction, otherwise=_on_refused)
+def _on_action(context: Context, action: IncidentAction) -> None:
+    id, request = TaskRunId(wf_run_id=action.wf_run_id, task_guid=action.task_guid), action.request
+    run, task = wf_runs.find(context, id.wf_run_id), task_runs.find(context, id)
+    outcome = IncidentOutcome(job=action.job, wf_run_id=id.wf_run_id)
+    is_listed = context.txn.get(call_lists.pointer_key(context.tenant, id)) is not None
+    if run is None or not is_listed or (task is not None and not _is_selected(task, request)):
+        outcome.skipped = True
+    elif request.action == ResolveIncidentRequest.ABORT:
+        if not progress.is_handled(context, id.wf_run_id, action.job):  # A workflow can have many calls.
+            resolution.abort(run, request.reason)
+            progress.mark_handled(context, id.wf_run_id, action.job)
+    elif task is None:
+        delayed_runs.move(run, request.to_queue)
+    else:
+        changes.move(task, "" if request.to_queue == call_lists.DEFAULT_QUEUE else request.to_queue)
+    context.send(progress.OUTCOME, outcome)
+
+
+def _is_selected(task: Task, request: ResolveIncidentRequest) -> bool:
+    is_waiting = call_lists.state_of(task.task_run) != OpenCall.RUNNING
+    return is_waiting and (not request.id or groups.lacks_worker(task.context, task.task_run))
