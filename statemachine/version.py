@@ -342,6 +342,12 @@ OPTIONAL_LOCKS: Final = Change(5)
 """A limit of one can be declared as no lock, and the incident of a lost lock says so."""
 PARTIAL_PAUSES: Final = Change(5)
 """A limit's pause can leave out the keys that have an override. A pause that comes straight from version 3 does."""
+RESTORABLE_IDS: Final = Change(5)
+"""The identity of a child, a successor or a scheduled run derives from its cause, so a restored cluster repeats it."""
+SORTED_IDS: Final = Change(5)
+"""The id that is generated for a client's start begins with the time."""
+RETENTION_RULES: Final = Change(5)
+"""A tenant, a workflow and a job can be given a retention, and a bulk job applies it to the finished runs."""
 
 
 class UnknownVersion(Exception):

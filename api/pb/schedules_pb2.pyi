@@ -88,7 +88,7 @@ class Firing(_message.Message):
     def __init__(self, time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., cause: _Optional[_Union[Firing.Cause, str]] = ..., outcome: _Optional[_Union[Firing.Outcome, str]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., error_message: _Optional[str] = ..., count: _Optional[int] = ..., last_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class ScheduleState(_message.Message):
-    __slots__ = ("paused", "next_time", "major_version", "revision", "started", "skipped_overlap", "skipped_missed", "skipped_paused", "failed_to_start", "recent", "running", "queued", "backfill", "backfill_total", "failed", "failures")
+    __slots__ = ("paused", "next_time", "major_version", "revision", "started", "skipped_overlap", "skipped_missed", "skipped_paused", "failed_to_start", "recent", "running", "queued", "backfill", "backfill_total", "failed", "failures", "backfill_id")
     PAUSED_FIELD_NUMBER: _ClassVar[int]
     NEXT_TIME_FIELD_NUMBER: _ClassVar[int]
     MAJOR_VERSION_FIELD_NUMBER: _ClassVar[int]
@@ -105,6 +105,7 @@ class ScheduleState(_message.Message):
     BACKFILL_TOTAL_FIELD_NUMBER: _ClassVar[int]
     FAILED_FIELD_NUMBER: _ClassVar[int]
     FAILURES_FIELD_NUMBER: _ClassVar[int]
+    BACKFILL_ID_FIELD_NUMBER: _ClassVar[int]
     paused: bool
     next_time: _timestamp_pb2.Timestamp
     major_version: int
@@ -121,7 +122,8 @@ class ScheduleState(_message.Message):
     backfill_total: int
     failed: int
     failures: _containers.RepeatedCompositeFieldContainer[Firing]
-    def __init__(self, paused: bool = ..., next_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., major_version: _Optional[int] = ..., revision: _Optional[int] = ..., started: _Optional[int] = ..., skipped_overlap: _Optional[int] = ..., skipped_missed: _Optional[int] = ..., skipped_paused: _Optional[int] = ..., failed_to_start: _Optional[int] = ..., recent: _Optional[_Iterable[_Union[Firing, _Mapping]]] = ..., running: _Optional[_Iterable[_Union[Firing, _Mapping]]] = ..., queued: _Optional[_Iterable[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]]] = ..., backfill: _Optional[_Iterable[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]]] = ..., backfill_total: _Optional[int] = ..., failed: _Optional[int] = ..., failures: _Optional[_Iterable[_Union[Firing, _Mapping]]] = ...) -> None: ...
+    backfill_id: str
+    def __init__(self, paused: bool = ..., next_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., major_version: _Optional[int] = ..., revision: _Optional[int] = ..., started: _Optional[int] = ..., skipped_overlap: _Optional[int] = ..., skipped_missed: _Optional[int] = ..., skipped_paused: _Optional[int] = ..., failed_to_start: _Optional[int] = ..., recent: _Optional[_Iterable[_Union[Firing, _Mapping]]] = ..., running: _Optional[_Iterable[_Union[Firing, _Mapping]]] = ..., queued: _Optional[_Iterable[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]]] = ..., backfill: _Optional[_Iterable[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]]] = ..., backfill_total: _Optional[int] = ..., failed: _Optional[int] = ..., failures: _Optional[_Iterable[_Union[Firing, _Mapping]]] = ..., backfill_id: _Optional[str] = ...) -> None: ...
 
 class ScheduledBy(_message.Message):
     __slots__ = ("schedule_id", "time", "cause")

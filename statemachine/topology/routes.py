@@ -195,12 +195,18 @@ assert len(RULES) == sum(len(methods.split()) for methods in _METHODS_BY_RULE.va
 
 
 ID_BYTES: Final = 16
+_TIME_BYTES: Final = 6
 
 
 def derived_id(tenant: str, principal: str, client_id: ClientId) -> str:
-    """Returns the id that `for_request` gives a command with this client id."""
+    """Returns the id whose slot decides the partition of a request that names none."""
     return id_from(b"".join(map(keys.rare_text, (tenant, principal, client_id.text, str(client_id.created_ms)))))
 
 
 def id_from(unique: bytes) -> str:
     return blake2b(unique, digest_size=ID_BYTES).hexdigest()
+
+
+def sorted_id(time_ms: int, random: bytes) -> str:
+    """Returns an id that sorts by time, so that new runs share the store's pages. Its slot is still random."""
+    return (time_ms.to_bytes(_TIME_BYTES, "big") + random)[:ID_BYTES].hex()
