@@ -33,6 +33,12 @@ def outcome(view: View, index: int) -> bytes:
     return view.get(_key(index)) or b""
 
 
+def latest(view: View) -> int:
+    """Returns the index of the latest entry with an internal error, or 0."""
+    found = next(view.scan_back(keys.DEFECT, keys.after(keys.DEFECT)), None)
+    return 0 if found is None else int.from_bytes(found[0].removeprefix(keys.DEFECT), "big")
+
+
 def _key(index: int) -> bytes:
     return keys.DEFECT + keys.long(index)
 

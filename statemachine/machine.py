@@ -33,7 +33,7 @@ from konik.statemachine.execution.due_timers import DueTimers
 from konik.statemachine.execution.transactions import TOO_MUCH_WORK, EntryProgress, Transactions
 from konik.statemachine.feed import recording, subscriptions
 from konik.statemachine.metrics import counters
-from konik.statemachine.partitions import homes
+from konik.statemachine.partitions import homes, restores
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.release import THIS, Release
 from konik.statemachine.runs.permits import sweeps
@@ -119,7 +119,7 @@ class Machine:
         if self._deliveries.first_deferred() is not None:
             return self.time_ms
         found = timers.first(self._transactions.view)
-        if found is None:
+        if found is None or restores.is_paused(self._transactions.view):
             return self._split.due_ms or None
         return min(timers.due_of(found[0]), self._split.due_ms or limits.TIME_MS_MAX)
 

@@ -156,6 +156,7 @@ _ADDED_IN_4: Final = {
 }
 
 _ADDED_IN_5: Final = {
+    "RecordContinuousBackup": "restorable_ms",
     "IncidentTotals": "unserved",
     "PauseQueuesRequest": "queues resume",
     "QueueSelection": "task queue",

@@ -348,6 +348,8 @@ SORTED_IDS: Final = Change(5)
 """The id that is generated for a client's start begins with the time."""
 RETENTION_RULES: Final = Change(5)
 """A tenant, a workflow and a job can be given a retention, and a bulk job applies it to the finished runs."""
+CONTINUOUS_BACKUPS: Final = Change(5)
+"""The commands of a continuous backup and of a paused restore. The new partition of a split records its fork."""
 
 
 class UnknownVersion(Exception):

@@ -22,77 +22,79 @@ _runtime_version.ValidateProtobufRuntimeVersion(
 _sym_db = _symbol_database.Default()
 
 
+from google.protobuf import empty_pb2 as google_dot_protobuf_dot_empty__pb2
+from konik.api.pb import continuous_backup_pb2 as konik_dot_v1_dot_continuous__backup__pb2
 from konik.api.pb import recovery_pb2 as konik_dot_v1_dot_recovery__pb2
 from konik.api.pb import splits_pb2 as konik_dot_v1_dot_splits__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16konik/v1/cluster.proto\x12\x08konik.v1\x1a\x17konik/v1/recovery.proto\x1a\x15konik/v1/splits.proto\"\x0f\n\rStatusRequest\"\x0f\n\rHealthRequest\"g\n\x0cHealthReport\x12\x0c\n\x04node\x18\x01 \x01(\t\x12#\n\x08problems\x18\x02 \x03(\x0b\x32\x11.konik.v1.Problem\x12\x12\n\nrestarting\x18\x03 \x03(\t\x12\x10\n\x08\x61nswered\x18\x04 \x03(\t\"\xc3\x01\n\x07Problem\x12\x0c\n\x04kind\x18\x01 \x01(\t\x12,\n\x08severity\x18\x02 \x01(\x0e\x32\x1a.konik.v1.Problem.Severity\x12\x0f\n\x07message\x18\x03 \x01(\t\x12\r\n\x05nodes\x18\x04 \x03(\t\x12\x16\n\tpartition\x18\x05 \x01(\rH\x00\x88\x01\x01\x12\x0f\n\x07runbook\x18\x06 \x01(\t\"%\n\x08Severity\x12\x0b\n\x07WARNING\x10\x00\x12\x0c\n\x08\x43RITICAL\x10\x01\x42\x0c\n\n_partition\"J\n\x19TransferLeadershipRequest\x12\x11\n\x04node\x18\x01 \x01(\tH\x00\x88\x01\x01\x12\x11\n\tpartition\x18\x02 \x01(\rB\x07\n\x05_node\"\x1c\n\x1aTransferLeadershipResponse\" \n\x10\x41\x64\x64MemberRequest\x12\x0c\n\x04node\x18\x01 \x01(\t\"#\n\x13RemoveMemberRequest\x12\x0c\n\x04node\x18\x01 \x01(\t\"2\n\x0e\x43ompactRequest\x12\x11\n\tpartition\x18\x01 \x01(\r\x12\r\n\x05start\x18\x02 \x01(\x08\"\xce\x01\n\nCompaction\x12)\n\x05phase\x18\x01 \x01(\x0e\x32\x1a.konik.v1.Compaction.Phase\x12\x11\n\tkeys_read\x18\x02 \x01(\x04\x12\x0c\n\x04keys\x18\x03 \x01(\x04\x12\x14\n\x0c\x62ytes_before\x18\x04 \x01(\x04\x12\x13\n\x0b\x62ytes_after\x18\x05 \x01(\x04\x12\x0e\n\x06reason\x18\x06 \x01(\t\"9\n\x05Phase\x12\r\n\tMEASURING\x10\x00\x12\x0b\n\x07\x43OPYING\x10\x01\x12\x08\n\x04\x44ONE\x10\x02\x12\n\n\x06\x46\x41ILED\x10\x03\"\xa9\x01\n\x10RebalanceRequest\x12\x31\n\x06\x61\x63tion\x18\x01 \x01(\x0e\x32!.konik.v1.RebalanceRequest.Action\x12\x15\n\rtable_version\x18\x02 \x01(\x04\x12\x10\n\x08replicas\x18\x03 \x01(\r\"9\n\x06\x41\x63tion\x12\x08\n\x04SHOW\x10\x00\x12\t\n\x05START\x10\x01\x12\x08\n\x04STOP\x10\x02\x12\x10\n\x0cSET_REPLICAS\x10\x03\"\xae\x01\n\rRebalancePlan\x12\x15\n\rtable_version\x18\x01 \x01(\x04\x12\x13\n\x0brebalancing\x18\x02 \x01(\x08\x12$\n\x05moves\x18\x03 \x03(\x0b\x32\x15.konik.v1.ReplicaMove\x12!\n\x05nodes\x18\x04 \x03(\x0b\x32\x12.konik.v1.NodeLoad\x12\x10\n\x08replicas\x18\x05 \x01(\r\x12\x16\n\x0erequired_moves\x18\x06 \x01(\r\"\x9e\x01\n\x0bReplicaMove\x12\x11\n\tpartition\x18\x01 \x01(\r\x12\x0f\n\x07leaving\x18\x02 \x01(\t\x12\x0f\n\x07joining\x18\x03 \x01(\t\x12*\n\x05phase\x18\x04 \x01(\x0e\x32\x1b.konik.v1.ReplicaMove.Phase\".\n\x05Phase\x12\x0b\n\x07PLANNED\x10\x00\x12\x0b\n\x07\x43OPYING\x10\x01\x12\x0b\n\x07LEAVING\x10\x02\"X\n\x08NodeLoad\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x0c\n\x04zone\x18\x02 \x01(\t\x12\x10\n\x08replicas\x18\x03 \x01(\r\x12\x10\n\x08\x64raining\x18\x04 \x01(\x08\x12\x0c\n\x04\x64\x65\x61\x64\x18\x05 \x01(\x08\"\x1f\n\x0f\x43hangeOfMembers\x12\x0c\n\x04\x64one\x18\x01 \x01(\x08\"+\n\rBackupRequest\x12\x1a\n\x12\x61\x63\x63\x65pts_partitions\x18\x01 \x01(\x08\"\x1d\n\x0b\x42\x65ginBackup\x12\x0e\n\x06number\x18\x01 \x01(\x04\"\x8e\x02\n\x11\x42\x61\x63kupDescription\x12\x12\n\ncluster_id\x18\x01 \x01(\t\x12\x0c\n\x04node\x18\x02 \x01(\t\x12\r\n\x05index\x18\x03 \x01(\x04\x12\x0c\n\x04term\x18\x04 \x01(\x04\x12\x0f\n\x07time_ms\x18\x05 \x01(\x03\x12\x17\n\x0fmachine_version\x18\x06 \x01(\r\x12\x0f\n\x07version\x18\x07 \x01(\t\x12\x0c\n\x04size\x18\x08 \x01(\x04\x12\x10\n\x08\x63hecksum\x18\t \x01(\x0c\x12/\n\npartitions\x18\n \x03(\x0b\x32\x1b.konik.v1.BackupDescription\x12\x15\n\rbackup_number\x18\x0b \x01(\x04\x12\x17\n\x0frouting_version\x18\x0c \x01(\x04\"a\n\nBackupPart\x12\x35\n\x0b\x64\x65scription\x18\x01 \x01(\x0b\x32\x1b.konik.v1.BackupDescriptionH\x00\x88\x01\x01\x12\x0c\n\x04\x64\x61ta\x18\x02 \x01(\x0c\x42\x0e\n\x0c_description\"\xa2\x01\n\x0c\x41uditRequest\x12\x16\n\twf_run_id\x18\x01 \x01(\tH\x00\x88\x01\x01\x12\x16\n\tprincipal\x18\x02 \x01(\tH\x01\x88\x01\x01\x12\x15\n\x08since_ms\x18\x03 \x01(\x03H\x02\x88\x01\x01\x12\x15\n\x08until_ms\x18\x04 \x01(\x03H\x03\x88\x01\x01\x42\x0c\n\n_wf_run_idB\x0c\n\n_principalB\x0b\n\t_since_msB\x0b\n\t_until_ms\"3\n\tAuditPart\x12&\n\x07records\x18\x01 \x03(\x0b\x32\x15.konik.v1.AuditRecord\"\xb4\x01\n\x0b\x41uditRecord\x12\r\n\x05index\x18\x01 \x01(\x04\x12\x0c\n\x04step\x18\x02 \x01(\r\x12\x0f\n\x07time_ms\x18\x03 \x01(\x03\x12\x0e\n\x06tenant\x18\x04 \x01(\t\x12\x11\n\tprincipal\x18\x05 \x01(\t\x12\x0e\n\x06method\x18\x06 \x01(\t\x12\r\n\x05\x61\x62out\x18\x07 \x01(\t\x12\x11\n\twf_run_id\x18\x08 \x01(\t\x12\x0f\n\x07request\x18\t \x01(\x0c\x12\x11\n\tpartition\x18\n \x01(\r\"\xbb\x01\n\x06Member\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x64\x64ress\x18\x02 \x01(\t\x12\r\n\x05votes\x18\x03 \x01(\x08\x12\x13\n\x06\x62\x65hind\x18\x04 \x01(\x04H\x00\x88\x01\x01\x12\x11\n\tconnected\x18\x05 \x01(\x08\x12\x11\n\tdirectory\x18\x06 \x01(\t\x12\x0e\n\x06silent\x18\x07 \x01(\x08\x12\x15\n\rround_trip_ms\x18\x08 \x01(\x01\x12\x16\n\x0e\x61sks_to_rejoin\x18\t \x01(\x08\x42\t\n\x07_behind\"\x8e\x01\n\x0fPartitionStatus\x12\x11\n\tpartition\x18\x01 \x01(\r\x12\r\n\x05slots\x18\x02 \x01(\r\x12\r\n\x05nodes\x18\x03 \x03(\t\x12*\n\x07replica\x18\x04 \x01(\x0b\x32\x14.konik.v1.NodeStatusH\x00\x88\x01\x01\x12\x12\n\nfirst_slot\x18\x05 \x01(\rB\n\n\x08_replica\"\xa1\x06\n\nNodeStatus\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x1c\n\x04role\x18\x02 \x01(\x0e\x32\x0e.konik.v1.Role\x12\x0e\n\x06leader\x18\x03 \x01(\t\x12\x0c\n\x04term\x18\x04 \x01(\x04\x12\x14\n\x0c\x63ommit_index\x18\x05 \x01(\x04\x12\x15\n\rapplied_index\x18\x06 \x01(\x04\x12\x0b\n\x03pid\x18\x07 \x01(\r\x12!\n\x07members\x18\x08 \x03(\x0b\x32\x10.konik.v1.Member\x12\x0f\n\x07version\x18\t \x01(\t\x12\x17\n\x0f\x65ntries_applied\x18\n \x01(\x04\x12\x18\n\x10\x63ommands_applied\x18\x0b \x01(\x04\x12\r\n\x05syncs\x18\x0c \x01(\x04\x12\x13\n\x0b\x63heckpoints\x18\r \x01(\x04\x12\x10\n\x08log_cuts\x18\x0e \x01(\x04\x12\x13\n\x0bsync_p50_ms\x18\x0f \x01(\x01\x12\x12\n\nmark_index\x18\x10 \x01(\x04\x12\x11\n\tmark_hash\x18\x11 \x01(\x0c\x12\x17\n\x0fmachine_version\x18\x12 \x01(\r\x12\x1d\n\x15machine_version_known\x18\x13 \x01(\r\x12\x11\n\tlog_bytes\x18\x14 \x01(\x04\x12\x13\n\x0bstate_bytes\x18\x15 \x01(\x04\x12\x17\n\x0f\x64isk_free_bytes\x18\x16 \x01(\x04\x12\x12\n\ndisk_bytes\x18\x17 \x01(\x04\x12-\n\npartitions\x18\x18 \x03(\x0b\x32\x19.konik.v1.PartitionStatus\x12#\n\x05split\x18\x19 \x01(\x0b\x32\x0f.konik.v1.SplitH\x00\x88\x01\x01\x12\x12\n\ncluster_id\x18\x1a \x01(\t\x12\x11\n\tdirectory\x18\x1b \x01(\t\x12\x10\n\x08uptime_s\x18\x1c \x01(\x01\x12\x1b\n\x0elast_backup_ms\x18\x1d \x01(\x03H\x01\x88\x01\x01\x12\x16\n\x0erecent_sync_ms\x18\x1e \x01(\x01\x12\x1b\n\x0etime_offset_ms\x18\x1f \x01(\x03H\x02\x88\x01\x01\x12\x1a\n\x12has_suspended_keys\x18  \x01(\x08\x42\x08\n\x06_splitB\x11\n\x0f_last_backup_msB\x11\n\x0f_time_offset_ms*/\n\x04Role\x12\x0c\n\x08\x46OLLOWER\x10\x00\x12\r\n\tCANDIDATE\x10\x01\x12\n\n\x06LEADER\x10\x02\x32\xbf\x05\n\x07\x43luster\x12\x39\n\x06Status\x12\x17.konik.v1.StatusRequest\x1a\x14.konik.v1.NodeStatus\"\x00\x12;\n\x06Health\x12\x17.konik.v1.HealthRequest\x1a\x16.konik.v1.HealthReport\"\x00\x12\x61\n\x12TransferLeadership\x12#.konik.v1.TransferLeadershipRequest\x1a$.konik.v1.TransferLeadershipResponse\"\x00\x12\x44\n\tAddMember\x12\x1a.konik.v1.AddMemberRequest\x1a\x19.konik.v1.ChangeOfMembers\"\x00\x12J\n\x0cRemoveMember\x12\x1d.konik.v1.RemoveMemberRequest\x1a\x19.konik.v1.ChangeOfMembers\"\x00\x12\x42\n\tRebalance\x12\x1a.konik.v1.RebalanceRequest\x1a\x17.konik.v1.RebalancePlan\"\x00\x12O\n\x10RecoverPartition\x12!.konik.v1.RecoverPartitionRequest\x1a\x16.konik.v1.RecoveryPlan\"\x00\x12;\n\x07\x43ompact\x12\x18.konik.v1.CompactRequest\x1a\x14.konik.v1.Compaction\"\x00\x12;\n\x06\x42\x61\x63kup\x12\x17.konik.v1.BackupRequest\x1a\x14.konik.v1.BackupPart\"\x00\x30\x01\x12\x38\n\x05\x41udit\x12\x16.konik.v1.AuditRequest\x1a\x13.konik.v1.AuditPart\"\x00\x30\x01\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16konik/v1/cluster.proto\x12\x08konik.v1\x1a\x1bgoogle/protobuf/empty.proto\x1a konik/v1/continuous_backup.proto\x1a\x17konik/v1/recovery.proto\x1a\x15konik/v1/splits.proto\"\x0f\n\rStatusRequest\"\x0f\n\rHealthRequest\"g\n\x0cHealthReport\x12\x0c\n\x04node\x18\x01 \x01(\t\x12#\n\x08problems\x18\x02 \x03(\x0b\x32\x11.konik.v1.Problem\x12\x12\n\nrestarting\x18\x03 \x03(\t\x12\x10\n\x08\x61nswered\x18\x04 \x03(\t\"\xc3\x01\n\x07Problem\x12\x0c\n\x04kind\x18\x01 \x01(\t\x12,\n\x08severity\x18\x02 \x01(\x0e\x32\x1a.konik.v1.Problem.Severity\x12\x0f\n\x07message\x18\x03 \x01(\t\x12\r\n\x05nodes\x18\x04 \x03(\t\x12\x16\n\tpartition\x18\x05 \x01(\rH\x00\x88\x01\x01\x12\x0f\n\x07runbook\x18\x06 \x01(\t\"%\n\x08Severity\x12\x0b\n\x07WARNING\x10\x00\x12\x0c\n\x08\x43RITICAL\x10\x01\x42\x0c\n\n_partition\"J\n\x19TransferLeadershipRequest\x12\x11\n\x04node\x18\x01 \x01(\tH\x00\x88\x01\x01\x12\x11\n\tpartition\x18\x02 \x01(\rB\x07\n\x05_node\"\x1c\n\x1aTransferLeadershipResponse\" \n\x10\x41\x64\x64MemberRequest\x12\x0c\n\x04node\x18\x01 \x01(\t\"#\n\x13RemoveMemberRequest\x12\x0c\n\x04node\x18\x01 \x01(\t\"2\n\x0e\x43ompactRequest\x12\x11\n\tpartition\x18\x01 \x01(\r\x12\r\n\x05start\x18\x02 \x01(\x08\"\xce\x01\n\nCompaction\x12)\n\x05phase\x18\x01 \x01(\x0e\x32\x1a.konik.v1.Compaction.Phase\x12\x11\n\tkeys_read\x18\x02 \x01(\x04\x12\x0c\n\x04keys\x18\x03 \x01(\x04\x12\x14\n\x0c\x62ytes_before\x18\x04 \x01(\x04\x12\x13\n\x0b\x62ytes_after\x18\x05 \x01(\x04\x12\x0e\n\x06reason\x18\x06 \x01(\t\"9\n\x05Phase\x12\r\n\tMEASURING\x10\x00\x12\x0b\n\x07\x43OPYING\x10\x01\x12\x08\n\x04\x44ONE\x10\x02\x12\n\n\x06\x46\x41ILED\x10\x03\"\xa9\x01\n\x10RebalanceRequest\x12\x31\n\x06\x61\x63tion\x18\x01 \x01(\x0e\x32!.konik.v1.RebalanceRequest.Action\x12\x15\n\rtable_version\x18\x02 \x01(\x04\x12\x10\n\x08replicas\x18\x03 \x01(\r\"9\n\x06\x41\x63tion\x12\x08\n\x04SHOW\x10\x00\x12\t\n\x05START\x10\x01\x12\x08\n\x04STOP\x10\x02\x12\x10\n\x0cSET_REPLICAS\x10\x03\"\xae\x01\n\rRebalancePlan\x12\x15\n\rtable_version\x18\x01 \x01(\x04\x12\x13\n\x0brebalancing\x18\x02 \x01(\x08\x12$\n\x05moves\x18\x03 \x03(\x0b\x32\x15.konik.v1.ReplicaMove\x12!\n\x05nodes\x18\x04 \x03(\x0b\x32\x12.konik.v1.NodeLoad\x12\x10\n\x08replicas\x18\x05 \x01(\r\x12\x16\n\x0erequired_moves\x18\x06 \x01(\r\"\x9e\x01\n\x0bReplicaMove\x12\x11\n\tpartition\x18\x01 \x01(\r\x12\x0f\n\x07leaving\x18\x02 \x01(\t\x12\x0f\n\x07joining\x18\x03 \x01(\t\x12*\n\x05phase\x18\x04 \x01(\x0e\x32\x1b.konik.v1.ReplicaMove.Phase\".\n\x05Phase\x12\x0b\n\x07PLANNED\x10\x00\x12\x0b\n\x07\x43OPYING\x10\x01\x12\x0b\n\x07LEAVING\x10\x02\"X\n\x08NodeLoad\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x0c\n\x04zone\x18\x02 \x01(\t\x12\x10\n\x08replicas\x18\x03 \x01(\r\x12\x10\n\x08\x64raining\x18\x04 \x01(\x08\x12\x0c\n\x04\x64\x65\x61\x64\x18\x05 \x01(\x08\"\x1f\n\x0f\x43hangeOfMembers\x12\x0c\n\x04\x64one\x18\x01 \x01(\x08\"+\n\rBackupRequest\x12\x1a\n\x12\x61\x63\x63\x65pts_partitions\x18\x01 \x01(\x08\"\x1d\n\x0b\x42\x65ginBackup\x12\x0e\n\x06number\x18\x01 \x01(\x04\"\x8e\x02\n\x11\x42\x61\x63kupDescription\x12\x12\n\ncluster_id\x18\x01 \x01(\t\x12\x0c\n\x04node\x18\x02 \x01(\t\x12\r\n\x05index\x18\x03 \x01(\x04\x12\x0c\n\x04term\x18\x04 \x01(\x04\x12\x0f\n\x07time_ms\x18\x05 \x01(\x03\x12\x17\n\x0fmachine_version\x18\x06 \x01(\r\x12\x0f\n\x07version\x18\x07 \x01(\t\x12\x0c\n\x04size\x18\x08 \x01(\x04\x12\x10\n\x08\x63hecksum\x18\t \x01(\x0c\x12/\n\npartitions\x18\n \x03(\x0b\x32\x1b.konik.v1.BackupDescription\x12\x15\n\rbackup_number\x18\x0b \x01(\x04\x12\x17\n\x0frouting_version\x18\x0c \x01(\x04\"a\n\nBackupPart\x12\x35\n\x0b\x64\x65scription\x18\x01 \x01(\x0b\x32\x1b.konik.v1.BackupDescriptionH\x00\x88\x01\x01\x12\x0c\n\x04\x64\x61ta\x18\x02 \x01(\x0c\x42\x0e\n\x0c_description\"\xa2\x01\n\x0c\x41uditRequest\x12\x16\n\twf_run_id\x18\x01 \x01(\tH\x00\x88\x01\x01\x12\x16\n\tprincipal\x18\x02 \x01(\tH\x01\x88\x01\x01\x12\x15\n\x08since_ms\x18\x03 \x01(\x03H\x02\x88\x01\x01\x12\x15\n\x08until_ms\x18\x04 \x01(\x03H\x03\x88\x01\x01\x42\x0c\n\n_wf_run_idB\x0c\n\n_principalB\x0b\n\t_since_msB\x0b\n\t_until_ms\"3\n\tAuditPart\x12&\n\x07records\x18\x01 \x03(\x0b\x32\x15.konik.v1.AuditRecord\"\xb4\x01\n\x0b\x41uditRecord\x12\r\n\x05index\x18\x01 \x01(\x04\x12\x0c\n\x04step\x18\x02 \x01(\r\x12\x0f\n\x07time_ms\x18\x03 \x01(\x03\x12\x0e\n\x06tenant\x18\x04 \x01(\t\x12\x11\n\tprincipal\x18\x05 \x01(\t\x12\x0e\n\x06method\x18\x06 \x01(\t\x12\r\n\x05\x61\x62out\x18\x07 \x01(\t\x12\x11\n\twf_run_id\x18\x08 \x01(\t\x12\x0f\n\x07request\x18\t \x01(\x0c\x12\x11\n\tpartition\x18\n \x01(\r\"\xbb\x01\n\x06Member\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x64\x64ress\x18\x02 \x01(\t\x12\r\n\x05votes\x18\x03 \x01(\x08\x12\x13\n\x06\x62\x65hind\x18\x04 \x01(\x04H\x00\x88\x01\x01\x12\x11\n\tconnected\x18\x05 \x01(\x08\x12\x11\n\tdirectory\x18\x06 \x01(\t\x12\x0e\n\x06silent\x18\x07 \x01(\x08\x12\x15\n\rround_trip_ms\x18\x08 \x01(\x01\x12\x16\n\x0e\x61sks_to_rejoin\x18\t \x01(\x08\x42\t\n\x07_behind\"\x8e\x01\n\x0fPartitionStatus\x12\x11\n\tpartition\x18\x01 \x01(\r\x12\r\n\x05slots\x18\x02 \x01(\r\x12\r\n\x05nodes\x18\x03 \x03(\t\x12*\n\x07replica\x18\x04 \x01(\x0b\x32\x14.konik.v1.NodeStatusH\x00\x88\x01\x01\x12\x12\n\nfirst_slot\x18\x05 \x01(\rB\n\n\x08_replica\"\xcb\x06\n\nNodeStatus\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x1c\n\x04role\x18\x02 \x01(\x0e\x32\x0e.konik.v1.Role\x12\x0e\n\x06leader\x18\x03 \x01(\t\x12\x0c\n\x04term\x18\x04 \x01(\x04\x12\x14\n\x0c\x63ommit_index\x18\x05 \x01(\x04\x12\x15\n\rapplied_index\x18\x06 \x01(\x04\x12\x0b\n\x03pid\x18\x07 \x01(\r\x12!\n\x07members\x18\x08 \x03(\x0b\x32\x10.konik.v1.Member\x12\x0f\n\x07version\x18\t \x01(\t\x12\x17\n\x0f\x65ntries_applied\x18\n \x01(\x04\x12\x18\n\x10\x63ommands_applied\x18\x0b \x01(\x04\x12\r\n\x05syncs\x18\x0c \x01(\x04\x12\x13\n\x0b\x63heckpoints\x18\r \x01(\x04\x12\x10\n\x08log_cuts\x18\x0e \x01(\x04\x12\x13\n\x0bsync_p50_ms\x18\x0f \x01(\x01\x12\x12\n\nmark_index\x18\x10 \x01(\x04\x12\x11\n\tmark_hash\x18\x11 \x01(\x0c\x12\x17\n\x0fmachine_version\x18\x12 \x01(\r\x12\x1d\n\x15machine_version_known\x18\x13 \x01(\r\x12\x11\n\tlog_bytes\x18\x14 \x01(\x04\x12\x13\n\x0bstate_bytes\x18\x15 \x01(\x04\x12\x17\n\x0f\x64isk_free_bytes\x18\x16 \x01(\x04\x12\x12\n\ndisk_bytes\x18\x17 \x01(\x04\x12-\n\npartitions\x18\x18 \x03(\x0b\x32\x19.konik.v1.PartitionStatus\x12#\n\x05split\x18\x19 \x01(\x0b\x32\x0f.konik.v1.SplitH\x00\x88\x01\x01\x12\x12\n\ncluster_id\x18\x1a \x01(\t\x12\x11\n\tdirectory\x18\x1b \x01(\t\x12\x10\n\x08uptime_s\x18\x1c \x01(\x01\x12\x1b\n\x0elast_backup_ms\x18\x1d \x01(\x03H\x01\x88\x01\x01\x12\x16\n\x0erecent_sync_ms\x18\x1e \x01(\x01\x12\x1b\n\x0etime_offset_ms\x18\x1f \x01(\x03H\x02\x88\x01\x01\x12\x1a\n\x12has_suspended_keys\x18  \x01(\x08\x12\x15\n\rrestorable_ms\x18! \x01(\x03\x12\x11\n\tis_paused\x18\" \x01(\x08\x42\x08\n\x06_splitB\x11\n\x0f_last_backup_msB\x11\n\x0f_time_offset_ms*/\n\x04Role\x12\x0c\n\x08\x46OLLOWER\x10\x00\x12\r\n\tCANDIDATE\x10\x01\x12\n\n\x06LEADER\x10\x02\x32\xb8\x07\n\x07\x43luster\x12\x39\n\x06Status\x12\x17.konik.v1.StatusRequest\x1a\x14.konik.v1.NodeStatus\"\x00\x12;\n\x06Health\x12\x17.konik.v1.HealthRequest\x1a\x16.konik.v1.HealthReport\"\x00\x12\x61\n\x12TransferLeadership\x12#.konik.v1.TransferLeadershipRequest\x1a$.konik.v1.TransferLeadershipResponse\"\x00\x12\x44\n\tAddMember\x12\x1a.konik.v1.AddMemberRequest\x1a\x19.konik.v1.ChangeOfMembers\"\x00\x12J\n\x0cRemoveMember\x12\x1d.konik.v1.RemoveMemberRequest\x1a\x19.konik.v1.ChangeOfMembers\"\x00\x12\x42\n\tRebalance\x12\x1a.konik.v1.RebalanceRequest\x1a\x17.konik.v1.RebalancePlan\"\x00\x12O\n\x10RecoverPartition\x12!.konik.v1.RecoverPartitionRequest\x1a\x16.konik.v1.RecoveryPlan\"\x00\x12;\n\x07\x43ompact\x12\x18.konik.v1.CompactRequest\x1a\x14.konik.v1.Compaction\"\x00\x12;\n\x06\x42\x61\x63kup\x12\x17.konik.v1.BackupRequest\x1a\x14.konik.v1.BackupPart\"\x00\x30\x01\x12\x46\n\x0bReadSegment\x12\x1c.konik.v1.ReadSegmentRequest\x1a\x15.konik.v1.SegmentPart\"\x00\x30\x01\x12[\n\x16\x46orgetContinuousBackup\x12\'.konik.v1.ForgetContinuousBackupRequest\x1a\x16.google.protobuf.Empty\"\x00\x12R\n\rResumeCluster\x12\x1e.konik.v1.ResumeClusterRequest\x1a\x1f.konik.v1.ResumeClusterResponse\"\x00\x12\x38\n\x05\x41udit\x12\x16.konik.v1.AuditRequest\x1a\x13.konik.v1.AuditPart\"\x00\x30\x01\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'konik.api.pb.cluster_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
-  _globals['_ROLE']._serialized_start=3480
-  _globals['_ROLE']._serialized_end=3527
-  _globals['_STATUSREQUEST']._serialized_start=84
-  _globals['_STATUSREQUEST']._serialized_end=99
-  _globals['_HEALTHREQUEST']._serialized_start=101
-  _globals['_HEALTHREQUEST']._serialized_end=116
-  _globals['_HEALTHREPORT']._serialized_start=118
-  _globals['_HEALTHREPORT']._serialized_end=221
-  _globals['_PROBLEM']._serialized_start=224
-  _globals['_PROBLEM']._serialized_end=419
-  _globals['_PROBLEM_SEVERITY']._serialized_start=368
-  _globals['_PROBLEM_SEVERITY']._serialized_end=405
-  _globals['_TRANSFERLEADERSHIPREQUEST']._serialized_start=421
-  _globals['_TRANSFERLEADERSHIPREQUEST']._serialized_end=495
-  _globals['_TRANSFERLEADERSHIPRESPONSE']._serialized_start=497
-  _globals['_TRANSFERLEADERSHIPRESPONSE']._serialized_end=525
-  _globals['_ADDMEMBERREQUEST']._serialized_start=527
-  _globals['_ADDMEMBERREQUEST']._serialized_end=559
-  _globals['_REMOVEMEMBERREQUEST']._serialized_start=561
-  _globals['_REMOVEMEMBERREQUEST']._serialized_end=596
-  _globals['_COMPACTREQUEST']._serialized_start=598
-  _globals['_COMPACTREQUEST']._serialized_end=648
-  _globals['_COMPACTION']._serialized_start=651
-  _globals['_COMPACTION']._serialized_end=857
-  _globals['_COMPACTION_PHASE']._serialized_start=800
-  _globals['_COMPACTION_PHASE']._serialized_end=857
-  _globals['_REBALANCEREQUEST']._serialized_start=860
-  _globals['_REBALANCEREQUEST']._serialized_end=1029
-  _globals['_REBALANCEREQUEST_ACTION']._serialized_start=972
-  _globals['_REBALANCEREQUEST_ACTION']._serialized_end=1029
-  _globals['_REBALANCEPLAN']._serialized_start=1032
-  _globals['_REBALANCEPLAN']._serialized_end=1206
-  _globals['_REPLICAMOVE']._serialized_start=1209
-  _globals['_REPLICAMOVE']._serialized_end=1367
-  _globals['_REPLICAMOVE_PHASE']._serialized_start=1321
-  _globals['_REPLICAMOVE_PHASE']._serialized_end=1367
-  _globals['_NODELOAD']._serialized_start=1369
-  _globals['_NODELOAD']._serialized_end=1457
-  _globals['_CHANGEOFMEMBERS']._serialized_start=1459
-  _globals['_CHANGEOFMEMBERS']._serialized_end=1490
-  _globals['_BACKUPREQUEST']._serialized_start=1492
-  _globals['_BACKUPREQUEST']._serialized_end=1535
-  _globals['_BEGINBACKUP']._serialized_start=1537
-  _globals['_BEGINBACKUP']._serialized_end=1566
-  _globals['_BACKUPDESCRIPTION']._serialized_start=1569
-  _globals['_BACKUPDESCRIPTION']._serialized_end=1839
-  _globals['_BACKUPPART']._serialized_start=1841
-  _globals['_BACKUPPART']._serialized_end=1938
-  _globals['_AUDITREQUEST']._serialized_start=1941
-  _globals['_AUDITREQUEST']._serialized_end=2103
-  _globals['_AUDITPART']._serialized_start=2105
-  _globals['_AUDITPART']._serialized_end=2156
-  _globals['_AUDITRECORD']._serialized_start=2159
-  _globals['_AUDITRECORD']._serialized_end=2339
-  _globals['_MEMBER']._serialized_start=2342
-  _globals['_MEMBER']._serialized_end=2529
-  _globals['_PARTITIONSTATUS']._serialized_start=2532
-  _globals['_PARTITIONSTATUS']._serialized_end=2674
-  _globals['_NODESTATUS']._serialized_start=2677
-  _globals['_NODESTATUS']._serialized_end=3478
-  _globals['_CLUSTER']._serialized_start=3530
-  _globals['_CLUSTER']._serialized_end=4233
+  _globals['_ROLE']._serialized_start=3585
+  _globals['_ROLE']._serialized_end=3632
+  _globals['_STATUSREQUEST']._serialized_start=147
+  _globals['_STATUSREQUEST']._serialized_end=162
+  _globals['_HEALTHREQUEST']._serialized_start=164
+  _globals['_HEALTHREQUEST']._serialized_end=179
+  _globals['_HEALTHREPORT']._serialized_start=181
+  _globals['_HEALTHREPORT']._serialized_end=284
+  _globals['_PROBLEM']._serialized_start=287
+  _globals['_PROBLEM']._serialized_end=482
+  _globals['_PROBLEM_SEVERITY']._serialized_start=431
+  _globals['_PROBLEM_SEVERITY']._serialized_end=468
+  _globals['_TRANSFERLEADERSHIPREQUEST']._serialized_start=484
+  _globals['_TRANSFERLEADERSHIPREQUEST']._serialized_end=558
+  _globals['_TRANSFERLEADERSHIPRESPONSE']._serialized_start=560
+  _globals['_TRANSFERLEADERSHIPRESPONSE']._serialized_end=588
+  _globals['_ADDMEMBERREQUEST']._serialized_start=590
+  _globals['_ADDMEMBERREQUEST']._serialized_end=622
+  _globals['_REMOVEMEMBERREQUEST']._serialized_start=624
+  _globals['_REMOVEMEMBERREQUEST']._serialized_end=659
+  _globals['_COMPACTREQUEST']._serialized_start=661
+  _globals['_COMPACTREQUEST']._serialized_end=711
+  _globals['_COMPACTION']._serialized_start=714
+  _globals['_COMPACTION']._serialized_end=920
+  _globals['_COMPACTION_PHASE']._serialized_start=863
+  _globals['_COMPACTION_PHASE']._serialized_end=920
+  _globals['_REBALANCEREQUEST']._serialized_start=923
+  _globals['_REBALANCEREQUEST']._serialized_end=1092
+  _globals['_REBALANCEREQUEST_ACTION']._serialized_start=1035
+  _globals['_REBALANCEREQUEST_ACTION']._serialized_end=1092
+  _globals['_REBALANCEPLAN']._serialized_start=1095
+  _globals['_REBALANCEPLAN']._serialized_end=1269
+  _globals['_REPLICAMOVE']._serialized_start=1272
+  _globals['_REPLICAMOVE']._serialized_end=1430
+  _globals['_REPLICAMOVE_PHASE']._serialized_start=1384
+  _globals['_REPLICAMOVE_PHASE']._serialized_end=1430
+  _globals['_NODELOAD']._serialized_start=1432
+  _globals['_NODELOAD']._serialized_end=1520
+  _globals['_CHANGEOFMEMBERS']._serialized_start=1522
+  _globals['_CHANGEOFMEMBERS']._serialized_end=1553
+  _globals['_BACKUPREQUEST']._serialized_start=1555
+  _globals['_BACKUPREQUEST']._serialized_end=1598
+  _globals['_BEGINBACKUP']._serialized_start=1600
+  _globals['_BEGINBACKUP']._serialized_end=1629
+  _globals['_BACKUPDESCRIPTION']._serialized_start=1632
+  _globals['_BACKUPDESCRIPTION']._serialized_end=1902
+  _globals['_BACKUPPART']._serialized_start=1904
+  _globals['_BACKUPPART']._serialized_end=2001
+  _globals['_AUDITREQUEST']._serialized_start=2004
+  _globals['_AUDITREQUEST']._serialized_end=2166
+  _globals['_AUDITPART']._serialized_start=2168
+  _globals['_AUDITPART']._serialized_end=2219
+  _globals['_AUDITRECORD']._serialized_start=2222
+  _globals['_AUDITRECORD']._serialized_end=2402
+  _globals['_MEMBER']._serialized_start=2405
+  _globals['_MEMBER']._serialized_end=2592
+  _globals['_PARTITIONSTATUS']._serialized_start=2595
+  _globals['_PARTITIONSTATUS']._serialized_end=2737
+  _globals['_NODESTATUS']._serialized_start=2740
+  _globals['_NODESTATUS']._serialized_end=3583
+  _globals['_CLUSTER']._serialized_start=3635
+  _globals['_CLUSTER']._serialized_end=4587
 # @@protoc_insertion_point(module_scope)

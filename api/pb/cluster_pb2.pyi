@@ -1,3 +1,5 @@
+from google.protobuf import empty_pb2 as _empty_pb2
+from konik.api.pb import continuous_backup_pb2 as _continuous_backup_pb2
 from konik.api.pb import recovery_pb2 as _recovery_pb2
 from konik.api.pb import splits_pb2 as _splits_pb2
 from google.protobuf.internal import containers as _containers
@@ -321,7 +323,7 @@ class PartitionStatus(_message.Message):
     def __init__(self, partition: _Optional[int] = ..., slots: _Optional[int] = ..., nodes: _Optional[_Iterable[str]] = ..., replica: _Optional[_Union[NodeStatus, _Mapping]] = ..., first_slot: _Optional[int] = ...) -> None: ...
 
 class NodeStatus(_message.Message):
-    __slots__ = ("node", "role", "leader", "term", "commit_index", "applied_index", "pid", "members", "version", "entries_applied", "commands_applied", "syncs", "checkpoints", "log_cuts", "sync_p50_ms", "mark_index", "mark_hash", "machine_version", "machine_version_known", "log_bytes", "state_bytes", "disk_free_bytes", "disk_bytes", "partitions", "split", "cluster_id", "directory", "uptime_s", "last_backup_ms", "recent_sync_ms", "time_offset_ms", "has_suspended_keys")
+    __slots__ = ("node", "role", "leader", "term", "commit_index", "applied_index", "pid", "members", "version", "entries_applied", "commands_applied", "syncs", "checkpoints", "log_cuts", "sync_p50_ms", "mark_index", "mark_hash", "machine_version", "machine_version_known", "log_bytes", "state_bytes", "disk_free_bytes", "disk_bytes", "partitions", "split", "cluster_id", "directory", "uptime_s", "last_backup_ms", "recent_sync_ms", "time_offset_ms", "has_suspended_keys", "restorable_ms", "is_paused")
     NODE_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
     LEADER_FIELD_NUMBER: _ClassVar[int]
@@ -354,6 +356,8 @@ class NodeStatus(_message.Message):
     RECENT_SYNC_MS_FIELD_NUMBER: _ClassVar[int]
     TIME_OFFSET_MS_FIELD_NUMBER: _ClassVar[int]
     HAS_SUSPENDED_KEYS_FIELD_NUMBER: _ClassVar[int]
+    RESTORABLE_MS_FIELD_NUMBER: _ClassVar[int]
+    IS_PAUSED_FIELD_NUMBER: _ClassVar[int]
     node: str
     role: Role
     leader: str
@@ -386,4 +390,6 @@ class NodeStatus(_message.Message):
     recent_sync_ms: float
     time_offset_ms: int
     has_suspended_keys: bool
-    def __init__(self, node: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., pid: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., version: _Optional[str] = ..., entries_applied: _Optional[int] = ..., commands_applied: _Optional[int] = ..., syncs: _Optional[int] = ..., checkpoints: _Optional[int] = ..., log_cuts: _Optional[int] = ..., sync_p50_ms: _Optional[float] = ..., mark_index: _Optional[int] = ..., mark_hash: _Optional[bytes] = ..., machine_version: _Optional[int] = ..., machine_version_known: _Optional[int] = ..., log_bytes: _Optional[int] = ..., state_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_bytes: _Optional[int] = ..., partitions: _Optional[_Iterable[_Union[PartitionStatus, _Mapping]]] = ..., split: _Optional[_Union[_splits_pb2.Split, _Mapping]] = ..., cluster_id: _Optional[str] = ..., directory: _Optional[str] = ..., uptime_s: _Optional[float] = ..., last_backup_ms: _Optional[int] = ..., recent_sync_ms: _Optional[float] = ..., time_offset_ms: _Optional[int] = ..., has_suspended_keys: bool = ...) -> None: ...
+    restorable_ms: int
+    is_paused: bool
+    def __init__(self, node: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., pid: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., version: _Optional[str] = ..., entries_applied: _Optional[int] = ..., commands_applied: _Optional[int] = ..., syncs: _Optional[int] = ..., checkpoints: _Optional[int] = ..., log_cuts: _Optional[int] = ..., sync_p50_ms: _Optional[float] = ..., mark_index: _Optional[int] = ..., mark_hash: _Optional[bytes] = ..., machine_version: _Optional[int] = ..., machine_version_known: _Optional[int] = ..., log_bytes: _Optional[int] = ..., state_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_bytes: _Optional[int] = ..., partitions: _Optional[_Iterable[_Union[PartitionStatus, _Mapping]]] = ..., split: _Optional[_Union[_splits_pb2.Split, _Mapping]] = ..., cluster_id: _Optional[str] = ..., directory: _Optional[str] = ..., uptime_s: _Optional[float] = ..., last_backup_ms: _Optional[int] = ..., recent_sync_ms: _Optional[float] = ..., time_offset_ms: _Optional[int] = ..., has_suspended_keys: bool = ..., restorable_ms: _Optional[int] = ..., is_paused: bool = ...) -> None: ...

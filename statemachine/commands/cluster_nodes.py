@@ -28,6 +28,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.entry import Process, ProcessLost
 from konik.statemachine.limits import ENDED_PROCESS_KEPT_MS
 from konik.statemachine.metrics import counters
+from konik.statemachine.partitions import restores
 from konik.statemachine.registry import internal
 from konik.statemachine.rejection import invalid
 from konik.statemachine.runs.incidents import backfill as incident_backfill
@@ -84,7 +85,8 @@ def count_quota_use(context: Context, request: CountQuotaUse) -> Empty:
 def offer_tickets(context: Context, request: OfferTickets) -> Empty:
     """Confirms deliveries and submits new tickets.
 
-    Tickets of an earlier term are ignored. Their node submits them again when it learns of the new term.
+    Tickets of an earlier term are ignored. Their node submits them again when it learns of the new term. A paused
+    partition ignores tickets in the same way, until it is resumed.
     """
     process = Process(request.node, request.nonce)
     queue.confirm_delivery(context, process, request.delivered[:])  # Lists are faster to iterate.
@@ -93,7 +95,8 @@ def offer_tickets(context: Context, request: OfferTickets) -> Empty:
         if request.task_sets:
             queue.connect(context, process, [each for each in tickets if each.is_connection], request.task_sets)
             tickets = [each for each in tickets if not each.is_connection]
-        queue.poll(context, process, tickets)
+        if not restores.is_paused(context.txn):
+            queue.poll(context, process, tickets)
     return Empty()
 
 

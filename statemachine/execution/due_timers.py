@@ -8,6 +8,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.entry import TransactionOutput
 from konik.statemachine.execution.deliveries import Deliveries
 from konik.statemachine.execution.transactions import EntryProgress, Transactions
+from konik.statemachine.partitions import restores
 from konik.statemachine.runs import dispatch
 from konik.statemachine.timing import batches, timers
 
@@ -23,6 +24,7 @@ class DueTimers:
         while (
             self._transactions.has_capacity(progress)
             and (found := timers.first(self._transactions.view, progress.time_ms, start)) is not None
+            and not restores.is_paused(self._transactions.view)
         ):
             key, timer = found
             if timer.batch_attempt:

@@ -22,6 +22,7 @@ from konik.statemachine.storage import keys
 from konik.statemachine.storage.transaction import Readable
 
 KEY: Final = keys.META + b"backup"
+RESTORABLE_KEY: Final = keys.META + b"restorable"
 BEGIN: Final = "konik.BeginBackup"
 
 
@@ -42,6 +43,11 @@ def latest(state: Readable) -> BackupCut:
 def number(state: Readable) -> int:
     """Returns the number that this partition's batches and acknowledgements must carry."""
     return latest(state).number
+
+
+def restorable_ms(state: Readable) -> int:
+    """Returns the latest time that a continuous backup can restore, or 0 without one. Only partition 0 is told."""
+    return int.from_bytes(state.get(RESTORABLE_KEY) or b"", "big")
 
 
 @internal(BEGIN, BeginBackup, since=version.PARTITIONS)

@@ -9,11 +9,12 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Final
 
+from konik.api.pb.continuous_backup_pb2 import ForkPoint
 from konik.api.pb.forks_pb2 import Fork, SplitState
 from konik.api.pb.incidents_pb2 import Incident
 from konik.api.pb.internal_pb2 import BulkBatch
 from konik.api.pb.splits_pb2 import Split
-from konik.statemachine import messages
+from konik.statemachine import messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.entry import Forked
 from konik.statemachine.feed import queues
@@ -48,6 +49,9 @@ def run(context: Context, split: SplitState) -> None:
     child |= dict.fromkeys(_addressed_to_parent(state))
     child[routing.NUMBER_KEY] = keys.number(plan.child)
     child[records.STATE_KEY] = _of_child(split, context.now_ms).SerializeToString(deterministic=True)
+    if version.CONTINUOUS_BACKUPS.is_active(state):
+        point = ForkPoint(parent=plan.parent, index=context.index)
+        child[records.FORK_POINT_KEY] = point.SerializeToString(deterministic=True)
     split.phase, split.cursor, split.keys_read, split.due_ms = Split.STARTING, hiding.START, 0, 0
     queues.wake_readers(context)
     context.effects.append(Forked(plan.child, child))
