@@ -104,6 +104,7 @@ if TYPE_CHECKING:
     from konik.sdk.client.environment import from_environment
     from konik.sdk.client.incidents import Incident, Resolution, StepCount
     from konik.sdk.client.open_forms import OpenForm
+    from konik.sdk.client.queues import Queue
     from konik.sdk.client.sync_client import SyncClient, SyncRun, SyncSchedule
     from konik.sdk.clock import Clock, SystemClock
     from konik.sdk.resources.jobs import BulkJob
@@ -157,6 +158,7 @@ __all__ = [
     "RepeatedTask",
     "Request",
     "RequestError",
+    "Queue",
     "Resolution",
     "ResourceExhausted",
     "RetryAfter",
@@ -243,6 +245,7 @@ _LAZY = {
     "LimitKeyStatus": "resources.limits",
     "LimitStatus": "resources.limits",
     "BulkJob": "resources.jobs",
+    "Queue": "client.queues",
     "Resolution": "client.incidents",
     "StepCount": "client.incidents",
     "SubscriptionStatus": "client.changes",

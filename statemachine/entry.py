@@ -81,7 +81,7 @@ class Overdue(Cancellation):
 
 
 class QueueChanged(NamedTuple):
-    """An attempt has entered or left the task queue whose keys start with `prefix`."""
+    """An attempt has entered or left the task queue whose keys start with `prefix`. Empty: any queue has changed."""
 
     prefix: bytes
 

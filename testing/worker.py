@@ -25,6 +25,7 @@ from konik.sdk.language.attempts import run_blocking
 from konik.sdk.language.named_limits import named_limits
 from konik.sdk.transport.statuses import from_status
 from konik.statemachine.limits import TASK_DEF_REVISIONS_MAX
+from konik.statemachine.runs.tasks import queue_pauses
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import TASK_QUEUE, TASK_RUNS, task_run_key
 from konik.testing import django_connections
@@ -184,11 +185,13 @@ class InProcessWorker:
     def _poll_named_queues(self) -> None:
         """The kit's worker serves every queue. It takes one waiting attempt if it has nothing else to do."""
         engine, queued = self._engine, keys.TASK_QUEUE + keys.text(self._engine.tenant)
+        paused = queue_pauses.read(engine.view, engine.tenant)
         for _, raw in engine.view.scan(queued, keys.after(queued)) if len(engine.deliveries) == self._done else ():
             key = task_run_key(engine.tenant, TASK_QUEUE.parse(raw).task_run_id)
             task_run = TASK_RUNS.parse(engine.view.pairs[key])
-            if task_run.queue and task_run.task_def_id.name in self.tasks:
-                engine.offer(task_run.task_def_id.name, revision=TASK_DEF_REVISIONS_MAX, queue=task_run.queue)
+            name, queue = task_run.task_def_id.name, task_run.queue
+            if queue and name in self.tasks and not queue_pauses.covers(paused, name, queue):
+                engine.offer(name, revision=TASK_DEF_REVISIONS_MAX, queue=queue)
                 return
 
     def _settle(self) -> bool:

@@ -28,13 +28,14 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
 from konik.sdk.arguments import require_event, require_incident, require_workflow
-from konik.sdk.client import changes, completion, incidents, open_forms, standalone, start_batches
+from konik.sdk.client import changes, completion, incidents, open_forms, queues, standalone, start_batches
 from konik.sdk.client.changes import Change, Kind, SubscriptionStatus
 from konik.sdk.client.deployment import plans, rollouts
 from konik.sdk.client.feed_reader import Readers
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
 from konik.sdk.client.marked_places import require_searchable
 from konik.sdk.client.open_forms import OpenForm
+from konik.sdk.client.queues import NamedTask, Queue
 from konik.sdk.clock import Clock
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import AlreadyExists, ValueConversionError, WorkflowError
@@ -439,7 +440,8 @@ class Client(Connection):
 
         `status` "failed" means ERROR or EXCEPTION. `where` has the values of searchable inputs, as the run was started
         with them. `since` and `until` bound the start time. A filter that cannot be applied raises InvalidArgument, or
-        FailedPrecondition if an earlier version did not index the input.
+        FailedPrecondition if an earlier version did not index the input. `state` selects the runs with a call in that
+        state, which `Queue` describes.
         """
         require_workflow(typed := standalone.typed(workflow))
         require_searchable(typed, filters.get("where") or ())
@@ -533,6 +535,42 @@ class Client(Connection):
 
     def _read_stream(self, request: ReadStreamRequest, timeout_s: float) -> AsyncGenerator[StreamPieces]:
         return stream_calls.read(self, request, timeout_s, self._timeout_s)
+
+    async def queues(self, task: NamedTask = None) -> list[Queue]:
+        """Returns the queues of a task, or of all tasks. Raises WorkflowError if the task is not registered."""
+        return await queues.list_queues(self, task)
+
+    async def pause_queue(self, task: NamedTask = None, queue: str | None = None) -> None:
+        """Keeps the calls of a task, of a queue or of one task's queue from starting. Running attempts continue."""
+        await queues.pause(self, queues.selection(task, queue))
+
+    async def resume_queue(self, task: NamedTask = None, queue: str | None = None) -> None:
+        """Ends the pauses of that task or queue. Raises FailedPrecondition if a wider pause would remain."""
+        await queues.pause(self, queues.selection(task, queue), resume=True)
+
+    async def abort_queue(
+        self,
+        task: NamedTask = None,
+        queue: str | None = None,
+        *,
+        reason: str = "",
+        dry_run: bool = False,
+        on_progress: OnProgress | None = None,
+    ) -> Resolution:
+        """Aborts the jobs that are not running, also delayed ones, as a bulk job. The calls of workflows stay."""
+        return await queues.abort(self, queues.selection(task, queue), reason, dry_run, on_progress)
+
+    async def move_queue(
+        self,
+        task: NamedTask = None,
+        queue: str | None = None,
+        *,
+        to: str,
+        dry_run: bool = False,
+        on_progress: OnProgress | None = None,
+    ) -> Resolution:
+        """Moves the calls that are not running to another queue, in their order, as a bulk job. It needs REPAIR."""
+        return await queues.move(self, queues.selection(task, queue), to, dry_run, on_progress)
 
     async def incidents(self, workflow: Runnable[Any] | str | None = None) -> list[Incident]:
         """Returns the failed and retrying runs, grouped by workflow, step and error. The largest group is first.

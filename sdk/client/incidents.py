@@ -52,6 +52,7 @@ class Incident:
     `is_business_error` means that the runs have "failed" as their workflow intends, so that nothing is broken.
     `blocked_runs` has the next runs that wait for the permits of its ten oldest runs, unless the key is masked.
     A held run keeps a limit of 1, unless that is declared with `lock=False`.
+    `queue` is set if the runs are "stuck" because no live worker can serve their calls in that queue.
     """
 
     id: str
@@ -69,11 +70,12 @@ class Incident:
     held_until: datetime | None = None
     is_business_error: bool = False
     blocked_runs: tuple[str, ...] = ()
+    queue: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class Resolution:
-    """The progress of a bulk job that acts on the runs of an incident.
+    """The progress of a bulk job that acts on the runs of an incident, or on the calls of a queue.
 
     Of the `total` runs, the action has `succeeded` for some and was `refused` by others. The rest had left the incident
     before their turn, or are still to come. `refusals` maps the ids of the first ten refused runs to the reasons.
@@ -177,6 +179,7 @@ def _incident(found: pb.Incident, error: str) -> Incident:
         latest_run=wf_run_id_text(found.latest.wf_run_id),
         held_until=found.held_until.ToDatetime(UTC) if found.HasField("held_until") else None,
         is_business_error=found.is_business_error,
+        queue=found.unserved.queue or None,
     )
 
 
@@ -206,27 +209,31 @@ async def preview(client: ApiClient, incident: Incident) -> Resolution:
     request = pb.ListIncidentsRequest(wf_spec_name=incident.workflow)
     with _requiring_incidents():
         found: list[pb.Incident] = await every_page(client, "ListIncidents", request, pb.IncidentList)
-    total = sum(each.wf_runs for each in found if each.id == incident.id)
+    return counted(sum(each.wf_runs for each in found if each.id == incident.id))
+
+
+def counted(total: int) -> Resolution:
+    """Returns the result of a dry run."""
     return Resolution(job_id="", is_finished=True, total=total, succeeded=0, refused=0, refusals={})
 
 
 async def rescue(client: ApiClient, incident: Incident, skip: bool, on_progress: OnProgress | None) -> Resolution:
     action = pb.ResolveIncidentRequest.SKIP if skip else pb.ResolveIncidentRequest.RESCUE
     request = pb.ResolveIncidentRequest(wf_spec_name=incident.workflow, id=incident.id, action=action)
-    return await _resolve(client, request, on_progress)
+    return await resolve(client, request, on_progress)
 
 
 async def abort(client: ApiClient, incident: Incident, reason: str, on_progress: OnProgress | None) -> Resolution:
     action = pb.ResolveIncidentRequest.ABORT
     request = pb.ResolveIncidentRequest(wf_spec_name=incident.workflow, id=incident.id, action=action, reason=reason)
-    return await _resolve(client, request, on_progress)
+    return await resolve(client, request, on_progress)
 
 
 async def fail(client: ApiClient, incident: Incident, on_progress: OnProgress | None) -> Resolution:
     await require_version(client, "letting held runs fail", needed=REPAIRS)
     action = pb.ResolveIncidentRequest.FAIL
     request = pb.ResolveIncidentRequest(wf_spec_name=incident.workflow, id=incident.id, action=action)
-    return await _resolve(client, request, on_progress)
+    return await resolve(client, request, on_progress)
 
 
 async def repair_action(
@@ -270,10 +277,10 @@ async def repair(
     request = pb.ResolveIncidentRequest(
         wf_spec_name=incident.workflow, id=incident.id, action=pb.ResolveIncidentRequest.REPAIR, repair=action
     )
-    return await _resolve(client, request, on_progress)
+    return await resolve(client, request, on_progress)
 
 
-async def _resolve(client: ApiClient, request: pb.ResolveIncidentRequest, on_progress: OnProgress | None) -> Resolution:
+async def resolve(client: ApiClient, request: pb.ResolveIncidentRequest, on_progress: OnProgress | None) -> Resolution:
     """Starts the bulk job and follows it to its end."""
     with _requiring_incidents():
         job = started = await client.call("ResolveIncident", request, BulkJob)

@@ -257,6 +257,11 @@ class SyncClient:
         self.wait_for(self._client.answer(run if isinstance(run, str) else run.id, form, user, id=id))
 
     complete = _of_client(Client.complete)
+    queues = _of_client(Client.queues)
+    pause_queue = _of_client(Client.pause_queue)
+    resume_queue = _of_client(Client.resume_queue)
+    abort_queue = _of_client(Client.abort_queue)
+    move_queue = _of_client(Client.move_queue)
     incidents = _of_client(Client.incidents)
     incident_runs = _of_client(Client.incident_runs)
     rescue_incident = _of_client(Client.rescue_incident)

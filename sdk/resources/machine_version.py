@@ -66,6 +66,9 @@ PARTIAL_PAUSES: Final = 5
 JOB_OPTIONS: Final = 5
 """The first version of the state machine that has `expires`, `unless_waiting`, and task parameters of any type."""
 
+CALL_STATES: Final = 5
+"""The first version of the state machine that counts calls by their queue and state, and pauses queues."""
+
 SHARED_POLLS: Final = 5
 """The first version of the state machine in which one poll asks for several tasks."""
 

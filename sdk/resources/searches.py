@@ -19,11 +19,12 @@ from typing import (
 from google.protobuf.message import Message
 from typing_extensions import is_typeddict
 
+from konik.api.pb.calls_pb2 import OpenCall
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, HALTED, HALTING, RUNNING, STARTING, LHStatus
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.sdk.errors import ValueConversionError
-from konik.sdk.resources.machine_version import require_version
+from konik.sdk.resources.machine_version import CALL_STATES, require_version
 from konik.sdk.values.codec.times import require_aware
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.records import is_record, record_of
@@ -50,11 +51,16 @@ STATUSES: Final[Mapping[str, tuple[LHStatus, ...]]] = {
     "halting": (HALTING,),
 }
 
+CallState: TypeAlias = Literal["delayed", "limited", "queued", "running", "retrying", "paused"]
+
+STATES: Final[Mapping[str, OpenCall.State]] = {name: getattr(OpenCall, name.upper()) for name in get_args(CallState)}
+
 
 class RunFilters(TypedDict, total=False):
     """The filters of `Client.runs`, which describes them."""
 
     status: Status | None
+    state: CallState | None
     where: Mapping[str, object] | None
     since: datetime | None
     until: datetime | None
@@ -86,16 +92,22 @@ def search_request(
     workflow: str | None,
     *,
     status: str | None = None,
+    state: str | None = None,
     where: Mapping[str, object] | None = None,
     since: datetime | None = None,
     until: datetime | None = None,
 ) -> SearchWfRunRequest:
     """Builds the request for `Client.runs`. Raises ValueError for an unknown status, and ValueConversionError."""
     request = SearchWfRunRequest(wf_spec_name=workflow)
+    if state is not None:
+        if (call_state := STATES.get(state.strip().lower())) is None:
+            raise ValueError(f"{state!r} is not the state of a call; write one of {', '.join(STATES)}")
+        request.call_state = call_state
     if status is not None:
         statuses = STATUSES.get(status.strip().lower())
         if statuses is None:
             hint = ". Held runs are listed as incidents" * (status.strip().lower() == "held")
+            hint += ". It is the state of a call, so filter by state" * (status.strip().lower() in STATES)
             raise ValueError(f"{status!r} is not a status; write one of {', '.join(STATUSES)}{hint}")
         if len(statuses) == 1:
             request.status = statuses[0]
@@ -146,9 +158,14 @@ async def matching_ids(client: "SearchClient", request: SearchWfRunRequest) -> A
     """Yields the ids of the matching runs, the latest first. It asks for each page when the previous one is used up."""
     if request.input_filters or request.statuses:
         await require_version(client, "a search by inputs, or for failed runs,")
-    page = WfRunIdList(bookmark=b"")
+    if request.call_state:
+        await require_version(client, "a search by the state of a call", needed=CALL_STATES)
+    page, seen = WfRunIdList(bookmark=b""), set[bytes]()
     while page.HasField("bookmark"):
         request.bookmark = page.bookmark
         page = await client.call("SearchWfRun", request, WfRunIdList, last_first=True)
         for id in page.results:
-            yield id
+            if id.SerializeToString() not in seen:
+                yield id
+        if request.call_state:  # A run with several calls can be on several pages.
+            seen.update(id.SerializeToString() for id in page.results)
