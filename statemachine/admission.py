@@ -83,6 +83,7 @@ _FIELDS_BY_LIMIT: Final = {
         WorkRequest.process WorkRequest.shared_polls[] SharedPoll.worker SharedPoll.excluded
         TaskSet.Queue.task_def TaskSet.Queue.queue QueueSelection.task QueueSelection.queue
         ResolveIncidentRequest.to_queue ListTaskQueuesRequest.task ListCallsRequest.worker_id
+        PartitionCut.entry_digest PartitionCut.state_checksum PartitionCut.computed_by
         HeldAttempts.process TransferLeadershipRequest.node AddMemberRequest.node RemoveMemberRequest.node
     """,
     CRON_BYTES_MAX: "ScheduleWfRequest.cron_expression",
@@ -102,6 +103,7 @@ _FIELDS_BY_LIMIT: Final = {
         ClassOrigins.paths[] ClassOrigins.namesakes[] ReportedCause.classes[]
     """,
     TEXT_BYTES_MAX: """
+        Cut.cluster_id
         PutStructDefRequest.description PutTaskDefRequest.description PutUserTaskDefRequest.description
         UserTaskField.description UserTaskField.display_name Edge.label
         AssignUserTaskRunRequest.user_id AssignUserTaskRunRequest.user_group CompleteUserTaskRunRequest.user_id
@@ -174,7 +176,7 @@ _FIELDS_BY_LIMIT: Final = {
         PutSubscriptionRequest.kinds PutSubscriptionRequest.workflows PutSubscriptionRequest.statuses
     """,
     LIST_ITEMS_MAX: """
-        LHTaskError.causes LHTaskException.causes ReportedCause.classes
+        LHTaskError.causes LHTaskException.causes ReportedCause.classes Cut.partitions
         LHTaskError.classes LHTaskException.classes FailureEdge.classes TaskNode.non_retryable IndexedInput.keys
         LHPath.path ThreadVarDef.json_indexes ServerACL.resources ServerACL.allowed_actions
         AwaitWorkflowEventRequest.event_def_ids WorkRequest.reports ClassOrigins.paths ClassOrigins.namesakes

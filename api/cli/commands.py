@@ -22,7 +22,6 @@ from konik.cluster.peers import removal
 from konik.cluster.recovery.backup_file import BackupRefused
 from konik.cluster.recovery.partitions import surviving_node
 from konik.cluster.recovery.recover import RecoveryRefused
-from konik.cluster.recovery.restore import restore_data_directory
 from konik.cluster.store.errors import StoreError
 from konik.statemachine.topology.routing import PARTITIONS_MAX
 from konik.statemachine.version import UnknownVersion
@@ -132,34 +131,35 @@ def check(
 
 
 def restore(
-    file: Annotated[Path, typer.Argument(help="A file that `konik backup` has written.")],
+    source: Annotated[str, typer.Argument(help="A backup file, or the directory or bucket of a continuous backup.")],
     config: Annotated[Path | None, typer.Option(help="The TOML file of the node, as for `konik server`.")] = None,
     node: Annotated[str | None, typer.Option(help="The id of this node, one of the members.")] = None,
     data_dir: Annotated[
         Path | None, typer.Option(help="The data directory of this node, which this command creates.")
     ] = None,
     cluster_id: Annotated[str | None, typer.Option(help="A name for the new cluster, the same on all members.")] = None,
+    to: Annotated[
+        str | None,
+        typer.Option(metavar="TIME", help="For a continuous backup: restore nothing after this time (default: all)."),
+    ] = None,
+    paused: Annotated[
+        bool, typer.Option("--paused", help="Fire no timer and start no task until `konik resume --cluster`.")
+    ] = False,
 ) -> None:
     """Create the data directory of one node of a new cluster from a backup.
 
-    Restore the same file on every node of the new cluster, then start them with `konik server`, without --bootstrap.
+    Give every node the same SOURCE, --to and --paused, then start them with `konik server`, without --bootstrap.
     The new cluster needs its own cluster_id. It has the partitions of the backup, placed on the configured members.
 
     If the command is interrupted, run it again. No node starts on the directory until it has succeeded.
     """
+    from konik.api.cli.restores import restore_node  # a server must not load the SDK
+
     try:
         settings = _settings(config, node=node, data_dir=data_dir, cluster_id=cluster_id)
-        made_from = restore_data_directory(settings, file)
+        typer.echo(restore_node(settings, source, to, paused=paused))
     except _USER_ERRORS as error:
         raise _CommandError(error, 1) from error
-    extent = f"at entry {made_from.index} of term {made_from.term}"
-    if made_from.partitions:
-        extent = f"with {len(made_from.partitions)} partitions"
-    typer.echo(
-        f"{settings.data_dir}: node {settings.node} of cluster {settings.cluster_id}, made from cluster "
-        f"{made_from.cluster_id} {extent}. When every node is restored from this same file, start them with "
-        "`konik server`, without --bootstrap"
-    )
 
 
 def recover(

@@ -13,7 +13,7 @@ from google.protobuf.message import Message
 from konik.api.auth.callers import Listener
 from konik.api.auth.operators import require_operator
 from konik.api.pb import cluster_pb2, splits_pb2
-from konik.api.pb.cluster_pb2 import BackupPart
+from konik.api.pb.continuous_backup_pb2 import ForgetContinuousBackupRequest, ReadSegmentRequest, ResumeClusterRequest
 from konik.api.pb.recovery_pb2 import RecoverPartitionRequest
 from konik.api.responses import RpcContext, abort, observed, write
 from konik.cluster.gateway.router import Router
@@ -32,6 +32,9 @@ REBALANCE_PATH: Final = f"/{SERVICE}/Rebalance"
 RECOVER_PATH: Final = f"/{SERVICE}/RecoverPartition"
 COMPACT_PATH: Final = f"/{SERVICE}/Compact"
 BACKUP_PATH: Final = f"/{SERVICE}/Backup"
+READ_SEGMENT_PATH: Final = f"/{SERVICE}/ReadSegment"
+FORGET_BACKUP_PATH: Final = f"/{SERVICE}/ForgetContinuousBackup"
+RESUME_PATH: Final = f"/{SERVICE}/ResumeCluster"
 AUDIT_PATH: Final = f"/{SERVICE}/Audit"
 
 SPLITS_SERVICE: Final = splits_pb2.DESCRIPTOR.services_by_name["Splits"].full_name
@@ -70,6 +73,10 @@ class AdminService:
             REBALANCE_PATH: self._operator_method(cluster_pb2.RebalanceRequest, administration.rebalance),
             RECOVER_PATH: self._operator_method(RecoverPartitionRequest, administration.recover),
             COMPACT_PATH: self._operator_method(cluster_pb2.CompactRequest, administration.compact),
+            FORGET_BACKUP_PATH: self._operator_method(
+                ForgetContinuousBackupRequest, administration.forget_continuous_backup
+            ),
+            RESUME_PATH: self._operator_method(ResumeClusterRequest, administration.resume),
             SPLIT_PATH: self._operator_method(splits_pb2.SplitPartitionRequest, administration.split),
             GET_SPLIT_PATH: self._operator_method(splits_pb2.GetSplitRequest, administration.get_split),
         }
@@ -78,6 +85,8 @@ class AdminService:
             HEALTH_PATH: partial(self._follow, "Health", self._check, HEALTH_SECONDS),
         }
         """The methods that support live updates, by path."""
+        self._segment_readers: set[str] = set()
+        """The operators who have read segments. They call every few seconds, so only the first call is logged."""
 
     async def backup(self, request: bytes, context: RpcContext) -> None:
         """Streams a backup to the caller."""
@@ -91,6 +100,20 @@ class AdminService:
         return await _send_backup(
             self._administration.backup(admission.read(cluster_pb2.BackupRequest, request)), context
         )
+
+    async def read_segment(self, request: bytes, context: RpcContext) -> None:
+        """Streams a segment of a continuous backup to the caller."""
+        result = await observed("ReadSegment", self._send_segment(request, context))
+        if result.code is not Code.OK:
+            await abort(context, result)
+
+    async def _send_segment(self, request: bytes, context: RpcContext) -> Result:
+        operator = await require_operator(context, self._listener, self._serving)
+        if operator not in self._segment_readers:
+            self._segment_readers.add(operator)
+            log.info(ASKED, principal=operator, method="ReadSegment")
+        wanted = admission.read(ReadSegmentRequest, request)
+        return await _send_backup(self._administration.read_segment(wanted), context)
 
     async def audit(self, request: bytes, context: RpcContext) -> None:
         """Streams audit records to the caller."""
@@ -170,7 +193,7 @@ def _is_poll(request: Message) -> bool:
     return isinstance(request, splits_pb2.GetSplitRequest)
 
 
-async def _send_backup(backup: AsyncGenerator[BackupPart], context: RpcContext) -> Result:
+async def _send_backup(backup: AsyncGenerator[Message], context: RpcContext) -> Result:
     """Writes the parts of a backup into the call. Raises Rejection as `Administration.backup` does."""
     async with aclosing(backup):
         async for part in backup:

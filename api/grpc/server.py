@@ -13,7 +13,7 @@ from konik.api.auth.callers import Listener
 from konik.api.auth.token_gate import TokenInterceptor
 from konik.api.grpc import poll_stream, read_stream, start_batches, unary, work_stream
 from konik.api.grpc.acceptor import eager_server
-from konik.api.grpc.admin import AUDIT_PATH, BACKUP_PATH, AdminService
+from konik.api.grpc.admin import AUDIT_PATH, BACKUP_PATH, READ_SEGMENT_PATH, AdminService
 from konik.api.grpc.methods import RPCS, WIRE_SERVICE, Rpc
 from konik.api.grpc.poll_stream import PollHandler
 from konik.api.grpc.reflection import enable_reflection, wire_path
@@ -94,6 +94,7 @@ def handlers(serving: Router, admin: AdminService, listener: Listener) -> Handle
     for path, method in admin.methods.items():
         found[path] = grpc.unary_unary_rpc_method_handler(method)
     found[BACKUP_PATH] = grpc.unary_stream_rpc_method_handler(admin.backup)
+    found[READ_SEGMENT_PATH] = grpc.unary_stream_rpc_method_handler(admin.read_segment)
     found[AUDIT_PATH] = grpc.unary_stream_rpc_method_handler(admin.audit)
     return found
 

@@ -72,6 +72,11 @@ def parse_date(text: str) -> date:
     return date.fromisoformat(_iso_date(match))
 
 
+def is_relative(text: str) -> bool:
+    """Whether a text that `parse_time` accepts counts from the current time."""
+    return _absolute(text.strip(), UTC, is_end=False) is None
+
+
 def is_whole_day(text: str) -> bool:
     """Whether `parse_time` reads the text as a date without a time."""
     match = _CALENDAR.fullmatch(text.strip())

@@ -10,13 +10,20 @@ from google.protobuf.message import Message
 
 from konik.api.pb import cluster_pb2, splits_pb2
 from konik.api.pb.cluster_pb2 import AuditPart, AuditRequest, BackupPart, BackupRequest, NodeStatus
+from konik.api.pb.continuous_backup_pb2 import (
+    ForgetContinuousBackupRequest,
+    ReadSegmentRequest,
+    ResumeClusterRequest,
+    ResumeClusterResponse,
+    SegmentPart,
+)
 from konik.api.pb.recovery_pb2 import RecoverPartitionRequest
 from konik.cluster.audit import retired
 from konik.cluster.config import Config
-from konik.cluster.operations import audit, backups, recovery, requests
+from konik.cluster.operations import audit, backups, recovery, requests, segments
 from konik.cluster.operations.health.checker import Checker
 from konik.cluster.operations.health.facts import Surveyor
-from konik.cluster.operations.requests import ask, ask_held, held_replicas
+from konik.cluster.operations.requests import ask, ask_held, held_replicas, run_internal
 from konik.cluster.partitions.interface import Partitions
 from konik.cluster.partitions.layout import PARTITIONS_DIRECTORY
 from konik.cluster.partitions.split.coordinator import BEGIN_OPERATION, GET_OPERATION
@@ -111,3 +118,15 @@ class Administration:
                 yield part
         with suppress(Rejection):  # The backup is complete, and only a metric would be missing.
             await ask(own, requests.BACKUP_GIVEN, seconds=ACTION_SECONDS_MAX)
+
+    def read_segment(self, request: ReadSegmentRequest) -> AsyncGenerator[SegmentPart]:
+        return segments.read(self._partitions, self._config, request)
+
+    async def forget_continuous_backup(self, request: ForgetContinuousBackupRequest) -> Result:
+        return ok(await run_internal(self._partitions[DEFINITIONS], request))
+
+    async def resume(self, request: ResumeClusterRequest) -> Result:
+        numbers = self._partitions.routing.partitions
+        answers = await backups.from_each(run_internal(self._partitions[number], request) for number in numbers)
+        was_paused = any(ResumeClusterResponse.FromString(each).was_paused for each in answers)
+        return ok(ResumeClusterResponse(was_paused=was_paused).SerializeToString())

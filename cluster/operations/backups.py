@@ -17,11 +17,11 @@ from typing import Final, TypeVar
 
 from konik.api.pb.cluster_pb2 import BackupDescription, BackupPart, BeginBackup
 from konik.cluster import release
-from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, no_leader
+from konik.cluster.callers.proposer import HOLD_SECONDS_MAX
 from konik.cluster.config import Config
 from konik.cluster.operations import requests
-from konik.cluster.operations.requests import ask, received
-from konik.cluster.partitions.interface import Partition, Partitions, submit
+from konik.cluster.operations.requests import ask, received, run_internal
+from konik.cluster.partitions.interface import Partition, Partitions
 from konik.cluster.recovery import backup_file
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.storage import keys
@@ -30,6 +30,9 @@ T = TypeVar("T")
 
 ANSWER_SECONDS_MAX: Final = HOLD_SECONDS_MAX + 1
 """Slightly longer than a replica waits for a leader, so that its own refusal arrives first."""
+
+NUMBER_LEAD: Final = 1 << 20
+"""How far a backup raises the number. A continuous backup raises it by one, and so cannot overtake a waiting backup."""
 
 
 async def of_one_partition(replica: Partition) -> AsyncGenerator[BackupPart]:
@@ -44,16 +47,16 @@ async def of_all(partitions: Partitions, config: Config) -> AsyncGenerator[Backu
     """Yields the backup of a cluster with several partitions. Raises Rejection unless it holds all of them."""
     routing = partitions.routing
     replicas = [partitions[number] for number in routing.partitions]
-    latest = await _from_each(ask(each, requests.BACKUP_NUMBER, seconds=ANSWER_SECONDS_MAX) for each in replicas)
-    number = max(int.from_bytes(each, "big") for each in latest) + 1
+    latest = await from_each(ask(each, requests.BACKUP_NUMBER, seconds=ANSWER_SECONDS_MAX) for each in replicas)
+    number = max(int.from_bytes(each, "big") for each in latest) + NUMBER_LEAD
     async with AsyncExitStack() as opened:
         streams = [
             await opened.enter_async_context(aclosing(received(each, requests.BACKUP_AT_CUT, keys.long(number))))
             for each in replicas
         ]
-        await _from_each(map(anext, streams))  # Each replica now waits for the cut.
-        await _from_each(_begin(each, number) for each in replicas)
-        snapshots = [BackupDescription.FromString(each) for each in await _from_each(map(anext, streams))]
+        await from_each(map(anext, streams))  # Each replica now waits for the cut.
+        await from_each(begin(each, number) for each in replicas)
+        snapshots = [BackupDescription.FromString(each) for each in await from_each(map(anext, streams))]
         if any(each.routing_version != routing.version for each in snapshots):
             raise Rejection(Code.UNAVAILABLE, "the routing table changed while the backup was taken; try again")
         yield _header(_enclosing(snapshots, config))
@@ -62,17 +65,11 @@ async def of_all(partitions: Partitions, config: Config) -> AsyncGenerator[Backu
                 yield BackupPart(data=chunk)
 
 
-async def _begin(replica: Partition, number: int) -> None:
-    try:
-        async with asyncio.timeout(HOLD_SECONDS_MAX):
-            result = await submit(replica, BeginBackup(number=number))
-    except TimeoutError:
-        raise no_leader() from None
-    if result.code is not Code.OK:
-        raise Rejection(result.code, result.message)
+async def begin(replica: Partition, number: int) -> None:
+    await run_internal(replica, BeginBackup(number=number))
 
 
-async def _from_each(steps: Iterable[Awaitable[T]]) -> list[T]:
+async def from_each(steps: Iterable[Awaitable[T]]) -> list[T]:
     """Awaits one step per partition concurrently. The first Rejection cancels the others, and names its partition."""
 
     async def step_of(number: int, step: Awaitable[T]) -> T:

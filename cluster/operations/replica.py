@@ -5,6 +5,7 @@ from contextlib import aclosing
 from typing import Final
 
 from konik.api.pb import cluster_pb2
+from konik.api.pb.continuous_backup_pb2 import LogRange
 from konik.api.pb.splits_pb2 import Split
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_LEADER
 from konik.cluster.clock import SystemClock
@@ -13,11 +14,12 @@ from konik.cluster.operations.compaction import Compactions
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.partitions.placement import operations as placements
 from konik.cluster.partitions.streams import Stream
+from konik.cluster.recovery import cuts
 from konik.cluster.recovery.backup import Backup, Backups
 from konik.cluster.replica.backlog_metrics import BacklogMetrics
 from konik.cluster.replica.metrics import Measurements
 from konik.statemachine.entry import Result, ok
-from konik.statemachine.partitions import backups, definitions
+from konik.statemachine.partitions import backups, definitions, restores
 from konik.statemachine.runs import deliveries
 from konik.statemachine.splits import plans
 from konik.statemachine.storage import keys
@@ -48,10 +50,17 @@ def register(local: LocalPartition) -> None:
             requests.READINESS: served.readiness,
             requests.BACKUP_NUMBER: served.backup_number,
             requests.BACKUP_GIVEN: served.backup_given,
+            requests.LOG_POSITION: served.log_position,
         }
     )
     local.streams.update(
-        {requests.AUDIT: served.audit, requests.BACKUP: served.backup, requests.BACKUP_AT_CUT: served.backup_at_cut}
+        {
+            requests.AUDIT: served.audit,
+            requests.BACKUP: served.backup,
+            requests.BACKUP_AT_CUT: served.backup_at_cut,
+            requests.DESCRIBE_CUT: served.describe_cut,
+            requests.LOG_ENTRIES: served.log_entries,
+        }
     )
 
 
@@ -67,6 +76,8 @@ class _Operations:
         if record is not None and record.progress.phase != Split.DONE:
             status.split.CopyFrom(record.progress)
         status.has_suspended_keys = self._replica.store.get(deliveries.SUSPENDED_KEY) is not None
+        status.restorable_ms = backups.restorable_ms(self._replica.store)
+        status.is_paused = restores.is_paused(self._replica.store)
         return ok(status.SerializeToString())
 
     async def transfer_leadership(self, raw: bytes) -> Result:
@@ -126,6 +137,23 @@ class _Operations:
         if not await self._frontend.is_current(HOLD_SECONDS_MAX):
             return NO_LEADER
         return ok(keys.long(backups.number(self._replica.store)))
+
+    async def log_position(self, _: bytes) -> Result:
+        if not await self._frontend.is_current(HOLD_SECONDS_MAX):
+            return NO_LEADER
+        replica = self._replica
+        return ok(requests.LOG_POSITION_FORMAT.pack(backups.number(replica.store), replica.services.applier.applied))
+
+    async def describe_cut(self, stream: Stream, number: bytes) -> None:
+        """Writes an empty message once the replica waits for the cut of that backup number, and then a PartitionCut."""
+        cut = await cuts.await_cut(self._replica, int.from_bytes(number, "big"), lambda: stream.send(b""))
+        await stream.write(cut.SerializeToString())
+
+    async def log_entries(self, stream: Stream, raw: bytes) -> None:
+        """Writes the `LogEntries` of a LogRange."""
+        async with aclosing(cuts.entries(self._replica, self._local.number, LogRange.FromString(raw))) as parts:
+            async for part in parts:
+                await stream.write(part.SerializeToString())
 
     async def backup_given(self, _: bytes) -> Result:
         self._backups.given()

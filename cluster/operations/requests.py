@@ -2,9 +2,13 @@
 
 import asyncio
 from collections.abc import AsyncGenerator
+from struct import Struct
 from typing import Final
 
-from konik.cluster.partitions.interface import Partition, Partitions
+from google.protobuf.message import Message
+
+from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, no_leader
+from konik.cluster.partitions.interface import Partition, Partitions, submit
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.topology.routing import DEFINITIONS
 
@@ -23,10 +27,16 @@ ANNOUNCE: Final = "announce"
 PRESENCE: Final = "presence"
 BACKUP_NUMBER: Final = "backup_number"
 BACKUP_GIVEN: Final = "backup_given"
+LOG_POSITION: Final = "log_position"
 
 AUDIT: Final = "audit"
 BACKUP: Final = "backup"
 BACKUP_AT_CUT: Final = "backup_at_cut"
+DESCRIBE_CUT: Final = "describe_cut"
+LOG_ENTRIES: Final = "log_entries"
+
+LOG_POSITION_FORMAT: Final = Struct(">QQ")
+"""The backup number and the applied index."""
 
 
 async def ask(replica: Partition, name: str, request: bytes = b"", *, seconds: float) -> bytes:
@@ -38,6 +48,18 @@ async def ask(replica: Partition, name: str, request: bytes = b"", *, seconds: f
         raise Rejection(
             Code.UNAVAILABLE, f"the process of partition {replica.number} did not answer within {seconds:g} s"
         ) from None
+    if result.code is not Code.OK:
+        raise Rejection(result.code, result.message)
+    return result.body
+
+
+async def run_internal(partition: Partition, request: Message) -> bytes:
+    """Runs the request's internal command and returns its answer. Raises Rejection."""
+    try:
+        async with asyncio.timeout(HOLD_SECONDS_MAX):
+            result = await submit(partition, request)
+    except TimeoutError:
+        raise no_leader() from None
     if result.code is not Code.OK:
         raise Rejection(result.code, result.message)
     return result.body

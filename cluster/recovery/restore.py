@@ -1,6 +1,6 @@
 """Creates the data directory of one node of a new cluster from a backup.
 
-Every node of the new cluster is restored from the same file. Their states are then equal, and their logs start with the
+Every node of the new cluster is restored to the same cut. Their states are then equal, and their logs start with the
 same single entry: the last one that the backup has applied.
 
 The log is created last, in one synced transaction. No node starts on a directory without a log, so an interrupted
@@ -19,6 +19,8 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
+from xxhash import xxh3_64_digest
+
 from konik.api.pb.cluster_pb2 import BackupDescription
 from konik.api.pb.routing_pb2 import Placement, RoutingTable
 from konik.cluster.config import Config, ConfigurationError
@@ -36,16 +38,21 @@ from konik.cluster.partitions import layout
 from konik.cluster.partitions.placement.planner import first_placements
 from konik.cluster.raft.messages import Entry
 from konik.cluster.recovery import backup_file
-from konik.cluster.recovery.base import OnProgress, unpack_state
+from konik.cluster.recovery.replay import Segment
+from konik.cluster.recovery.source import Phases, Source
 from konik.cluster.store.image import MAP_BYTES, MEMBERS, PAGE_BYTES, Checkpoint, Image
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
 from konik.statemachine import meta, version
+from konik.statemachine.partitions import backups, restores
 from konik.statemachine.release import THIS
 from konik.statemachine.topology import routing
 from konik.statemachine.topology.routing import DEFINITIONS, SINGLE, Routing
 
 UNFINISHED = ".restored"
 """The suffix of a partition's directory until it is complete. The supervisor ignores such a directory."""
+
+ORIGIN_BYTES = 7
+"""A number in the handshake has at most 62 bits."""
 
 NewId = Callable[[int], bytes]
 
@@ -58,9 +65,15 @@ class _Unpacked(NamedTuple):
 
 
 def restore_data_directory(
-    config: Config, path: Path, new_id: NewId = secrets.token_bytes, progress: OnProgress = lambda *_: None
+    config: Config,
+    path: Path,
+    new_id: NewId = secrets.token_bytes,
+    *,
+    segments: Sequence[Segment] = (),
+    paused: bool = False,
+    phases: Phases = lambda *_: lambda *_: None,
 ) -> BackupDescription:
-    """Creates the data directory of `config` from the backup file `path`. It is durable when this returns.
+    """Creates the data directory of `config` from the backup file `path` and the segments after it, durably.
 
     The members are taken from the configuration. Raises BackupRefused, DirectoryRefused, ConfigurationError,
     UnknownVersion and OSError. After BackupRefused nothing has changed.
@@ -70,9 +83,10 @@ def restore_data_directory(
         _check(description, config)
         backup_file.verify(file, description)
         config.data_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
-        place = partial(_place_states, config, path, backup_file.snapshots(description), new_id, progress)
+        source = Source(path, description, segments, phases)
+        place = partial(_place_states, config, source, paused, new_id)
         try:
-            _create_log(config, config.data_dir, backup_file.snapshots(description)[DEFINITIONS], new_id, place)
+            _create_log(config, config.data_dir, source.last_entries[DEFINITIONS], new_id, place)
         except WrongDirectory:
             raise WrongDirectory(
                 f"{config.data_dir} holds a node already, and a restore creates a new one: name another data_dir, or "
@@ -92,17 +106,13 @@ def _check(description: BackupDescription, config: Config) -> None:
     version.check(description.machine_version, THIS.known, "the backup")
 
 
-def _create_log(
-    config: Config, directory: Path, snapshot: BackupDescription, new_id: NewId, before: Callable[[], None]
-) -> None:
+def _create_log(config: Config, directory: Path, last: Entry, new_id: NewId, before: Callable[[], None]) -> None:
     identity = Identity(config.cluster_bytes, config.node, new_id(16))
-    last, term = Entry(snapshot.index, snapshot.term, b""), snapshot.term + LINEAGE_TERMS
+    term = last.term + LINEAGE_TERMS
     bootstrap(str(directory / LOG_DIRECTORY), identity, founders(config), last, term=term, before=before)
 
 
-def _place_states(
-    config: Config, path: Path, snapshots: Sequence[BackupDescription], new_id: NewId, progress: OnProgress
-) -> None:
+def _place_states(config: Config, source: Source, paused: bool, new_id: NewId) -> None:
     """Builds the state of partition 0 and the directories of the node's other partitions.
 
     They are renamed into place once all are complete and durable. Nothing is left behind if one is refused.
@@ -117,21 +127,21 @@ def _place_states(
             return directory
 
         state, built = config.data_dir / STATE_DIRECTORY, temporary(config.data_dir / RESTORED_DIRECTORY)
-        unpack_state(path, DEFINITIONS, built, progress)
-        first = _assign(built, config, None)
+        source.build(DEFINITIONS, built)
+        first = _assign(built, config, None, paused)
         renames = [(built, state)] if _is_missing(state, state, first.checkpoint) else []
         held = [n for n, placement in enumerate(first.routing.table.placements) if config.node in placement.nodes]
         if others := set(layout.stored_partitions(config)) - set(held):
             raise _foreign(layout.data_directory(config, min(others)))
-        for number in range(DEFINITIONS + 1, len(snapshots)):
+        for number in range(DEFINITIONS + 1, len(source.last_entries)):
             if number not in held:
                 continue
             own = layout.partition_config(config, number, first.routing)
             built = temporary(own.data_dir.with_suffix(UNFINISHED))
             (built / STATE_DIRECTORY).mkdir(mode=0o700)
-            unpack_state(path, number, built / STATE_DIRECTORY, progress)
-            made = _assign(built / STATE_DIRECTORY, own, first.routing)
-            _create_log(own, built, snapshots[number], new_id, lambda: None)
+            source.build(number, built / STATE_DIRECTORY)
+            made = _assign(built / STATE_DIRECTORY, own, first.routing, paused)
+            _create_log(own, built, source.last_entries[number], new_id, lambda: None)
             if _is_missing(own.data_dir, own.data_dir / STATE_DIRECTORY, made.checkpoint):
                 renames.append((built, own.data_dir))
         for built, final in renames:
@@ -158,7 +168,7 @@ def _foreign(directory: Path) -> DirectoryRefused:
     )
 
 
-def _assign(directory: Path, config: Config, placed: Routing | None) -> _Unpacked:
+def _assign(directory: Path, config: Config, placed: Routing | None, paused: bool) -> _Unpacked:
     """Writes the new node's identity to the state, and the new cluster's routing table.
 
     The members' addresses are removed, so that no worker is sent to the old cluster. The first leader stores the new
@@ -168,7 +178,12 @@ def _assign(directory: Path, config: Config, placed: Routing | None) -> _Unpacke
         found = image.checkpoint()
         assert found is not None
         placed = placed or _placed(routing.current(image), config)
-        changes: dict[bytes, bytes | None] = {meta.MEMBERS_KEY: None}
+        changes: dict[bytes, bytes | None] = {
+            meta.MEMBERS_KEY: None,
+            backups.RESTORABLE_KEY: None,
+            restores.PAUSED_KEY: b"" if paused else None,
+            restores.ORIGIN_KEY: _origin(found, paused),
+        }
         if placed is not SINGLE:
             changes[routing.TABLE_KEY] = placed.table.SerializeToString(deterministic=True)
         total = found.hash
@@ -180,6 +195,11 @@ def _assign(directory: Path, config: Config, placed: Routing | None) -> _Unpacke
         image.reserve(16 * PAGE_BYTES)
         image.write(made, changes)
         return _Unpacked(made, placed)
+
+
+def _origin(restored: Checkpoint, paused: bool) -> bytes:
+    """Identifies the restored state in the handshake. Raft would take differing states for one, and never notice."""
+    return xxh3_64_digest(f"{restored.index} {restored.hash} {paused}".encode())[:ORIGIN_BYTES]
 
 
 def _placed(old: Routing, config: Config) -> Routing:

@@ -3,11 +3,12 @@
 A backup is named after the time when it was taken. It appears under that name only when it is complete.
 """
 
-import hashlib
+import os
 import re
 import tempfile
+import time
 from collections.abc import Generator, Iterator
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, contextmanager, suppress
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from math import ceil
@@ -28,12 +29,17 @@ DOWNLOAD_TIMEOUT = timedelta(days=365)
 """obstore's timeout covers the whole body of a response and cannot be turned off."""
 PART_TIMEOUT = timedelta(hours=1)
 """The limit for uploading one part. obstore cannot tell a slow upload from a stalled one."""
+SMALL_FILE_BYTES = 1 << 20
+"""A smaller file must be uploaded within STALL_TIMEOUT, so that a dead connection does not hold a segment for long."""
 
 # S3 and Google Cloud Storage accept up to 10,000 parts of at least 5 MiB.
 PART_BYTES_MIN = 5 << 20
 PARTS_MAX = 10_000
 UPLOAD_BUFFER_BYTES = 20 << 20
 """Parts are uploaded concurrently as long as they fit into this much memory."""
+
+ABANDONED_S = 3_600
+"""An unfinished file that has not grown for this long belongs to a process that was killed."""
 
 
 class NotStored(KonikError):
@@ -43,7 +49,7 @@ class NotStored(KonikError):
 class Place(Protocol):
     """A location for backups."""
 
-    def names(self) -> list[str]:
+    def names(self, pattern: re.Pattern[str] = _NAME) -> list[str]:
         """The names of its backups, oldest first. Backups in subdirectories belong to other clusters."""
         ...
 
@@ -57,7 +63,21 @@ class Place(Protocol):
         """Copies a backup into a file, which appears only when it is complete."""
 
     def remove(self, name: str) -> None:
-        """Deletes a backup."""
+        """Deletes a backup, if it exists."""
+
+    def scratch(self) -> BinaryIO:
+        """Opens a temporary file without a name, of which a killed process leaves nothing."""
+        ...
+
+    def put(self, name: str, file: BinaryIO, progress: OnProgress = no_progress) -> None:
+        """Stores the whole content of an open file."""
+
+    def local(self, name: str, directory: Path, progress: OnProgress = no_progress) -> Path:
+        """Returns a path at which a stored file can be read. If necessary, it is downloaded into `directory`."""
+        ...
+
+    def remove_abandoned(self, pattern: re.Pattern[str]) -> None:
+        """Deletes what killed processes have left of files with such names."""
 
 
 def place(written: str) -> Place:
@@ -68,9 +88,9 @@ def place(written: str) -> Place:
     return Bucket(written) if (path := local_path(written)) is None else Directory(path)
 
 
-def name_at(time: datetime) -> str:
+def name_at(taken: datetime) -> str:
     """The name of a backup that is taken at this time. Names sort by time."""
-    return f"konik-{time.astimezone(UTC):%Y%m%dT%H%M%S%fZ}.backup"
+    return f"konik-{taken.astimezone(UTC):%Y%m%dT%H%M%S%fZ}.backup"
 
 
 def too_many(names: list[str], keep: int) -> list[str]:
@@ -89,8 +109,8 @@ class Directory:
     def __init__(self, path: Path) -> None:
         self._path = path
 
-    def names(self) -> list[str]:
-        return sorted(file.name for file in self._path.glob("*") if _NAME.fullmatch(file.name))
+    def names(self, pattern: re.Pattern[str] = _NAME) -> list[str]:
+        return sorted(file.name for file in self._path.glob("*") if pattern.fullmatch(file.name))
 
     @contextmanager
     def new(
@@ -105,7 +125,24 @@ class Directory:
             output.writelines(_chunks(kept, source.stat().st_size, progress))
 
     def remove(self, name: str) -> None:
-        (self._path / name).unlink()
+        (self._path / name).unlink(missing_ok=True)
+
+    def scratch(self) -> BinaryIO:
+        self._path.mkdir(mode=0o700, parents=True, exist_ok=True)
+        return tempfile.TemporaryFile(dir=self._path)
+
+    def put(self, name: str, file: BinaryIO, progress: OnProgress = no_progress) -> None:
+        with atomic_file(self._path / name, replace=True) as output:
+            output.writelines(_chunks(file, _rewind(file), progress))
+
+    def local(self, name: str, directory: Path, progress: OnProgress = no_progress) -> Path:
+        return self._path / name
+
+    def remove_abandoned(self, pattern: re.Pattern[str]) -> None:
+        for part in self._path.glob("*.part"):
+            with suppress(FileNotFoundError):
+                if pattern.fullmatch(part.stem) and time.time() - part.stat().st_mtime > ABANDONED_S:
+                    part.unlink()
 
 
 class Bucket:
@@ -132,42 +169,56 @@ class Bucket:
         except (ValueError, exceptions.BaseError) as error:
             raise SettingError(f"{url} is not a valid backup location: {first_line(error)}") from error
 
-    def names(self) -> list[str]:
+    def names(self, pattern: re.Pattern[str] = _NAME) -> list[str]:
         with self._translating_errors():
             found = [each["path"].rpartition("/")[2] for each in self._store.list_with_delimiter()["objects"]]
-        return sorted(name for name in found if _NAME.fullmatch(name))
+        return sorted(name for name in found if pattern.fullmatch(name))
 
     @contextmanager
     def new(
         self, name: str, uploading: OnProgress = no_progress, verifying: OnProgress = no_progress
     ) -> Generator[Path]:
-        """Uploads the file, reads it back and compares the two."""
         with tempfile.TemporaryDirectory() as directory:
             file = Path(directory) / name
             yield file
             with file.open("rb") as written:
-                digest = hashlib.file_digest(written, "blake2b").digest()
-            self._upload(name, file, uploading)
-            stored = hashlib.blake2b()
-            for chunk in self._download(name, verifying):
-                stored.update(chunk)
-            if stored.digest() != digest:
-                self.remove(name)
-                raise NotStored(f"{self._url}/{name} differed from what was uploaded, and was deleted; try again")
+                self._store_verified(name, written, uploading, verifying)
 
     def fetch(self, name: str, to: Path, progress: OnProgress = no_progress, *, replace: bool = False) -> None:
         with atomic_file(to, replace=replace) as output:
             output.writelines(self._download(name, progress))
 
     def remove(self, name: str) -> None:
-        with self._translating_errors():
+        with self._translating_errors(), suppress(FileNotFoundError):
             self._store.delete(name)
 
-    def _upload(self, name: str, file: Path, progress: OnProgress) -> None:
-        size = file.stat().st_size
+    def scratch(self) -> BinaryIO:
+        return tempfile.TemporaryFile()
+
+    def put(self, name: str, file: BinaryIO, progress: OnProgress = no_progress) -> None:
+        self._store_verified(name, file, progress, progress)
+
+    def local(self, name: str, directory: Path, progress: OnProgress = no_progress) -> Path:
+        with (directory / name).open("wb") as copy:
+            copy.writelines(self._download(name, progress))
+        return directory / name
+
+    def remove_abandoned(self, pattern: re.Pattern[str]) -> None:
+        """obstore cannot list unfinished uploads. They are left to the bucket's lifecycle rules."""
+
+    def _store_verified(self, name: str, file: BinaryIO, uploading: OnProgress, verifying: OnProgress) -> None:
+        """Uploads the file, reads it back and compares the two."""
+        self._upload(name, file, uploading)
+        file.seek(0)
+        if any(chunk != file.read(len(chunk)) for chunk in self._download(name, verifying)) or file.read(1):
+            self.remove(name)
+            raise NotStored(f"{self._url}/{name} differed from what was uploaded, and was deleted; try again")
+
+    def _upload(self, name: str, source: BinaryIO, progress: OnProgress) -> None:
+        size = _rewind(source)
         part = part_bytes(size)
-        with file.open("rb") as source, self._translating_errors():
-            self._uploads.put(
+        with self._translating_errors():
+            (self._store if size < SMALL_FILE_BYTES else self._uploads).put(
                 name,
                 _chunks(source, size, progress),
                 use_multipart=size > part,
@@ -203,6 +254,13 @@ class Bucket:
             yield
         except self._errors as error:
             raise NotStored(f"{self._url}: {first_line(error)}") from error
+
+
+def _rewind(file: BinaryIO) -> int:
+    """Seeks to the start of the file, and returns its size."""
+    size = file.seek(0, os.SEEK_END)
+    file.seek(0)
+    return size
 
 
 def _chunks(file: BinaryIO, size: int, progress: OnProgress) -> Iterator[bytes]:

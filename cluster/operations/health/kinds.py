@@ -42,6 +42,8 @@ CLOCK_WRONG: Final = ProblemKind("clock-wrong", Problem.WARNING, "wrong-clock")
 TIME_OFFSET: Final = ProblemKind("time-offset", Problem.WARNING, "wrong-clock")
 CERTIFICATE_EXPIRES: Final = ProblemKind("certificate-expires", Problem.WARNING, "expired-certificate")
 BACKUP_OLD: Final = ProblemKind("backup-old", Problem.WARNING, "backup")
+BACKUP_LAGS: Final = ProblemKind("backup-lags", Problem.WARNING, "backup")
+CLUSTER_PAUSED: Final = ProblemKind("cluster-paused", Problem.WARNING, "backup")
 MIXED_VERSIONS: Final = ProblemKind("mixed-versions", Problem.WARNING, "upgrade")
 
 PARTITION_RUNBOOK: Final = "lost-partition"

@@ -22,6 +22,8 @@ ROUND_TRIP_SHARE_MAX: Final = 1 / 3
 """A share of the shortest election timeout. On a slower link, a single lost packet can start an election."""
 CERTIFICATE_SECONDS_MIN: Final = 14 * DAY_SECONDS
 BACKUP_SECONDS_MAX: Final = 2 * DAY_SECONDS
+BACKUP_LAG_SECONDS_MAX: Final = 60
+"""An idle cluster gets a cut about every 20 s, and learns only with the next one that it was stored."""
 UPGRADE_PAUSE_SECONDS_MAX: Final = 3_600
 """An upgrade has stalled if no node has been restarted for this long."""
 
@@ -38,6 +40,8 @@ def problems(survey: Survey, min_election_timeout_s: float) -> list[Problem]:
         *_time_offsets(survey),
         *_certificates(survey),
         *_backups(survey),
+        *_continuous_backup(survey),
+        *_paused(survey),
         *_versions(survey),
     ]
     order = [kind.name for kind in kinds.KINDS]
@@ -149,6 +153,22 @@ def _backups(survey: Survey) -> Iterator[Problem]:
             yield kinds.BACKUP_OLD(f"the last backup was taken at {_time(last_ms)}")
     elif (seconds := max(each.uptime_s for each in statuses)) > BACKUP_SECONDS_MAX:
         yield kinds.BACKUP_OLD(f"the cluster has run for {seconds // DAY_SECONDS:.0f} days without a backup")
+
+
+def _continuous_backup(survey: Survey) -> Iterator[Problem]:
+    for status in (each.status for each in survey.replicas(DEFINITIONS).values() if each.is_current):
+        lag_s = (survey.time_ms + status.time_offset_ms - status.restorable_ms) / 1000
+        if status.leader == status.node and status.restorable_ms and lag_s > BACKUP_LAG_SECONDS_MAX:
+            since = _time(status.restorable_ms)
+            yield kinds.BACKUP_LAGS(f"the continuous backup can restore nothing after {since}, {_duration(lag_s)} ago")
+
+
+def _paused(survey: Survey) -> Iterator[Problem]:
+    replicas = (each for facts in survey.facts.values() for each in facts.replicas.values())
+    if any(each.status.is_paused and each.is_current for each in replicas):
+        yield kinds.CLUSTER_PAUSED(
+            "the cluster was restored paused; no timer fires and no task starts until `konik resume --cluster`"
+        )
 
 
 def _versions(survey: Survey) -> Iterator[Problem]:

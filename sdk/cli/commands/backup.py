@@ -1,22 +1,31 @@
 """`konik backup` writes a cluster's state to a file, and `konik backups` keeps such files in a directory or bucket."""
 
+import asyncio
+import signal
 import threading
+from contextlib import suppress
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import Annotated, Self
 
 import typer
 from rich.console import Console
 from rich.filesize import decimal
-from rich.progress import BarColumn, DownloadColumn, Progress, TextColumn
+from rich.progress import BarColumn, Progress, TextColumn
 from rich.text import Text
 
 from konik.api.pb.cluster_pb2 import BackupDescription
 from konik.sdk.admin import backup_locations
 from konik.sdk.admin.backup import OnProgress, take_backup
+from konik.sdk.admin.continuous_backup.archiver import Archiver
+from konik.sdk.admin.continuous_backup.calls import forget_continuous_backup
+from konik.sdk.admin.continuous_backup.catalogue import NAMES, Catalogue, shown
+from konik.sdk.cli.arguments import duration
 from konik.sdk.cli.connection import Certificates, Server, ask
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import Format, Output, print_all, printable
+from konik.sdk.client.async_client import Client
 from konik.sdk.transport.buckets import looks_like_url
 
 app = typer.Typer(
@@ -24,7 +33,8 @@ app = typer.Typer(
     add_completion=False,
     help="Keep the latest backups of a cluster in a directory or an object store.\n\n"
     "Write a bucket as s3://BUCKET/PREFIX, and configure it with the standard S3 variables: "
-    "AWS_ENDPOINT_URL, AWS_REGION, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY. Run `konik backups take` on a timer.",
+    "AWS_ENDPOINT_URL, AWS_REGION, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY. Run `konik backups take` on a timer, "
+    "or `konik backup PLACE --follow` as a service.",
 )
 
 Place = Annotated[
@@ -36,23 +46,53 @@ QUIET_S = 2.0
 
 LINE_EVERY_S = 10.0
 
+DAY_S = 86_400
+KEEP_S_MIN = 60
+"""`--keep 14` counts files in `konik backups take`. Here it would delete all but the last 14 seconds."""
+
 
 def backup(
-    file: Annotated[Path, typer.Argument(help="The file to write. It is named FILE.part until it is complete.")],
+    destination: Annotated[
+        str, typer.Argument(help="The file to write. With --follow, a directory or s3://BUCKET/PREFIX.")
+    ],
     server: Server = None,
     certificates: Certificates = None,
     force: Annotated[bool, typer.Option("--force", help="Replace the file if it exists.")] = False,
+    follow: Annotated[
+        bool, typer.Option("--follow", help="Keep a continuous backup, until Ctrl-C or SIGTERM.")
+    ] = False,
+    keep: Annotated[
+        float | None,
+        duration(least_s=KEEP_S_MIN, help="With --follow: how far back times stay restorable (default: 7d)."),
+    ] = None,
+    base_every: Annotated[
+        float | None, duration(least_s=10, help="With --follow: the longest time between two bases (default: 1d).")
+    ] = None,
 ) -> None:
-    """Take a backup of a running cluster.
+    """Take a backup of a running cluster, or keep a continuous one.
 
     The backup contains everything that was acknowledged before the command started, and the cluster keeps serving. The
     first server that can make a backup provides it. `konik restore` creates the nodes of a new cluster from it. The
     exit code is 1 if the backup fails.
+
+    With --follow, the destination stays a few seconds behind the cluster, and `konik restore --to` restores any time
+    that `konik backups list` shows. After a restart, the command continues where it was.
     """
+    if follow:
+        if force:
+            raise UsageError("--force replaces a single file, and cannot be combined with --follow")
+        kept = backup_locations.place(destination)
+        ask(server, certificates, partial(_follow, kept, keep or 7 * DAY_S, base_every or DAY_S))
+        return
+    if keep or base_every:
+        raise UsageError("--keep and --base-every need --follow")
+    file = Path(destination)
     if looks_like_url(str(file)):
-        raise UsageError(f"{file} looks like a URL; name a file, or run `konik backups take s3://BUCKET/PREFIX`")
+        raise UsageError(
+            f"{destination} looks like a URL; name a file, add --follow, or run `konik backups take s3://BUCKET/PREFIX`"
+        )
     if file.is_dir():
-        raise UsageError(f"{file} is a directory; name a file, or run `konik backups take {file}`")
+        raise UsageError(f"{file} is a directory; name a file, add --follow, or run `konik backups take {file}`")
     with Transfers("a checkpoint") as transfers:
         receiving = transfers.phase("receiving")
         taken = ask(
@@ -61,6 +101,18 @@ def backup(
             lambda client: take_backup(client, file, replace=force, progress=receiving, on_failover=transfers.note),
         )
     typer.echo(f"{file}: {describe_backup(taken)}, {decimal(file.stat().st_size)}")
+
+
+async def _follow(place: backup_locations.Place, keep_s: float, base_every_s: float, client: Client) -> None:
+    def note(line: str) -> None:
+        typer.echo(printable(line), err=True)
+
+    archiver = Archiver(client, place, keep_s=keep_s, base_every_s=base_every_s, on_stored=typer.echo, note=note)
+    running = asyncio.create_task(archiver.run())
+    with suppress(NotImplementedError):  # Windows has no such handlers.
+        asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, running.cancel)
+    with suppress(asyncio.CancelledError):
+        await running
 
 
 def describe_backup(taken: BackupDescription) -> str:
@@ -101,12 +153,21 @@ def take(
 
 @app.command(name="list")
 def list_backups(place: Place, output: Output = Format.TABLE) -> None:
-    """List the backups, oldest first."""
-    names = backup_locations.place(place).names()
-    if not names:
+    """List the backups, and the times that a continuous backup can restore, oldest first."""
+    kept = backup_locations.place(place)
+    found = [{"name": name} for name in kept.names()]
+    found += [{"from": shown(start), "to": shown(end)} for start, end in Catalogue.of(kept.names(NAMES)).periods()]
+    if not found:
         typer.echo(f"there are no backups in {place}", err=True)
-    if names:
-        print_all(output, ({"name": name} for name in names), lambda: Text("\n".join(names)))
+        return
+    lines = (each.get("name") or f"restorable from {each['from']} to {each['to']}" for each in found)
+    print_all(output, found, lambda: Text("\n".join(lines)))
+
+
+@app.command()
+def forget(server: Server = None, certificates: Certificates = None) -> None:
+    """Stop `konik health` from expecting a continuous backup that you have ended. No file is deleted."""
+    ask(server, certificates, forget_continuous_backup)
 
 
 @app.command()
@@ -133,9 +194,9 @@ class Transfers:
 
     def __init__(self, waiting_for: str) -> None:
         self._console = Console(stderr=True, highlight=False)
-        columns = (TextColumn("{task.description}"), BarColumn(), DownloadColumn())
+        columns = (TextColumn("{task.description}"), BarColumn(), TextColumn("{task.fields[amount]}"))
         self._bar = Progress(*columns, console=self._console, transient=True)
-        self._task = self._bar.add_task(f"waiting for {waiting_for}", total=None)
+        self._task = self._bar.add_task(f"waiting for {waiting_for}", total=None, amount="")
         self._finished = threading.Event()
         self._thread = threading.Thread(target=self._show, daemon=True)
 
@@ -147,9 +208,14 @@ class Transfers:
         self._finished.set()
         self._thread.join()
 
-    def phase(self, name: str) -> OnProgress:
+    def phase(self, name: str, counts_bytes: bool = True) -> OnProgress:
         """The callback for one transfer, such as "uploading"."""
-        return lambda done, total: self._bar.update(self._task, description=name, completed=done, total=total)
+
+        def on_progress(done: int, total: int) -> None:
+            amount = f"{decimal(done)} of {decimal(total)}" if counts_bytes else f"{done:,} of {total:,}"
+            self._bar.update(self._task, description=name, completed=done, total=total, amount=amount)
+
+        return on_progress
 
     def note(self, line: str) -> None:
         """Prints a line above the progress."""
@@ -164,6 +230,6 @@ class Transfers:
             return
         while not self._finished.is_set():
             (task,) = self._bar.tasks
-            amount = "" if task.total is None else f": {decimal(int(task.completed))} of {decimal(int(task.total))}"
+            amount = "" if task.total is None else f": {task.fields['amount']}"
             self._console.print(task.description + amount)
             self._finished.wait(LINE_EVERY_S)

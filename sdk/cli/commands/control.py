@@ -17,6 +17,7 @@ from konik.api.pb.run_requests_pb2 import (
 )
 from konik.api.pb.runs_pb2 import AbortWfRunRequest, TerminateWfRunRequest
 from konik.api.pb.wf_run_pb2 import WfRun
+from konik.sdk.admin.continuous_backup.calls import resume_cluster
 from konik.sdk.cli.arguments import Yes, confirmed
 from konik.sdk.cli.commands.migrate import Accept, checked
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
@@ -71,8 +72,20 @@ def pause(run: Id, thread: Thread = 0, server: Server = None, certificates: Cert
     ask_cluster(server, certificates, lambda client: _pause_or_resume(client, run, "StopWfRun", request))
 
 
-def resume(run: Id, thread: Thread = 0, server: Server = None, certificates: Certificates = None) -> None:
-    """Continue a paused run."""
+def resume(
+    run: Annotated[str | None, typer.Argument(metavar="RUN", help="The run's id.")] = None,
+    thread: Thread = 0,
+    cluster: Annotated[bool, typer.Option("--cluster", help="Resume the cluster after `restore --paused`.")] = False,
+    server: Server = None,
+    certificates: Certificates = None,
+) -> None:
+    """Continue a paused run, or a cluster that was restored paused."""
+    if cluster == (run is not None):
+        raise UsageError("give either a run's id or --cluster")
+    if run is None:
+        was_paused = ask_cluster(server, certificates, resume_cluster)
+        typer.echo("the cluster is resumed" if was_paused else "the cluster was not paused")
+        return
     request = ResumeWfRunRequest(wf_run_id=wf_run_id(run), thread_run_number=thread)
     ask_cluster(server, certificates, lambda client: _pause_or_resume(client, run, "ResumeWfRun", request))
 

@@ -264,6 +264,18 @@ def test_the_latest_backup_of_any_node_counts(cluster, last_ms, uptime_s, is_old
     assert cluster.problems() == {}
 
 
+@pytest.mark.parametrize(("restorable_ms", "lags"), [(0, False), (NOW_MS - 45_000, False), (NOW_MS - 61_000, True)])
+def test_a_continuous_backup_may_be_a_minute_behind(cluster, restorable_ms, lags):
+    for node in cluster.nodes:
+        cluster.status(node).restorable_ms = restorable_ms
+    assert ("backup-lags" in cluster.problems()) == lags
+
+
+def test_a_paused_cluster_says_how_it_is_resumed(cluster):
+    cluster.status("a").is_paused = True
+    assert "konik resume --cluster" in cluster.problems()["cluster-paused"].message
+
+
 def test_mixed_versions_are_a_problem_only_once_the_upgrade_has_stalled(cluster):
     cluster.status("b").version, cluster.status("b").uptime_s, cluster.facts["b"].is_complete = "0", 0, False
     assert "0 (machine version 0) on b; 1 " in cluster.problems()["mixed-versions"].message

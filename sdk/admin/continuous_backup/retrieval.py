@@ -1,0 +1,68 @@
+"""Fetches and verifies the segments that lead to a time, before a restore spends any time on the base."""
+
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from konik.sdk.admin.backup import OnProgress, no_progress
+from konik.sdk.admin.backup_locations import Place
+from konik.sdk.admin.continuous_backup.catalogue import Catalogue, Chain, NotRestorable, Span, shown
+from konik.sdk.admin.continuous_backup.segment_file import SegmentFile
+
+CONCURRENT_DOWNLOADS: Final = 16
+
+
+def fetch_segment(place: Place, directory: Path, span: Span) -> SegmentFile | None:
+    """Returns None if the segment is damaged."""
+    file = SegmentFile(place.local(span.name, directory))
+    return file if file.is_intact(span.end_ms) else None
+
+
+def retrieve(
+    place: Place, catalogue: Catalogue, until_ms: int, directory: Path, progress: OnProgress = no_progress
+) -> tuple[Chain, list[SegmentFile]]:
+    """Returns the chain to the last cut up to a time, and the files of its segments. `progress` counts those.
+
+    The catalogue must have a base. Raises NotRestorable instead of returning an earlier cut, and NotStored.
+    """
+    wanted = catalogue.chain(until_ms)
+    if wanted is None:
+        raise NotRestorable(f"the earliest time that can be restored is {shown(catalogue.bases[0])}")
+    files = _intact_files(place, directory, wanted.segments, progress)
+    chain = Catalogue([wanted.base_ms], list(files)).chain(until_ms)
+    assert chain is not None
+    if chain.end_ms < wanted.end_ms:
+        damaged = next(each for each in wanted.segments if each not in files and each.end_ms > chain.end_ms)
+        raise only_until(chain.end_ms, f"{damaged.name} is damaged")
+    if chain.end_ms < until_ms and (gap := catalogue.gap_after(chain.end_ms)) is not None:
+        raise only_until(chain.end_ms, _missing(catalogue, gap))
+    return chain, [files[each] for each in chain.segments]
+
+
+def _missing(catalogue: Catalogue, gap: Span) -> str:
+    if Span(gap.end_ms, gap.end_ms) in catalogue.segments:
+        return f"the backup has no log from {shown(gap.start_ms)} to {shown(gap.end_ms)}, when it started again"
+    # A gap may start or end at a base, which lies within a segment.
+    start_ms = max((each.end_ms for each in catalogue.segments if each.end_ms <= gap.start_ms), default=gap.start_ms)
+    end_ms = min((each.start_ms for each in catalogue.segments if each.start_ms >= gap.end_ms), default=gap.end_ms)
+    return f"{Span(start_ms, end_ms).name} is missing, or several segments between those times are"
+
+
+def only_until(good_ms: int, reason: str) -> NotRestorable:
+    return NotRestorable(f"{reason}. To restore the latest good time before that, add --to {shown(good_ms)}")
+
+
+def _intact_files(
+    place: Place, directory: Path, spans: Sequence[Span], progress: OnProgress
+) -> dict[Span, SegmentFile]:
+    files, pool = {}, ThreadPoolExecutor(CONCURRENT_DOWNLOADS)
+    try:
+        for position, file in enumerate(pool.map(partial(fetch_segment, place, directory), spans)):
+            if file is not None:
+                files[spans[position]] = file
+            progress(position + 1, len(spans))
+    finally:
+        pool.shutdown(cancel_futures=True)
+    return files
