@@ -1,5 +1,7 @@
 """Converts ids to and from the strings that users type, read in logs, and use as idempotency keys."""
 
+import secrets
+import time
 from uuid import UUID
 
 from konik.api.pb.ids_pb2 import TaskRunId, WfRunId
@@ -9,6 +11,11 @@ from konik.sdk.names import is_a_name
 
 PARENT_SEPARATOR = "_"
 _ANCESTORS_MAX = 32
+
+
+def new_run_id() -> str:
+    """Returns an id like those that the cluster generates: the time in milliseconds, and 80 random bits."""
+    return f"{time.time_ns() // 1_000_000:012x}{secrets.token_hex(10)}"
 
 
 def id_text(id: object) -> str:

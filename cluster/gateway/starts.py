@@ -1,6 +1,6 @@
 """Steers a start without an id to a partition that serves.
 
-A run's partition follows from its id, and a generated id from the request id. A start that may have been sent must keep
+A run's partition follows from its id, or else from the request id. A start that may have been sent must keep
 both, or it could run in two partitions. The choice is therefore made only before the first send: the router draws a
 suitable request id, and a client that makes its own request ids asks for a run id first.
 """
@@ -25,8 +25,8 @@ def is_avoided(partitions: ClusterPartitions, slot: int) -> bool:
 
 
 def serving_run_id(partitions: ClusterPartitions, tenant: str) -> str:
-    """Returns a random id of the usual form whose run would be in a partition that serves, if there is one."""
+    """Returns a new id of the usual form whose run would be in a partition that serves, if there is one."""
     while True:
-        id = secrets.token_hex(routes.ID_BYTES)
+        id = routes.sorted_id(partitions.now_ms, secrets.token_bytes(routes.ID_BYTES))
         if not is_avoided(partitions, slots.of_wf_run(tenant, WfRunId(id=id))):
             return id

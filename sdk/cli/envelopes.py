@@ -3,7 +3,6 @@
 from collections.abc import AsyncGenerator
 from contextlib import AbstractContextManager, asynccontextmanager, suppress
 from pathlib import Path
-from uuid import uuid4
 
 from konik.api.inputs.numbers import parse_with_digits, with_floats
 from konik.api.pb.ids_pb2 import WfRunId
@@ -11,6 +10,7 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.client.async_client import Client
+from konik.sdk.ids import new_run_id
 from konik.sdk.resources.input_types import Enclosed
 from konik.sdk.resources.owners import owner_of, tenant_of
 from konik.sdk.resources.starts import serving_id
@@ -37,7 +37,7 @@ async def starting(client: Client, id: str | None) -> AsyncGenerator[RunWfReques
         options.id = serving
 
     def generated() -> Owner:
-        options.id = options.id or uuid4().hex
+        options.id = options.id or new_run_id()
         return Owner(tenant_of(client), "runs", (options.id,))
 
     with transfers.owned_by(lambda: chosen or generated()):

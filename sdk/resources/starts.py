@@ -5,7 +5,7 @@ from contextlib import ExitStack, asynccontextmanager
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Generic, Literal, ParamSpec, Protocol, TypeVar, cast
-from uuid import UUID, uuid4
+from uuid import UUID
 
 from konik.api.pb.ids_pb2 import ExternalEventDefId
 from konik.api.pb.run_requests_pb2 import (
@@ -20,7 +20,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import tracing
 from konik.sdk.arguments import require_event
 from konik.sdk.errors import WorkflowError, abridged
-from konik.sdk.ids import id_text
+from konik.sdk.ids import id_text, new_run_id
 from konik.sdk.language.interceptors import enter_start
 from konik.sdk.names import is_a_name
 from konik.sdk.resources import owners, repetitions
@@ -107,7 +107,7 @@ async def for_start(client: "ApiClient", id: str | None, build: Callable[[], Run
 
     async def owner() -> Owner:
         if id is None:
-            generated.id = await serving_id(client) or uuid4().hex
+            generated.id = await serving_id(client) or new_run_id()
         return await owners.owner_of(client, generated.id if id is None else id)
 
     request = await owners.converted(client, build, owner)

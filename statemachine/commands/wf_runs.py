@@ -43,6 +43,10 @@ _TRACE_PARENT: Final = re.compile(r"00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}")
 @command("RunWf", RunWfRequest, (ACL_WORKFLOW, RUN), "wf_spec_name", traits=Traits(adds_work=True, derives_id=True))
 def run_wf(context: Context, request: RunWfRequest) -> StoredAnswer | WfRun:
     """Starts a WfRun, and advances it until it waits or finishes. `if_exists` decides about an id that is taken."""
+    return start_or_use(context, request, is_id_generated=not request.HasField("id"))
+
+
+def start_or_use(context: Context, request: RunWfRequest, *, is_id_generated: bool) -> StoredAnswer | WfRun:
     if not request.wf_spec_name:
         raise invalid("wf_spec_name is missing")
     _check_id(request)
@@ -51,20 +55,28 @@ def run_wf(context: Context, request: RunWfRequest) -> StoredAnswer | WfRun:
     plan, request = _resolved(context, request)
     wf_run = _new_run(request)
     id = wf_run.id
-    id.id = request.id if request.HasField("id") else ids.for_request(context)
+    id.id = request.id if request.HasField("id") else _generated_id(context, request)
     if request.HasField("parent_wf_run_id"):
         id.parent_wf_run_id.CopyFrom(request.parent_wf_run_id)
-    elif not request.HasField("id") and context.is_partitioned:
-        routing.require_slot(context.txn, slots.of_wf_run(context.tenant, id))
     if request.if_exists in (IF_EXISTS_REPLACE, IF_EXISTS_USE_RUNNING):
         context.require((ACL_WORKFLOW, WRITE_METADATA), request.wf_spec_name)
     if (existing := context.load(WF_RUNS, wf_run_key(context.tenant, id))) is not None:
         _require_reusable(request, existing)
         if _uses(context, request, existing):
             return _use(context, request, existing)
-    inherited = _start(context, request, plan, wf_run, existing)
+    inherited = _start(context, request, plan, wf_run, existing, is_id_generated=is_id_generated and existing is None)
     answer = _started(context, request, id, is_first=not inherited)
     return WfRun(id=id) if request.answer_with_id else answer
+
+
+def _generated_id(context: Context, request: RunWfRequest) -> str:
+    """The request id decides the partition in every version, so that each retry finds the first answer."""
+    routed = ids.for_request(context)
+    if context.is_partitioned and not request.HasField("parent_wf_run_id"):
+        routing.require_slot(context.txn, slots.of_wf_run(context.tenant, WfRunId(id=routed)))
+    if not version.SORTED_IDS.is_active(context.txn):
+        return routed
+    return ids.in_this_partition(context, routed)
 
 
 def _new_run(request: RunWfRequest, id: WfRunId | None = None) -> WfRun:
@@ -81,7 +93,16 @@ def _new_run(request: RunWfRequest, id: WfRunId | None = None) -> WfRun:
     return wf_run
 
 
-def _start(context: Context, request: RunWfRequest, plan: Plan, wf_run: WfRun, existing: WfRun | None) -> int:
+def _start(
+    context: Context,
+    request: RunWfRequest,
+    plan: Plan,
+    wf_run: WfRun,
+    existing: WfRun | None,
+    *,
+    is_id_generated: bool = False,
+    origin: bytes | None = None,
+) -> int:
     """Starts the run in place of the existing one. Returns how many events it has inherited from that."""
     id, inherited, received = wf_run.id, [], b""
     _check_parent(context, plan.spec, id)
@@ -95,8 +116,8 @@ def _start(context: Context, request: RunWfRequest, plan: Plan, wf_run: WfRun, e
         termination.replace(wf_runs.require(context, id))
         memory.set_received(context, keys.wf_run(context.tenant, id), received)
     delays.schedule(context, request, wf_run)
-    is_id_generated, at_task = existing is None and not request.HasField("id"), plan.is_task and not wf_run.is_delayed
-    starts.start_wf_run(context, plan, wf_run, inputs, is_id_generated=is_id_generated, at_task=at_task)
+    at_task = plan.is_task and not wf_run.is_delayed
+    starts.start_wf_run(context, plan, wf_run, inputs, is_id_generated=is_id_generated, origin=origin, at_task=at_task)
     if inherited:
         successors.inherit(wf_runs.require(context, id), request, inherited)
     return len(inherited)
@@ -117,7 +138,7 @@ def _on_finished(context: Context, id: WfRunId) -> None:
     run = wf_runs.find(context, id)
     if run is not None and run.wf_run.status == COMPLETED and successors.left_by(run):
         plan, request = _resolved(context, successors.request_of(run))
-        _start(context, request, plan, _new_run(request, id), run.wf_run)
+        _start(context, request, plan, _new_run(request, id), run.wf_run, origin=ids.origin(run))
 
 
 def _uses(context: Context, request: RunWfRequest, existing: WfRun) -> bool:

@@ -25,6 +25,7 @@ def start_wf_run(
     inputs: Mapping[str, VariableValue],
     *,
     is_id_generated: bool = False,
+    origin: bytes | None = None,
     passed: Mapping[str, bool] | None = None,
     at_task: bool = False,
 ) -> None:
@@ -32,12 +33,13 @@ def start_wf_run(
 
     A generated id never repeats, so it needs no incarnation, and its idempotency keys stay short. With `at_task`, a
     standalone task begins at its TASK node, and in this transaction, which saves a NodeRun and a message.
+    `origin` comes from `ids.origin`.
     """
     if plan.semantics.has_incarnations and version.INCARNATIONS.is_in(active := version.active(context.txn)):
         wf_run.machine_version = active
         record_passed(wf_run, plan, inputs, passed)
         if not is_id_generated:
-            wf_run.incarnation = ids.incarnation(context)
+            wf_run.incarnation = ids.incarnation(context, origin)
     wf_run.wf_spec_id.CopyFrom(plan.spec.id)
     wf_run.status = RUNNING
     set_timestamp(wf_run.start_time, context.now_ms)

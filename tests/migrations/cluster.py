@@ -118,18 +118,18 @@ class _Engine(Engine):
         self.view.first = lambda start, stop: MemoryView.first(self.view, self.current.get(start, start), stop)
 
     def apply(self, *commands, **options):
-        generate, ids.generate, restarts.restart = ids.generate, self._child_id, self._on_restart
+        of_child, ids.of_child, restarts.restart = ids.of_child, self._child_id, self._on_restart
         try:
             return super().apply(*commands, **options)
         finally:
-            ids.generate, restarts.restart = generate, _restart
+            ids.of_child, restarts.restart = of_child, _restart
 
     def _on_restart(self, at, prepared):
         arguments = {name.removesuffix("_renamed"): _text(value) for name, value in prepared.inputs.items()}
         self.restarts += ((self.now_ms, arguments),)
         _restart(at, prepared)
 
-    def _child_id(self, _context):
+    def _child_id(self, _context, _origin):
         """Timers that tie fire in the order of their runs' ids, which a move must not change."""
         self.children += 1
         return f"{self.children:032}"

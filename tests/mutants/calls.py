@@ -15,7 +15,7 @@ MUTANTS = (
     Mutant(
         "two calls share no key after the id of their run was reused",
         "konik.statemachine.runs.starts",
-        "wf_run.incarnation = ids.incarnation(context)",
+        "wf_run.incarnation = ids.incarnation(context, origin)",
         "pass",
         SCRIPT + "[deleted]",
     ),

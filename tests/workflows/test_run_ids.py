@@ -259,10 +259,10 @@ def test_a_run_whose_id_starts_like_a_childs_is_not_a_descendant(cluster):
         assert child.parent_wf_run_id == WfRunId(id=id)
 
 
-def test_generated_ids_differ_from_their_first_digits_on(cluster):
+def test_generated_ids_of_one_millisecond_differ_in_their_last_digits(cluster):
     roots = [cluster.start(basket, [str(number)]).id.id for number in range(10)]
     ids = roots + [child.id.id for child in cluster.runs(buy)]
-    assert {len(id) for id in ids} == {32} and len({id[:6] for id in ids}) == 20
+    assert {len(id) for id in ids} == {32} and len({id[-6:] for id in ids}) == 20
 
 
 def test_a_generated_id_follows_from_the_request_id_alone():

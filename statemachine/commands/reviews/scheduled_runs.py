@@ -1,7 +1,8 @@
 """Reviews the runs that schedules have started in other partitions.
 
 A run whose report was lost reports again. A missing run is not started again, because it may have done its work: it is
-recorded as a start that has failed. A run whose time the schedule fires a second time is in an incident.
+recorded as a start that has failed. A time that the schedule fires again finds its run by the derived id. A run with
+the random id of an earlier version is then in an incident.
 """
 
 from typing import Final
@@ -14,7 +15,8 @@ from konik.statemachine import messages
 from konik.statemachine.commands.schedules import firings, runs
 from konik.statemachine.commands.schedules.schedule import Schedule
 from konik.statemachine.context import Context
-from konik.statemachine.runs import deliveries, wf_runs
+from konik.statemachine.runs import deliveries, ids, wf_runs
+from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import (
     SCHEDULE_STATES,
     SCHEDULED_WF_RUNS,
@@ -55,8 +57,9 @@ def _on_finding(context: Context, finding: ScheduledRunFinding) -> None:
     if definition is None or state is None:
         return
     if finding.exists:
+        is_due_again = by.time in state.queued and id.id != ids.of_firing(context, definition, milliseconds(by.time))
         fired = (each for each in (*state.running, *state.recent) if each.cause == Firing.CRON and each.time == by.time)
-        if by.time in state.queued or any(each.wf_run_id.id not in ("", id.id) for each in fired):
+        if is_due_again or any(each.wf_run_id.id not in ("", id.id) for each in fired):
             context.send(deliveries.LOSS, Loss(wf_run_id=id, kind=Loss.STARTED_TWICE))
     elif (firing := next((each for each in state.running if each.wf_run_id.id == id.id), None)) is not None:
         runs.record_refusal(context, firings.request_for(Schedule(context, definition, state), firing), _LOST)

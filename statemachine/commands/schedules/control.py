@@ -11,6 +11,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.queries.schedules import add_parent, shown_state
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import failed_precondition, invalid
+from konik.statemachine.runs import ids
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 
 
@@ -70,6 +71,8 @@ def backfill_schedule(context: Context, request: BackfillScheduleRequest) -> Sch
     if not state.backfill:
         raise invalid(f"schedule {request.id.id} has no scheduled time in that period")
     state.backfill_total = len(state.backfill)
+    if version.RESTORABLE_IDS.is_active(context.txn):
+        state.backfill_id = ids.generate(context)
     return _saved(schedule)
 
 

@@ -119,18 +119,22 @@ def advance(schedule: Schedule) -> None:
         start(schedule, milliseconds(state.backfill.pop(0)), Firing.BACKFILL)
 
 
-def _new_run_id(context: Context, cause: Firing.Cause) -> WfRunId:
+def _new_run_id(schedule: Schedule, time_ms: int, cause: Firing.Cause) -> WfRunId:
     """A triggered run gets an id in this partition, so that it exists when the caller has the answer."""
-    while True:
-        id = WfRunId(id=ids.generate(context))
-        if cause != Firing.TRIGGER or routing.owns(context.txn, slots.of_wf_run(context.tenant, id)):
-            return id
+    context = schedule.context
+    if not version.RESTORABLE_IDS.is_active(context.txn):
+        return _legacy_run_id(context, cause)
+    if cause == Firing.TRIGGER:
+        return WfRunId(id=ids.in_this_partition(context, ids.generate(context)))
+    # A backfill that began in an earlier version has no id, and must still differ from the schedule's own firings.
+    backfill = f"backfill {schedule.state.backfill_id}" if cause == Firing.BACKFILL else ""
+    return WfRunId(id=ids.of_firing(context, schedule.definition, time_ms, backfill))
 
 
 def start(schedule: Schedule, time_ms: int, cause: Firing.Cause) -> Firing:
     """Requests a run. It counts as running from now on, so no second one starts before the message arrives."""
     context, state = schedule.context, schedule.state
-    firing = Firing(cause=cause, wf_run_id=_new_run_id(context, cause), status=RUNNING)
+    firing = Firing(cause=cause, wf_run_id=_new_run_id(schedule, time_ms, cause), status=RUNNING)
     set_timestamp(firing.time, time_ms)
     context.send(runs.START, request_for(schedule, firing))
     state.started += 1
@@ -224,3 +228,10 @@ def _legacy_fire(schedule: Schedule, time_ms: int) -> None:
     """Version 1 starts a run for every due time, and does not track it."""
     schedule.start_timer(schedule.time_after(time_ms))
     schedule.context.send(runs.START_UNTRACKED, schedule.request(time_ms))
+
+
+def _legacy_run_id(context: Context, cause: Firing.Cause) -> WfRunId:
+    while True:
+        id = WfRunId(id=ids.generate(context))
+        if cause != Firing.TRIGGER or routing.owns(context.txn, slots.of_wf_run(context.tenant, id)):
+            return id

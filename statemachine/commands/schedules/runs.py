@@ -10,8 +10,8 @@ from konik.api.pb.runs_pb2 import AbortWfRunRequest
 from konik.api.pb.schedules_pb2 import Firing
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.statemachine import limits, messages
-from konik.statemachine.commands.wf_runs import plan_to_start, run_wf
+from konik.statemachine import limits, messages, version
+from konik.statemachine.commands.wf_runs import plan_to_start, run_wf, start_or_use
 from konik.statemachine.context import Context
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.rejection import invalid
@@ -42,7 +42,14 @@ def _run_id(request: RunWfRequest) -> WfRunId:
 
 
 def _on_start(context: Context, request: ScheduledRunRequest) -> None:
-    run_wf(context, request.run)
+    is_derived = version.RESTORABLE_IDS.is_active(context.txn)
+    started = wf_runs.find(context, _run_id(request.run)) if is_derived else None
+    if started is not None and started.wf_run.scheduled_by == request.scheduled_by:
+        # A recovery has made the schedule forget this run, so it has fired the time again.
+        if started.wf_run.status in wf_runs.TERMINAL:
+            wf_runs.report_to_schedule(context, started.wf_run, started.wf_run.status)
+        return
+    start_or_use(context, request.run, is_id_generated=is_derived)
     run = wf_runs.require(context, _run_id(request.run))
     run.wf_run.scheduled_by.CopyFrom(request.scheduled_by)
     run.save()

@@ -40,13 +40,14 @@ def start_child(at: At, choose: Callable[[At, Plan, Mapping[str, VariableValue]]
         if name in inputs and declared.var_def.type_def.masked:
             started.inputs[name].CopyFrom(MASK)  # the NodeRun keeps them only for display
     at.run.save_node_run(at.node_run)
-    id = _id(at, scope)
+    origin = ids.origin(at.run, at.node_run.id)
+    id = _id(at, scope, origin)
     child = WfRun(id=id, trace_parent=at.run.wf_run.trace_parent, headers=at.run.wf_run.headers)
     child.parent_trigger.triggering_node_run.CopyFrom(at.node_run.id)
     listed = dict.fromkeys(node.passed, True) | dict.fromkeys(node.defaulted, False)
     passed = None if node.prefers_current else listed
     starts.start_wf_run(
-        at.run.context, plan, child, inputs, is_id_generated=not node.HasField("child_id"), passed=passed
+        at.run.context, plan, child, inputs, is_id_generated=not node.HasField("child_id"), origin=origin, passed=passed
     )
     started.child_wf_run_id.CopyFrom(id)
     started.wf_spec_id.CopyFrom(plan.spec.id)
@@ -75,10 +76,10 @@ def _text(assignment: VariableAssignment, scope: Scope) -> str:
     return to_text(value)
 
 
-def _id(at: At, scope: Scope) -> WfRunId:
+def _id(at: At, scope: Scope, origin: bytes | None) -> WfRunId:
     node = at.plan.node.run_child_wf
     id = WfRunId(parent_wf_run_id=at.run.wf_run.id)
-    id.id = _text(node.child_id, scope) if node.HasField("child_id") else ids.generate(at.run.context)
+    id.id = _text(node.child_id, scope) if node.HasField("child_id") else ids.of_child(at.run.context, origin)
     if not is_name(id.id):
         message = "the id of the child must have letters, digits and inner hyphens only"
         raise EvaluationError(message, with_values=f"{message}, not '{shortened(id.id)}'", source=node.child_id)

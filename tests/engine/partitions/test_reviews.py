@@ -11,7 +11,7 @@ from konik.api.pb.event_requests_pb2 import DeleteCorrelatedEventRequest, PutCor
 from konik.api.pb.incidents_pb2 import IncidentList, ListIncidentsRequest, ResolveIncidentRequest
 from konik.api.pb.schedules_pb2 import OVERLAP_SKIP, ScheduleOptions, ScheduleState
 from konik.sdk import sleep, workflow
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.partitions import outbox
 from konik.statemachine.runs import deliveries
 from konik.statemachine.storage import keys
@@ -439,7 +439,18 @@ def test_a_lost_run_of_a_schedule_is_an_incident_and_blocks_no_later_one():
     assert "Backfill its time" in errors_of(cluster.home(id).view, id)[0]
 
 
-def test_a_time_that_a_schedule_fires_again_is_an_incident():
+def test_a_time_that_a_schedule_fires_again_finds_its_run():
+    cluster, home, id, survivors = fire_elsewhere()
+    survivors[home].recover()
+    finish_review(cluster)
+    assert not errors_of(cluster.home(id).view, id)
+    assert state_of(home).recent[-1].wf_run_id.id == id
+    cluster.wait(25)
+    assert not state_of(home).running and not state_of(home).failed_to_start
+
+
+def test_a_time_whose_run_has_a_random_id_and_that_fires_again_is_an_incident(monkeypatch):
+    monkeypatch.setattr(version, "RESTORABLE_IDS", version.Change(version.KNOWN + 1))
     cluster, home, id, survivors = fire_elsewhere()
     survivors[home].recover()
     finish_review(cluster)
