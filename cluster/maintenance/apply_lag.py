@@ -47,9 +47,10 @@ class ApplyLag:
         peer: Callable[[str], Peer | None],
         commit: Callable[[], int],
         when_applied: Callable[[int, Callable[[], None]], None],
+        is_log_full: Callable[[], bool] = lambda: False,
     ) -> None:
         self._clock, self._send, self._peer = clock, send, peer
-        self._commit, self._when_applied = commit, when_applied
+        self._commit, self._when_applied, self._is_log_full = commit, when_applied, is_log_full
         self._followers: dict[str, _Probed] = {}
 
     def keeps_up(self, name: str) -> bool:
@@ -85,7 +86,8 @@ class ApplyLag:
 
     def on_probe(self, leader: str, index: int, sent_ms: int) -> None:
         def answer() -> None:
-            self._send(leader, frames.lag_answer(sent_ms))
+            if not self._is_log_full():  # As the leader, it could accept no writes.
+                self._send(leader, frames.lag_answer(sent_ms))
 
         self._when_applied(index, answer)
 

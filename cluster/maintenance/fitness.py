@@ -1,8 +1,8 @@
 """Decides which replicas are fit to lead, and makes a leader that is not hand over.
 
-A replica is unfit while its clock differs from a majority's, while it has a backlog to apply, or while it is stopping.
-The driver asks before each campaign and each leadership transfer. An unfit replica is passed over but never barred,
-because it may be the only one whose log can win an election.
+A replica is unfit while its clock differs from a majority's, while it has a backlog to apply, while its log is full, or
+while it is stopping. The driver asks before each campaign and each leadership transfer. An unfit replica is passed over
+but never barred, because it may be the only one whose log can win an election.
 """
 
 from typing import Final
@@ -16,6 +16,7 @@ from konik.cluster.maintenance.apply_lag import LAG_ENTRIES_MAX, LAG_SECONDS_MAX
 from konik.cluster.maintenance.clock_offsets import BROADCAST_SECONDS, OFF_SECONDS, ClockOffsets
 from konik.cluster.maintenance.leader_duties import CHECK_SECONDS
 from konik.cluster.maintenance.member_view import MemberView
+from konik.cluster.maintenance.write_stalls import WriteStalls
 from konik.cluster.raft.roles import Role
 
 SUCCESSOR_OFF_SECONDS: Final = OFF_SECONDS / 2
@@ -36,11 +37,12 @@ class Fitness:
         driver: Driver,
         applier: Applier,
         apply_lag: ApplyLag,
+        stalls: WriteStalls,
         clocks: ClockOffsets,
         clock: Clock,
         scheduler: Scheduler,
     ) -> None:
-        self._view, self._driver, self._applier = view, driver, applier
+        self._view, self._driver, self._applier, self._stalls = view, driver, applier, stalls
         self._apply_lag, self._clocks, self._clock, self._scheduler = apply_lag, clocks, clock, scheduler
         self.stopping = False
         self._timer: Timer | None = None
@@ -60,6 +62,8 @@ class Fitness:
             return f"the clock of {name} is {abs(error):,.1f} s {'ahead of' if error > 0 else 'behind'} the others"
         if not (self._keeps_up() if is_me else self._apply_lag.keeps_up(name)):
             return f"{name} has a backlog of entries to apply"
+        if is_me and self._driver.core.is_log_full:
+            return f"the log of {name} is full"
         return None
 
     def is_fit(self, name: str) -> bool:
@@ -81,10 +85,12 @@ class Fitness:
         if self._timer is not None:
             self._timer.cancel()
         self._timer = None
+        self._stalls.reset()
 
     def _check(self) -> None:
         now = self._clock.monotonic()
         self._timer = self._scheduler.call_at(now + CHECK_SECONDS, self._check)
+        self._stalls.check()
         for name in self._other_voters():
             self._apply_lag.probe(name)  # A leader that must stop has no time to ask.
         if (objection := self.objection(self._view.node)) is None:
@@ -98,10 +104,10 @@ class Fitness:
             self._grace_until = now + GRACE_SECONDS
 
     def _keeps_up(self) -> bool:
-        """A working leader proposes only as fast as it applies, so a slow entry is no reason to replace it."""
+        """A working leader proposes only as fast as it applies, so only a stall is a reason to replace it."""
         applier = self._applier
         is_prompt = applier.backlog <= LAG_ENTRIES_MAX and applier.backlog_seconds <= LAG_SECONDS_MAX
-        return is_prompt or self._is_working_leader()
+        return is_prompt or (self._is_working_leader() and self._stalls.reason is None)
 
     def _is_working_leader(self) -> bool:
         """Whether this replica is the leader, and has applied all entries of earlier terms."""

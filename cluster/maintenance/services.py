@@ -21,6 +21,7 @@ from konik.cluster.maintenance.member_view import MemberView
 from konik.cluster.maintenance.members import Members
 from konik.cluster.maintenance.repair import Repair
 from konik.cluster.maintenance.replica_time import ReplicaTime
+from konik.cluster.maintenance.write_stalls import WriteStalls
 from konik.cluster.peers import frames
 from konik.cluster.raft.membership import Membership
 from konik.cluster.raft.roles import Role
@@ -66,7 +67,14 @@ class MaintenanceServices:
         self._view = view
         self._configured = ConfigureCluster(fail_at_thread_limit=fail_at_thread_limit)
         node, machine = view.node, applier.machine
-        self.apply_lag = ApplyLag(clock, driver.send, view.peer, lambda: driver.core.commit, applier.when_applied)
+        self.apply_lag = ApplyLag(
+            clock,
+            driver.send,
+            view.peer,
+            lambda: driver.core.commit,
+            applier.when_applied,
+            lambda: driver.core.is_log_full,
+        )
         self.members = Members(
             node, lambda: driver, view.peer, ahead, met, lambda: machine.version, self.apply_lag.may_vote, clock, state
         )
@@ -92,7 +100,8 @@ class MaintenanceServices:
             node, state.begin_checksum, clock, scheduler, send, view.peers, view.voters, repair, _log_other_versions
         )
         self.clock_offsets = clocks = ClockOffsets(view, clock, scheduler, send)
-        self.fitness = Fitness(view, driver, applier, self.apply_lag, clocks, clock, scheduler)
+        self.write_stalls = WriteStalls(driver, applier, callers.proposer, clock)
+        self.fitness = Fitness(view, driver, applier, self.apply_lag, self.write_stalls, clocks, clock, scheduler)
         driver.is_fit = self.fitness.is_fit
         self.time = ReplicaTime(
             view, driver, clocks, clock, scheduler, lambda: machine.time_ms, lambda: callers.proposer.leader_clock
