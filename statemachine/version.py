@@ -340,6 +340,8 @@ LATE_FAILURES: Final = Change(5)
 """An attempt that times out fails with the error that the token of an earlier attempt has brought meanwhile."""
 OPTIONAL_LOCKS: Final = Change(5)
 """A limit of one can be declared as no lock, and the incident of a lost lock says so."""
+LONG_LOG: Final = Change(5)
+"""Replicas keep hours of log. A follower of an earlier release would load all of it into memory."""
 PARTIAL_PAUSES: Final = Change(5)
 """A limit's pause can leave out the keys that have an override. A pause that comes straight from version 3 does."""
 RESTORABLE_IDS: Final = Change(5)

@@ -50,6 +50,9 @@ ZONE_LETTERS_MAX = 63
 REPLACE_SECONDS_MIN = 10.0
 """With a shorter `replace_after_s`, even a quick restart would move a node's replicas."""
 
+LOG_TAIL_ENTRIES = 1_000
+LOG_RETENTION_SECONDS = 6 * 3600.0
+
 _NODE_ID = re.compile(rf"[A-Za-z0-9][-A-Za-z0-9.]{{0,{NODE_LETTERS_MAX - 1}}}")
 
 
@@ -268,7 +271,18 @@ class Config(BaseSettings):
     checkpoint_seconds: Seconds = Field(
         60.0, gt=0, description="take a checkpoint after this many seconds, if the state has changed"
     )
-    log_tail_entries: Count = Field(1_000, ge=0, description="entries kept before a checkpoint, for slow followers")
+    log_tail_entries: Count = Field(
+        LOG_TAIL_ENTRIES, ge=0, description="entries kept in memory before a checkpoint, for slow followers"
+    )
+    log_retention_s: Seconds | None = Field(
+        None,
+        ge=0,
+        description="how long older entries stay on disk, with the values of deleted runs, for absent followers and "
+        "continuous backups; default: 6 h, or 0 if `log_tail_entries` is below its default",
+    )
+    log_retention_bytes: Bytes = Field(
+        1 << 30, ge=0, description="the size limit of those entries for each replica; less if disk space is short"
+    )
     audit_bytes: Bytes = Field(
         256 << 20, ge=1 << 20, description="the size limit of the audit trail; the oldest records are deleted first"
     )
@@ -404,6 +418,13 @@ class Config(BaseSettings):
         It limits only further replicas. A node always runs those that it has, so that no upgrade stops it.
         """
         return replicas_within(self.memory_bytes) if "memory_bytes" in self.model_fields_set else None
+
+    @property
+    def log_retention(self) -> float:
+        """`log_retention_s`, or its default. A low `log_tail_entries` has always asked for a short log."""
+        if self.log_retention_s is not None:
+            return self.log_retention_s
+        return 0.0 if self.log_tail_entries < LOG_TAIL_ENTRIES else LOG_RETENTION_SECONDS
 
     @property
     def me(self) -> MemberConfig:

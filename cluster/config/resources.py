@@ -35,11 +35,6 @@ class Memory:
     stream_readers: int = 16 << 20
     """Streamed output that waits for lagging readers."""
 
-    @property
-    def log_for_copies(self) -> int:
-        """The part of the log that is retained while a snapshot is being sent to another node."""
-        return self.log // 2
-
     @classmethod
     def within(cls, total: int) -> "Memory":
         """Returns the limits scaled down to a node that may use `total` bytes."""

@@ -1,4 +1,4 @@
-"""The storage interfaces that the driver needs: a log, and snapshots.
+"""The storage interfaces that the driver needs: a log with its tail, and snapshots.
 
 The driver uses storage only through these protocols, so the simulator can give it slow, full or lost disks.
 """
@@ -6,6 +6,7 @@ The driver uses storage only through these protocols, so the simulator can give 
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple, Protocol
 
+from konik.cluster.raft.log import Log
 from konik.cluster.raft.membership import Membership
 from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.ready import HardState
@@ -18,11 +19,31 @@ class Stored(NamedTuple):
     entries: list[Entry]  # at least one
 
 
+class Tail(Protocol):
+    """The committed entries that were cut from the log, on disk. It may lose its oldest entries, or all, at any time.
+
+    Operations are performed in order, and call back on the event loop.
+    """
+
+    def append(self, entries: Sequence[Entry], pinned: int | None, done: Callable[[], None]) -> None:
+        """Keep the entries after the first one. `done` is called when they are durable, or were dropped.
+
+        `pinned` is `Core.pinned`.
+        """
+
+    def read(self, after: int, done: Callable[[Log | None], None]) -> None:
+        """Read the first segment with entries after that index, or None. Its base is later if the next one is lost."""
+
+
 class Journal(Protocol):
     """The log on disk. Call `load` once, then `reset` if needed, then `start`, and only then the other methods.
 
     Writes are performed in order. Several may share one sync.
     """
+
+    @property
+    def tail(self) -> Tail:
+        """The entries before those that `load` returns."""
 
     def load(self) -> Stored:
         """Read and verify everything that is stored."""

@@ -77,7 +77,8 @@ class Driver:
         on_peer_message: Callable[[str, PeerFrame], None],
         fatal: Callable[[BaseException], None],
     ) -> None:
-        self.core = core
+        self.core, self.tail = core, journal.tail
+        core.tail_starts_at(0)  # The first fetch that fails corrects this, so a start need not wait for the tail.
         self.trouble: str | None = None
         """Why the log cannot be written at the moment, or None. Proposals are refused meanwhile."""
         self.is_fit: Callable[[str], bool] = lambda name: True
@@ -98,8 +99,10 @@ class Driver:
         """Frames that wait for the next write to be issued. They then move to `_held` until it is synced."""
         self._synced = 0
         """The number of the last write that is durable."""
-        self._cut_to = 0
-        """The highest index that `cut` was called with. The core may have kept entries before it."""
+        self._cut_to = core.applied
+        """An index that a durable checkpoint covers. The core may have kept entries before it."""
+        self._moving_bytes = 0
+        """The size of the entries that were cut and wait in memory for the tail."""
         self._awake = self._stopped = False
         """Whether a turn is scheduled, and whether the driver has stopped."""
         self._timer: Timer | None = None
@@ -116,6 +119,7 @@ class Driver:
         """Start the journal, and schedule the first turn."""
         self._turned = self._monotonic()
         self._journal.start(self._on_journal_synced, self._on_journal_trouble)
+        self._cut_if_full()
         self.wake()
 
     def stop(self) -> None:
@@ -164,9 +168,24 @@ class Driver:
         return self._transfers.serves(peer)
 
     def cut(self, index: int) -> None:
-        """Compact the log up to `index`, which a durable checkpoint must cover."""
+        """Move the entries up to `index`, which a durable checkpoint must cover, from memory to the tail."""
+        core, log = self.core, self.core.log
         self._cut_to = max(self._cut_to, index)
-        self._journal.cut(self.core.cut(index))
+        entries, bytes_before = log.slice(log.base, log.last), log.bytes
+        base = core.cut(index)
+        size = bytes_before - log.bytes
+        if not size:
+            return
+        if self._moving_bytes >= core.settings.log_bytes // 2:  # A slow tail gets a gap instead of filling the memory.
+            self._journal.cut(base)
+            return
+
+        def moved() -> None:
+            self._moving_bytes -= size
+            self._journal.cut(base)  # only now, or a crash would leave a gap in the tail
+
+        self._moving_bytes += size
+        self.tail.append(entries[: base + 1 - entries[0].index], core.pinned, moved)
 
     def send(self, peer: str, frame: Frame) -> bool:
         """Send a non-Raft frame, ordered with Raft's messages. False if there is no connection to `peer`."""
@@ -231,8 +250,26 @@ class Driver:
             self._on_committed(ready.committed)
         for token, index in ready.reads:
             self._on_read(token, index)
+        for peer, after in ready.fetches:
+            self._fetch(peer, after)
         for peer in ready.snapshots:
             self._transfers.start(peer, self.core.term)
+
+    def _fetch(self, peer: str, after: int) -> None:
+        """Read the entries after that index from the tail, and give them to the core in a later turn."""
+        end = self.core.log.base
+
+        def fetched(segment: Log | None) -> None:
+            if (base := end if segment is None else segment.base) > after:
+                self.core.tail_starts_at(min(base, end))
+            self.core.fetched(peer, segment)
+
+        self.tail.read(after, lambda segment: self.later(partial(fetched, segment)))
+
+    def _cut_if_full(self) -> None:
+        """Cut what a start, a snapshot or an unsynced write has left. No entry, and so no checkpoint, would follow."""
+        if self.core.is_log_full and self.core.log.base < self._cut_to:
+            self.cut(self._cut_to)
 
     def _release(self) -> None:
         """Send the frames whose write is synced."""
@@ -283,9 +320,7 @@ class Driver:
     def _on_synced(self, number: int) -> None:
         self._synced = number
         self.core.synced(number)
-        # A cut keeps unsynced entries. If they fill the log, no entry follows, and so no checkpoint that would cut it.
-        if self.core.is_log_full and self.core.log.base < self._cut_to:
-            self.cut(self._cut_to)
+        self._cut_if_full()
         self._release()
 
     def _on_connection(self, peer: str, up: bool) -> None:
@@ -342,5 +377,6 @@ class Driver:
         if self.core.role is Role.FOLLOWER:
             (sender, offer, membership), self._installed = self._installed, None
             self.core.installed(offer.last_index, offer.last_term, membership)
+            self._cut_to = max(self._cut_to, offer.last_index)
             self._after_next_write.append((sender, SnapshotResult(offer.transfer, True)))
             self._on_installed(offer.last_index, offer.last_term)

@@ -7,7 +7,10 @@ The class also implements pysyncobj's journal interface, with its mutating metho
 """
 
 import os
+import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import lmdb
 import pysyncobj.journal
@@ -21,6 +24,8 @@ from konik.cluster.journal.environment import open_environment, remove_unfinishe
 from konik.cluster.journal.identity import DirectoryLock, Identity, NotBootstrapped, WrongDirectory, WrongFormat
 from konik.cluster.journal.layout import Extent, Write, is_format_0_log
 from konik.cluster.journal.records import FORMAT, FOUNDERS, IDENTITY, LOG, PEER, CorruptLog, seal, unseal
+from konik.cluster.journal.segments import Directory, Segments
+from konik.cluster.journal.tail import SegmentTail
 from konik.cluster.journal.writer import Cut, Fatal, Limits, Post, PutRecord, Shrink, Statistics, Writer
 from konik.cluster.raft.membership import Membership, unpack
 from konik.cluster.raft.messages import Entry
@@ -28,6 +33,9 @@ from konik.cluster.raft.ready import HardState
 from konik.cluster.syncobj import disabled
 
 DEFAULT_LIMITS = Limits()
+
+TAIL_DIRECTORY = "tail"
+"""It is inside the log's directory, so it is moved and deleted with the log. Releases before 0.5.0 ignore it."""
 
 FOUNDING_BYTES = 1 << 20
 """How much `LmdbJournal.found` grows the map, so that a full map cannot block a recovery."""
@@ -124,6 +132,9 @@ class LmdbJournal(pysyncobj.journal.Journal):  # type: ignore[misc]  # pysyncobj
         """The last requested compaction index. The writer deletes earlier entries gradually. Valid after `load`."""
         self._last = _NOTHING
         """The last entry issued for writing, durable or not. Valid after `load`."""
+        owner = self.identity.cluster + self.identity.directory
+        segments = Segments(Directory(Path(path, TAIL_DIRECTORY)), owner, time.time)
+        self.tail = SegmentTail(segments, ThreadPoolExecutor(1, "konik-tail"), post, fatal)
 
     @classmethod
     def open(
@@ -161,7 +172,7 @@ class LmdbJournal(pysyncobj.journal.Journal):  # type: ignore[misc]  # pysyncobj
     # the log
 
     def load(self) -> Stored:
-        """Read the whole log. Raises CorruptLog if a record is damaged or missing."""
+        """Read the log without its tail. Raises CorruptLog if a record is damaged or missing."""
         with self._environment.begin() as transaction:
             records = scan_records(transaction, LOG)
             self._hard_state, entries, self._extent = layout.read_entries(transaction, records, self._path)
@@ -198,6 +209,7 @@ class LmdbJournal(pysyncobj.journal.Journal):  # type: ignore[misc]  # pysyncobj
         assert self._writer is None and self._extent is not None, "a log is started once, after load"
         self._writer = Writer(self._environment, self._extent, self._limits, self._post, synced, trouble, self._fatal)
         self._writer.start()
+        self.tail.start()
         if not self._names_format:
             self._writer.ask(PutRecord(FORMAT, data_formats.NAMED))
 
@@ -220,6 +232,7 @@ class LmdbJournal(pysyncobj.journal.Journal):  # type: ignore[misc]  # pysyncobj
 
     def close(self) -> None:
         """Close the log once all issued writes are synced. Writes that a full disk blocks are dropped."""
+        self.tail.close()
         (self._writer or self._environment).close()
         self._lock.release()
 

@@ -62,12 +62,14 @@ class Compactions:
         await self._frontend.is_current(CATCH_UP_SECONDS_MAX)
         await _called_back(replica.fresh_checkpoints.when_taken)
         replica.compactor.cut(replica.store.checkpoint.index, TAIL_BYTES_MAX)
+        await _called_back(partial(replica.journal.tail.purge, replica.driver.core.pinned))
         await _called_back(replica.journal.shrink)
         return Compaction(replica.store, replica.thread, replica.copies.fatal)
 
     def _file_bytes(self) -> int:
         data = self._replica.config.data_dir
-        return sum((data / name / DATA_FILE).stat().st_size for name in (LOG_DIRECTORY, STATE_DIRECTORY))
+        sizes = ((data / name / DATA_FILE).stat().st_size for name in (LOG_DIRECTORY, STATE_DIRECTORY))
+        return sum(sizes) + self._replica.journal.tail.size
 
 
 async def _called_back(ask: Callable[[Callable[[], None]], object]) -> None:

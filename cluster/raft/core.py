@@ -192,17 +192,28 @@ class Core:
     def cut(self, index: int) -> int:
         """Compact the log up to `index`, which a durable checkpoint must cover. Returns the log's new base.
 
-        The base can be lower than `index`. Entries that are not applied or not durable are always kept. Entries after a
-        snapshot in transfer are kept too, unless the log has reached `Settings.pin_bytes`.
+        The base can be lower than `index`. Entries that are not applied or not durable are always kept.
         """
         state = self._state
         index = min(index, state.applied, state.writes.durable)
-        if isinstance(state.role, Leader) and state.log.bytes < state.settings.pin_bytes:
-            index = min(index, leader.pinned(state.role, index))
         if index > state.log.base:
             state.log.cut(index)
             state.compact_memberships()
         return state.log.base
+
+    def tail_starts_at(self, index: int) -> None:
+        """Report that the log's tail on disk has no entries up to `index`, which must not be after the log's base.
+
+        From the first call on, the core expects the entries that it cuts to stay in the tail, and asks for them in
+        `Ready.fetches`.
+        """
+        self._state.tail_base = index
+
+    def fetched(self, peer: str, segment: Log | None) -> None:
+        """Report the result of a fetch for `peer`. If it lacks the requested entries, call `tail_starts_at` too."""
+        role = self._state.role
+        if isinstance(role, Leader) and peer in role.progress:
+            replication.on_fetched(self._state, role, peer, segment)
 
     def snapshot_started(self, peer: str, index: int) -> None:
         """Report that a snapshot at `index` is being sent to `peer`. This pins the log from that index."""
@@ -229,7 +240,7 @@ class Core:
     def ready(self) -> Ready | None:
         """The work that results from the inputs since the last call, or None if there is none.
 
-        A leader sends entries and heartbeats only here, so that several inputs cause one message per peer.
+        A leader sends new entries and heartbeats only here, so that several inputs cause one message per peer.
         """
         state = self._state
         if isinstance(state.role, Leader):
@@ -257,6 +268,7 @@ class Core:
             tuple(outbox.reads),
             tuple(outbox.snapshots),
             reset,
+            tuple(outbox.fetches),
         )
 
     @property
@@ -267,9 +279,9 @@ class Core:
             return self._state.campaign_due(role)
         return min(role.heartbeat_due, role.transfer.deadline) if role.transfer else role.heartbeat_due
 
-    def limit_log(self, log_bytes: int, pin_bytes: int) -> None:
-        """Change these two settings. A log that exceeds the new limit takes no proposal until it is cut."""
-        self._state.settings = replace(self._state.settings, log_bytes=log_bytes, pin_bytes=pin_bytes)
+    def limit_log(self, log_bytes: int) -> None:
+        """Change this setting. A log that exceeds the new limit takes no proposal until it is cut."""
+        self._state.settings = replace(self._state.settings, log_bytes=log_bytes)
 
     # status
 
@@ -340,6 +352,12 @@ class Core:
     def log(self) -> Log:
         """The log in memory. Callers must only read it."""
         return self._state.log
+
+    @property
+    def pinned(self) -> int | None:
+        """The index after which a peer that is catching up needs the log's tail, or None."""
+        role = self._state.role
+        return leader.pinned(self._state, role) if isinstance(role, Leader) else None
 
     @property
     def is_log_full(self) -> bool:

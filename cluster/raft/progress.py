@@ -1,8 +1,8 @@
 """The leader's view of each peer: how much of the log it has, and what may be sent to it now.
 
     PROBE      → REPLICATE   an Append is accepted
-    PROBE      → SNAPSHOT    the peer rejects even the log's base
-    REPLICATE  → PROBE       an Append is rejected, the connection changes, or the next entry was compacted
+    PROBE      → SNAPSHOT    the peer rejects even the oldest entry
+    REPLICATE  → PROBE       an Append is rejected, the connection changes, or the next entry was deleted
     SNAPSHOT   → PROBE       the transfer has finished or failed
     SNAPSHOT   → REPLICATE   an acknowledgement shows that the peer has the base after all
 
@@ -22,7 +22,7 @@ class Mode(Enum):
     REPLICATE = "replicate"
     """The logs are equal up to `match`. Appends are pipelined, up to `Settings.window_bytes` unacknowledged."""
     SNAPSHOT = "snapshot"
-    """The peer lacks entries that were compacted. It gets no Appends until a snapshot has been sent."""
+    """The peer lacks entries that were deleted. It gets no Appends until a snapshot has been sent."""
 
 
 class Inflight(NamedTuple):
@@ -51,6 +51,8 @@ class Progress:
         "next",
         "resend",
         "pin",
+        "pin_until",
+        "is_fetching",
         "since",
         "sent_commit",
     )
@@ -69,8 +71,12 @@ class Progress:
         self.sent_commit = 0
         """The highest commit index sent to the peer. When `match` allows a higher one, a Commit is sent."""
         self.pin: int | None = None
-        """The index of the snapshot being sent to the peer, or None. The log is kept from this index, because the peer
-        would otherwise need another snapshot right after this one."""
+        """The index after which the log's tail is kept for the peer, or None. It is set while the peer gets a snapshot
+        or entries of the tail, and until it has caught up. A slow peer would otherwise need snapshots for ever."""
+        self.pin_until = now
+        """When the pin expires, except in SNAPSHOT."""
+        self.is_fetching = False
+        """Whether entries for the peer are being read from the tail."""
         self.probe(next_index, since)
 
     def probe(self, next_index: int, since: int) -> None:
@@ -132,8 +138,8 @@ class Progress:
     def on_rejected(self, number: int, place: int, base: int, since: int) -> None:
         """Handle the rejection of Append `number`, with the peer's hint to continue at index `place`.
 
-        `base` is the base of the leader's log. The peer needs a snapshot only if it has rejected the base itself. A
-        hint below the base is not enough, because the hint may be just after its commit index while it holds more.
+        The leader can send the entries after `base`. The peer needs a snapshot only if it has rejected the base itself.
+        A hint below the base is not enough, because the hint may be just after its commit index while it holds more.
         """
         if number < self.since or self.mode is Mode.SNAPSHOT:
             return

@@ -52,10 +52,13 @@ class Ready(NamedTuple):
     """Each confirmed read's token, and the index that must be applied before it is served. None means that this replica
     is no longer the leader, so the read must be retried on another one."""
     snapshots: tuple[str, ...]
-    """Peers that need compacted entries. Send each a snapshot, and call `Core.snapshot_started`. Always call
+    """Peers that the log cannot serve. Send each a snapshot, and call `Core.snapshot_started`. Always call
     `Core.snapshot_done`, even after a failure, because the peer gets no entries until then."""
     reset: bool = False
     """Whether the whole stored log is to be deleted before `entries` are written."""
+    fetches: tuple[tuple[str, int], ...] = ()
+    """Peers that need entries of the log's tail, each with the index after which to read. Always call `Core.fetched`,
+    even after a failure."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,8 +88,8 @@ class Settings:
     """No more entries are sent to a peer while this much is unacknowledged."""
     log_bytes: int = 256 << 20
     """`Core.propose` refuses entries while the log in memory holds this much."""
-    pin_bytes: int = 128 << 20
-    """The log size at which a snapshot in transfer stops pinning the log. The peer then needs another snapshot."""
+    pin_seconds: float = 300.0
+    """How long a peer that is catching up pins the log's tail without accepting an Append."""
 
     def __post_init__(self) -> None:
         if not 0 < self.heartbeat < self.min_timeout <= self.max_timeout:
@@ -95,8 +98,8 @@ class Settings:
             raise ValueError("0 < retry_min <= retry_max must hold")
         if min(self.leader_gone, self.leader_gone_rank, self.transfer) <= 0:
             raise ValueError("leader_gone, leader_gone_rank and transfer must be positive")
-        if min(self.batch_bytes, self.window_bytes, self.pin_bytes) <= 0 or self.log_bytes < self.pin_bytes:
-            raise ValueError("batch_bytes, window_bytes and pin_bytes must be positive, log_bytes at least pin_bytes")
+        if min(self.batch_bytes, self.window_bytes, self.log_bytes, self.pin_seconds) <= 0:
+            raise ValueError("batch_bytes, window_bytes, log_bytes and pin_seconds must be positive")
 
 
 class Outbox:
@@ -105,16 +108,17 @@ class Outbox:
     Only `BEFORE_SYNC` decides whether a message may be sent before its write is durable, never the code that sends it.
     """
 
-    __slots__ = ("after", "before", "reads", "snapshots")
+    __slots__ = ("after", "before", "fetches", "reads", "snapshots")
 
     def __init__(self) -> None:
         self.before: list[tuple[str, Message]] = []
         self.after: list[tuple[str, Message]] = []
         self.reads: list[tuple[Hashable, int | None]] = []
         self.snapshots: list[str] = []
+        self.fetches: list[tuple[str, int]] = []
 
     def __bool__(self) -> bool:
-        return bool(self.before or self.after or self.reads or self.snapshots)
+        return bool(self.before or self.after or self.reads or self.snapshots or self.fetches)
 
     def send(self, peer: str, message: Message) -> None:
         """Queue a message to be sent before or after the sync, depending on its type."""

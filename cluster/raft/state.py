@@ -38,6 +38,7 @@ class State:
         "peers",
         "role",
         "settings",
+        "tail_base",
         "term",
         "vote",
         "writes",
@@ -71,6 +72,9 @@ class State:
         """The highest index that is known to be committed. Never decreases, and nothing up to it is ever truncated."""
         self.log = log
         """The entries from the base, which the checkpoint covers. A leader may still replace those after `commit`."""
+        self.tail_base: int | None = None
+        """The index after which the log's tail on disk may have entries, or None without a tail. The tail shrinks
+        without notice, so this is too low until a fetch fails."""
         self.applied = applied
         """The index up to which entries have been delivered to be applied. `Core.ready` raises it to `commit`. It
         decreases only when a snapshot with a lower index is installed."""
@@ -98,6 +102,11 @@ class State:
     def is_log_full(self) -> bool:
         """Whether proposals must wait for a cut. A base alone never fills the log, because no cut could remove it."""
         return self.log.bytes >= self.settings.log_bytes and self.log.last > self.log.base
+
+    @property
+    def oldest(self) -> int:
+        """The lowest index after which entries can be sent, from the tail or from memory."""
+        return self.log.base if self.tail_base is None else self.tail_base
 
     # membership
 

@@ -60,6 +60,8 @@ DRAIN_SECONDS_MIN, DRAIN_SECONDS_MAX = 0.1, 0.3
 """How long a stopping node refuses new calls before it closes its port. gRPC cancels calls that race the close."""
 CHECKPOINT_SECONDS_MAX = 3.0
 """How long a stopping node waits for its last checkpoint. The supervisor kills a replica 5 s after SIGTERM."""
+TAIL_SECONDS_MAX = 0.5
+"""How long it then waits for the entries to move to the log's tail. Otherwise the next start loads them again."""
 POLL_SECONDS = 0.005
 
 ROLES = {
@@ -176,7 +178,6 @@ class Replica:
             max_timeout=config.max_election_timeout_s,
             heartbeat=config.heartbeat_s,
             log_bytes=self._memory.log,
-            pin_bytes=self._memory.log_for_copies,
         )
         core = core_from_disk(
             config.node,
@@ -303,6 +304,7 @@ class Replica:
             lambda: services.callers.polls.is_drained and services.callers.proposer.waiting == 0, DRAIN_SECONDS_MAX
         )
         await self._take_last_checkpoint()
+        await self._until(lambda: self.journal.tail.is_idle, TAIL_SECONDS_MAX)
 
     async def _take_last_checkpoint(self) -> None:
         """Saves the next start from applying the log again. Nothing is lost without it, so it never prevents a stop."""
@@ -347,7 +349,7 @@ class Replica:
         self._memory = self.services.memory = memory
         self.services.callers.proposer.limit_memory(memory)
         self.checkpointer.limit_memory(memory.changes, memory.pages)
-        self.driver.core.limit_log(memory.log, memory.log_for_copies)
+        self.driver.core.limit_log(memory.log)
         self.compactor.limit(memory.log, self.store.checkpoint.index)
 
     async def transfer_leadership(self, to: str | None) -> None:

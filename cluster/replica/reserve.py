@@ -2,6 +2,7 @@
 
 * When less than the reserve is free, the replica raises its alarm (`maintenance/disk_alarms.py`).
 * Checkpoints shrink with the free space, so that one always fits.
+* The log's tail shrinks too, and is gone well before the alarm.
 * A ballast file holds further space, which other programs cannot take. It is released when almost nothing else is left.
 
 The ballast has no name, so it is not copied with the data directory, and disappears with its process.
@@ -18,7 +19,9 @@ from typing import IO, Final
 import structlog
 
 from konik.cluster.config import Config
+from konik.cluster.journal.segments import Retention
 from konik.cluster.replica.replica import Replica
+from konik.statemachine import version
 
 CHECK_SECONDS: Final = 0.25
 
@@ -27,6 +30,10 @@ DEFAULT_BYTES_MIN: Final = 32 << 20
 DEFAULT_BYTES_MAX: Final = 1 << 30
 
 BALLAST_BYTES_MAX: Final = 128 << 20
+
+TAIL_SHARE_MAX: Final = 0.1
+PINNED_TAIL_SHARE_MAX: Final = 0.5
+"""How much of the spare disk space the log's tail may take, normally and while a follower needs it to catch up."""
 
 log = structlog.get_logger()
 
@@ -38,6 +45,13 @@ def reserve_bytes(config: Config) -> int:
     return min(max(int(DEFAULT_SHARE * shutil.disk_usage(config.data_dir).total), DEFAULT_BYTES_MIN), DEFAULT_BYTES_MAX)
 
 
+def tail_retention(config: Config, spare_bytes: int, machine_version: int) -> Retention:
+    """Returns the limits of the log's tail. `spare_bytes` is what it could take, including what it has."""
+    seconds = config.log_retention if version.LONG_LOG.is_in(machine_version) else 0.0
+    size = min(config.log_retention_bytes, TAIL_SHARE_MAX * spare_bytes)
+    return Retention(seconds, size, PINNED_TAIL_SHARE_MAX * spare_bytes)
+
+
 class Reserve:
     """Watches the disk for one replica. One replica of each node also holds the ballast."""
 
@@ -45,6 +59,7 @@ class Reserve:
         self._config, self._directory, self._has_ballast = replica.config, replica.config.data_dir, has_ballast
         self._store, self._checkpointer = replica.store, replica.checkpointer
         self._alarms = replica.services.disk_alarms
+        self._tail, self._core, self._machine = replica.journal.tail, replica.driver.core, replica.services.machine
         self._ballast: IO[bytes] | None = None
 
     async def run(self) -> None:
@@ -63,6 +78,8 @@ class Reserve:
             await self._adjust_ballast(reserve)
         free = shutil.disk_usage(self._directory).free
         self._checkpointer.limit_disk(free)
+        spare = max(0, free + self._tail.size - 2 * reserve)
+        self._tail.limit(tail_retention(self._config, spare, self._machine.version), self._core.pinned)
         reason = None
         if self._is_short(free, reserve):
             reason = f"{free} bytes are left on the disk of {self._directory}, whose reserve is {reserve} bytes"

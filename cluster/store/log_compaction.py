@@ -67,18 +67,21 @@ class LogCompactor:
     ) -> None:
         """`start` is as for `FreshCheckpoints`. `log_bytes` is the size at which the log refuses entries.
 
-        Up to `tail_entries` entries before a checkpoint are kept, so that a slightly slow follower needs no snapshot.
+        Up to `tail_entries` entries before a checkpoint stay in memory, for followers that are slightly slow.
         They may take at most a quarter of `log_bytes`.
         """
         self._checkpointer, self._fresh, self._start, self._driver = checkpointer, fresh, start, driver
         self._tail_entries, self._tail_bytes, self._half = tail_entries, log_bytes // 4, log_bytes // 2
         self._is_forcing = False
         """Whether a checkpoint was requested because the log is half full."""
+        self._applied = self._checkpointed = driver.core.applied
+        """The indexes of the last applied entry and of the last checkpoint."""
         self.cuts = 0
         """How often the log was compacted."""
 
     def applied(self, index: int, term: int, commands: int) -> None:
         """Handle an applied entry with `commands` commands: start a checkpoint if one is due."""
+        self._applied = index
         if self._checkpointer.due_after(commands):
             self._start(index, term)
         self._checkpoint_if_half_full()
@@ -86,6 +89,7 @@ class LogCompactor:
 
     def checkpointed(self, index: int) -> None:
         """Handle a durable checkpoint at `index`: drop the entries that it covers, except for the tail."""
+        self._checkpointed = index
         self.cut(index, self._tail_bytes)
         log = self._driver.core.log
         if index == log.last and log.bytes >= 2 * self._half:  # No entry or checkpoint would follow.
@@ -107,9 +111,14 @@ class LogCompactor:
         self.checkpointed(checkpoint_index)
 
     def _checkpoint_if_half_full(self) -> None:
-        if self._driver.core.log.bytes >= self._half and not self._is_forcing:
+        core = self._driver.core
+        # While a follower catches up, its log stays full, and a checkpoint after every entry would free almost nothing.
+        if core.log.bytes >= self._half and not self._is_forcing and self._is_mostly_applied():
             self._is_forcing = True
             self._fresh.when_taken(self._on_forced_checkpoint)
+
+    def _is_mostly_applied(self) -> bool:
+        return self._applied - self._checkpointed >= self._driver.core.applied - self._applied
 
     def _on_forced_checkpoint(self) -> None:
         self._is_forcing = False

@@ -10,6 +10,7 @@ from typing import Any
 
 from konik.cluster.raft import messages
 from konik.cluster.raft.core import Core
+from konik.cluster.raft.log import Log
 from konik.cluster.raft.membership import Member, Membership
 from konik.cluster.raft.messages import Entry, Message
 from konik.cluster.raft.ready import HardState, Settings
@@ -223,10 +224,25 @@ class Stage:
             disk = self.world.disks[name]
             disk.checkpoint, disk.membership = (int(index), term), core.membership_at(int(index))
             base = core.cut(int(index))
+            disk.tail += [entry for entry in disk.entries if entry.index < base]
             disk.entries = [entry for entry in disk.entries if entry.index >= base]
             self.lines.append(f"{name} has a log from {base} to {core.log.last}")
 
         self._act(name, cut)
+
+    def tail(self, name: str, index: str) -> None:
+        """tail A 3: A has a tail on disk, which starts after entry 3."""
+        self._act(name, lambda core: core.tail_starts_at(int(index)))
+
+    def fetched(self, name: str, peer: str, base: str, last: str) -> None:
+        """fetched A B 3 5: A has read the entries after 3 up to 5 from its tail, for B."""
+        disk = self.world.disks[name]
+        segment = Log([entry for entry in disk.tail + disk.entries if int(base) <= entry.index <= int(last)])
+        self._act(name, lambda core: core.fetched(peer, segment))
+
+    def pinned(self, name: str) -> None:
+        """pinned A: which entries of its tail A keeps for its peers."""
+        self._act(name, lambda core: self.lines.append(f"{name} pins {core.pinned or 'nothing'}"))
 
     def copying(self, name: str, peer: str, index: str) -> None:
         """copying A B 5: A begins to send B a copy of its state at 5."""

@@ -74,6 +74,8 @@ class Disk:
     checkpoint: tuple[int, int] = (0, 0)
     membership: Membership | None = None
     """The list at the checkpoint; None: that which the log began with."""
+    tail: list[Entry] = field(default_factory=list)
+    """The entries before `entries`."""
     pending: list[Ready] = field(default_factory=list)
 
     def sync(self, number: int | None) -> int | None:
@@ -166,6 +168,8 @@ class World:
                 self.say(f"{name} can read {token}" + (f" at {index}" if index is not None else " no more"))
             for peer in ready.snapshots:
                 self.say(f"{name} must copy its state to {peer}")
+            for peer, index in ready.fetches:
+                self.say(f"{name} must read its tail after {index} for {peer}")
         if replica.core.ready():
             self.say(f"{name} wants more, though nothing has happened")
 

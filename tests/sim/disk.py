@@ -19,6 +19,7 @@ from konik.cluster.journal.writer import Limits
 from konik.cluster.raft.membership import Membership
 from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.ready import HardState
+from tests.sim.tail import Tails
 from tests.sim.world import NodeTime, World
 
 CHUNK_BYTES = 200
@@ -79,6 +80,8 @@ class Disk:
         """A corruption of the state, which the node must detect when it reads that record."""
         self.had: Mapping[bytes, bytes] = {}
         """The log's records before the corruption."""
+        self.segments: dict[str, tuple[bytes, float]] = {}
+        """The files of the log's tail."""
         self.records = SortedDict[bytes, bytes]()
         staged = Staged(self.records)
         self.extent = layout.begin(staged, Entry(0, 0, b""), HardState(0, None, 0))
@@ -145,10 +148,12 @@ class SimJournal:
         world: World,
         sync_seconds: Callable[[], float],
         durable: Callable[[HardState, Sequence[Entry]], None],
+        tails: Tails,
     ) -> None:
         """`durable` is called for each write that has reached the disk."""
         self._disk, self._time, self._world, self._sync_seconds = disk, time, world, sync_seconds
         self._durable = durable
+        self.tail = tails.open(disk.segments, time)
         self._pending: list[Write] = []
         self._in_flight: list[Write] = []
         self._cut_to = 0
@@ -166,6 +171,7 @@ class SimJournal:
 
     def start(self, synced: Callable[[int], None], trouble: Callable[[str | None], None]) -> None:
         self._synced, self._trouble = synced, trouble
+        self.tail.start()
 
     def write(self, number: int, hard_state: HardState, entries: Sequence[Entry], reset: bool = False) -> None:
         self._pending.append(Write(number, hard_state, entries, reset))

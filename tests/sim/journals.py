@@ -6,6 +6,7 @@ import queue
 import shutil
 import threading
 import time
+from collections import Counter
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Protocol
@@ -21,6 +22,7 @@ from konik.cluster.journal.writer import Limits
 from konik.cluster.raft.membership import Membership
 from konik.cluster.raft.messages import Entry
 from tests.sim.disk import Disk, SimJournal
+from tests.sim.tail import Tails
 from tests.sim.world import NodeTime, World
 
 WAIT_SECONDS_MAX = float(os.environ.get("KONIK_TEST_SECONDS_MAX", "20"))
@@ -155,7 +157,8 @@ class SimLog:
 
     def start(self, reset: Entry | None = None) -> Stored:
         self._time = NodeTime(self._world)
-        self.journal = SimJournal(self._disk, self._time, self._world, lambda: 0.001, lambda hard_state, entries: None)
+        tails = Tails(0, Counter(), lambda: False)
+        self.journal = SimJournal(self._disk, self._time, self._world, lambda: 0.001, lambda *_: None, tails)
         found = self.journal.load() if reset is None else _reset(self.journal, reset)
         self.journal.start(self.synced.append, self.troubles.append)
         return found

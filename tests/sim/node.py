@@ -167,7 +167,7 @@ class Node:
         self.hellos: dict[str, Peer] = {}
         self.admissions: dict[str, Admission] = {}
         """The admission of each connected peer."""
-        self.journal = SimJournal(self.disk, time, world, cluster.sync_seconds, lambda hard_state, entries: None)
+        self.journal = SimJournal(self.disk, time, world, cluster.sync_seconds, lambda *_: None, cluster.tails)
         self.store = open_store(self.state, self.belongs_to, self.name, map_bytes=MAP_BYTES)
         self.executor = SlowThread(time, cluster.thread_seconds)
         self.thread = StateThread(lambda work, *args: time.call_soon(partial(work, *args)), self.executor)

@@ -33,6 +33,7 @@ from tests.sim.ledgers import LedgerClient, check_ledgers
 from tests.sim.network import Conditions, SimNetwork
 from tests.sim.node import Node
 from tests.sim.other_tenant import OtherTenant
+from tests.sim.tail import Tails
 from tests.sim.workload import definitions
 from tests.sim.world import DRIFTS, Violation, World
 
@@ -88,9 +89,10 @@ class Nodes:
         self.joining: list[Node] = []
         """The nodes that have lost their disks, and have no vote again yet."""
         batch_bytes = draw((1000, 1 << 20))
-        log = {"log_bytes": 40_000, "pin_bytes": 20_000} if batch_bytes == 1000 else {}
+        log = {"log_bytes": 40_000} if batch_bytes == 1000 else {}
         self.settings = Settings(batch_bytes=batch_bytes, window_bytes=draw((4000, 8 << 20)), **log)
         self.checkpoint_commands = draw((10, 30, 400))
+        self.tails = Tails(seed, self.counts, lambda: self.is_faulty)
         self.tail_entries = draw((0, 0, 50))
         self.slice_seconds = draw((0.0, SLICE_SECONDS))
         """With 0, the applier yields after every transaction."""

@@ -20,6 +20,7 @@ from tests.sim.corruption import Corruption
 from tests.sim.disk import Applier, Disk, SimJournal, SimSnapshots
 from tests.sim.network import Conditions, SimNetwork
 from tests.sim.raft_invariants import RaftInvariants
+from tests.sim.tail import Tails
 from tests.sim.world import DRIFTS, NodeTime, Violation, World
 
 HEALING_SECONDS_MAX = 8.0
@@ -40,7 +41,7 @@ class Replica:
         cluster = self.cluster
         self.time = time = NodeTime(cluster.world, cluster.world.rate(cluster.drift))
         durable = partial(cluster.invariants.on_durable, self.name)
-        self.journal = SimJournal(self.disk, time, cluster.world, cluster.sync_seconds, durable)
+        self.journal = SimJournal(self.disk, time, cluster.world, cluster.sync_seconds, durable, cluster.tails)
         self.applier = Applier(self.disk.checkpoint, self.apply)
         self.calls: dict[int, tuple[int, bytes]] = {}  # index -> (term, command)
         self.last_notes: dict[str, int] = {}  # peer -> number of its last note
@@ -196,9 +197,10 @@ class Cluster:
         self.settings = Settings(
             batch_bytes=draw((150, 150, 1 << 20)),
             window_bytes=draw((400, 4000, 8 << 20)),
-            pin_bytes=draw((2000, 128 << 20)),
+            pin_seconds=draw((0.5, 300.0)),
             **draw((short_timeouts, {}, {})),
         )
+        self.tails = Tails(seed, self.counts, lambda: self.is_faulty)
         self.tail_entries = draw((0, 0, 20))
         self.snapshot_failure_probability = draw((0.0, 0.2))
         self.crash_after_install = draw((0.0, 0.5))

@@ -37,6 +37,10 @@ def on_append(state: State, sender: str, append: Append) -> None:
     compared = append.prev_index + len(append.entries)
     # Entries after `compared` may be left over from an earlier leader, so this Append cannot commit them.
     state.commit_to(min(append.commit, compared))
+    # A follower that catches up receives entries faster than it applies them. Without answers the leader's window
+    # fills, which bounds this log. Only a committed log is sure to shrink, and the leader asks again by itself.
+    if state.commit < append.commit and state.commit == log.last and state.is_log_full:
+        return
     state.outbox.send(sender, AppendAnswer(state.term, append.number, True, max(compared, state.commit)))
 
 

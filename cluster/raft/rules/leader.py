@@ -62,12 +62,17 @@ def on_append_answer(state: State, sender: str, answer: AppendAnswer) -> None:
         if answer.index > state.log.last:
             raise BrokenInvariant(f"{sender} acknowledges entry {answer.index}, the log ends at {state.log.last}")
         peer.on_accepted(answer.index, state.log.base)
+        if peer.mode is not Mode.SNAPSHOT and (peer.pin is not None or peer.match < state.log.base):
+            pin(state, peer, peer.match if peer.match < state.commit else None)
         advance(state, leader)
         return
     before = peer.mode
-    peer.on_rejected(answer.number, answer.index, state.log.base, leader.number + 1)
+    # Copying the state to an empty peer is much faster than applying the whole history.
+    base = state.oldest if answer.index > 1 else state.log.base
+    peer.on_rejected(answer.number, answer.index, base, leader.number + 1)
     if peer.mode is Mode.SNAPSHOT and before is not Mode.SNAPSHOT:
         state.outbox.snapshots.append(sender)
+        peer.pin = state.log.base  # Making the snapshot takes time, and no checkpoint is older than the base.
 
 
 def on_heartbeat_answer(state: State, sender: str, answer: HeartbeatAnswer) -> None:
@@ -121,14 +126,20 @@ def snapshot_done(state: State, leader: Leader, peer: Progress, index: int | Non
 
     `index` is None if the transfer failed. The peer is then probed again once it has answered a heartbeat.
     """
-    peer.pin = None
     if peer.mode is Mode.SNAPSHOT:
-        known = max(peer.match, state.log.base)
+        pin(state, peer, index)
+        known = max(peer.match, state.log.base if index is None else state.oldest)
         peer.probe(max(known, index or 0) + 1, leader.number + 1)
         # A failed transfer may fail again at once, so the heartbeats set the pace of the retries.
         peer.probe_sent = leader.number if index is None else 0
 
 
-def pinned(leader: Leader, index: int) -> int:
-    """The lowest index of any snapshot in transfer, or `index` if there is none."""
-    return min((peer.pin for peer in leader.progress.values() if peer.pin is not None), default=index)
+def pin(state: State, peer: Progress, index: int | None) -> None:
+    """Keep the entries after `index` for the peer, for another `Settings.pin_seconds`."""
+    peer.pin, peer.pin_until = index, state.now + state.settings.pin_seconds
+
+
+def pinned(state: State, leader: Leader) -> int | None:
+    """The lowest pin that has not expired, or None."""
+    peers = (peer for peer in leader.progress.values() if peer.mode is Mode.SNAPSHOT or state.now < peer.pin_until)
+    return min((peer.pin for peer in peers if peer.pin is not None), default=None)

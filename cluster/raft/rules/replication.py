@@ -5,6 +5,7 @@ index above the peer's match index. Neither message compares logs, so the peer c
 """
 
 from konik.cluster.raft.invariant import BrokenInvariant
+from konik.cluster.raft.log import Log
 from konik.cluster.raft.messages import Append, Commit, Heartbeat
 from konik.cluster.raft.progress import Mode, Progress
 from konik.cluster.raft.roles import Leader
@@ -23,7 +24,10 @@ def send_all(state: State, leader: Leader) -> None:
     for peer, progress in leader.progress.items():
         find_base(state, leader, progress)
         while progress.may_send(state.log.last, window):
-            send_append(state, leader, peer, progress)
+            if progress.next <= state.log.base:
+                fetch(state, peer, progress)
+                break
+            send_append(state, leader, peer, progress, state.log)
         announce(state, peer, progress)
     leadership_transfer.send_timeout_now(state, leader)
 
@@ -39,19 +43,35 @@ def send_heartbeats(state: State, leader: Leader) -> None:
 
 
 def find_base(state: State, leader: Leader, progress: Progress) -> None:
-    """Probe at the log's base if the peer's next entry was compacted.
+    """Probe at the oldest entry if the peer's next entry was deleted.
 
-    The peer may still have the base. It needs a snapshot only if it rejects the probe.
+    The peer may still have the oldest one. It needs a snapshot only if it rejects the probe.
     """
-    base = state.log.base
+    base = state.oldest
     # An unanswered probe is left alone, or a peer that is down would get a new one after every compaction.
     if progress.next <= base and progress.mode is not Mode.SNAPSHOT and not progress.probe_sent:
         progress.probe(base + 1, leader.number + 1)
 
 
-def send_append(state: State, leader: Leader, peer: str, progress: Progress) -> None:
-    """Send the peer its next entries, as many as fit; none if its window is full."""
-    settings, log = state.settings, state.log
+def fetch(state: State, peer: str, progress: Progress) -> None:
+    """Ask the driver for the peer's next entries, which are in the log's tail. One read at a time bounds the memory."""
+    if not progress.is_fetching:
+        progress.is_fetching = True
+        state.outbox.fetches.append((peer, progress.next - 1))
+
+
+def on_fetched(state: State, leader: Leader, peer: str, segment: Log | None) -> None:
+    """Send the entries of the segment that the peer needs now. They are committed, so no delay makes them wrong."""
+    progress, window = leader.progress[peer], state.settings.window_bytes
+    progress.is_fetching = False
+    if segment is not None:
+        while segment.base < progress.next <= segment.last and progress.may_send(segment.last, window):
+            send_append(state, leader, peer, progress, segment)
+
+
+def send_append(state: State, leader: Leader, peer: str, progress: Progress, log: Log) -> None:
+    """Send the peer its next entries from `log`, as many as fit; none if its window is full."""
+    settings = state.settings
     prev = progress.next - 1
     term = log.term_at(prev)
     if term is None:

@@ -34,12 +34,27 @@ ELECTION = 1.0
 """Seconds after which a follower surely campaigns."""
 
 
+class EmptyTail:
+    """A tail that keeps nothing. While `stalled` is a list, that collects the callbacks of its appends."""
+
+    stalled: list[Callable[[], None]] | None = None
+
+    def append(self, entries: Sequence[Entry], pinned: int | None, done: Callable[[], None]) -> None:
+        if self.stalled is None:
+            done()
+        else:
+            self.stalled.append(done)
+
+    def read(self, after: int, done: Callable[[None], None]) -> None:
+        done(None)
+
+
 class ScriptedJournal:
     """A journal that syncs when the test says so, and puts all it is asked for into one list with what is sent."""
 
     def __init__(self, events: list[Any], stored: Stored) -> None:
         self.events, self.stored, self.cuts = events, stored, list[int]()
-        self.asked_for = 0
+        self.asked_for, self.tail = 0, EmptyTail()
 
     def load(self) -> Stored:
         return self.stored
@@ -352,12 +367,12 @@ def test_changes_of_leader_are_told_once(bench: Bench) -> None:
 def test_a_cut_goes_no_further_than_the_core_allows(leader: Bench) -> None:
     leader.driver.cut(1)
     leader.driver.cut(1000)
-    assert leader.journal.cuts == [1, 1]
+    assert leader.journal.cuts == [1]
 
 
 def fill_log(leader: Bench, *sizes: int) -> None:
     """Fill a log of 1,000 bytes with entries that the followers commit, and that the leader has not synced."""
-    leader.core.limit_log(1_000, 500)
+    leader.core.limit_log(1_000)
     for size in sizes:
         assert leader.driver.propose(bytes(size)) is not None
     leader.turn()
@@ -387,6 +402,31 @@ def test_a_full_log_is_cut_when_it_is_synced_after_its_checkpoint(leader: Bench)
     leader.sync(leader.journal.asked_for)
     assert leader.driver.propose(b"x") == 4
     assert leader.journal.cuts == [1, 3]
+
+
+def test_entries_stay_in_the_journal_until_the_tail_has_them(leader: Bench) -> None:
+    stalled = leader.journal.tail.stalled = []
+    leader.driver.cut(1)
+    assert (leader.core.log.base, leader.journal.cuts) == (1, [])
+    stalled.pop()()
+    assert leader.journal.cuts == [1]
+
+
+def test_a_stalled_tail_neither_stops_writes_nor_fills_the_memory(leader: Bench) -> None:
+    stalled = leader.journal.tail.stalled = []
+    for _ in range(5):
+        fill_log(leader, 2_000)
+        leader.sync(leader.journal.asked_for)
+        leader.driver.cut(leader.core.log.last)
+    assert len(stalled) == 2, "the first cut frees only the small entries before the large one"
+    assert leader.journal.cuts[-1] == leader.core.log.last
+
+
+def test_a_log_that_is_full_at_the_start_is_cut_at_its_checkpoint(clock: HandClock) -> None:
+    data = bytes(1 << 20)
+    entries = [Entry(index, 1, data) for index in range(301)]
+    bench = Bench(clock, stored=Stored(HardState(1, None, 300), entries), checkpoint=(300, 1))
+    assert bench.journal.cuts == [300] and not bench.core.is_log_full
 
 
 # -- a full disk ----------------------------------------------------------------------------------------------------

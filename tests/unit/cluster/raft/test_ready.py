@@ -26,8 +26,8 @@ def test_the_defaults_fit_together() -> None:
         {"transfer": 0.0},
         {"batch_bytes": 0},
         {"window_bytes": 0},
-        {"pin_bytes": 0},
-        {"log_bytes": 1},
+        {"pin_seconds": 0},
+        {"log_bytes": 0},
     ],
     ids=str,
 )

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -181,6 +182,16 @@ def test_what_fills_the_log_during_a_checkpoint_asks_for_the_next_one_without_a_
     world.end()
     assert world.log.bytes < 5_000
     assert world.started == [1, 9], "one that gains nothing is not taken"
+
+
+def test_a_follower_that_catches_up_applies_half_of_its_backlog_before_a_checkpoint(world: World) -> None:
+    world.log.extend([Entry(index, 1, bytes(LARGE)) for index in range(1, 11)])
+    world.core = SimpleNamespace(log=world.log, applied=10)
+    for index in range(1, 7):
+        world.applied = index
+        world.trimming.applied(index, 1, 1)
+    world.end()
+    assert world.started == [5]
 
 
 def test_small_entries_stay_as_many_as_slow_followers_may_need() -> None:
