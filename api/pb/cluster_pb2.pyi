@@ -87,12 +87,14 @@ class RemoveMemberRequest(_message.Message):
     def __init__(self, node: _Optional[str] = ...) -> None: ...
 
 class CompactRequest(_message.Message):
-    __slots__ = ("partition", "start")
+    __slots__ = ("partition", "start", "cancel")
     PARTITION_FIELD_NUMBER: _ClassVar[int]
     START_FIELD_NUMBER: _ClassVar[int]
+    CANCEL_FIELD_NUMBER: _ClassVar[int]
     partition: int
     start: bool
-    def __init__(self, partition: _Optional[int] = ..., start: bool = ...) -> None: ...
+    cancel: bool
+    def __init__(self, partition: _Optional[int] = ..., start: bool = ..., cancel: bool = ...) -> None: ...
 
 class Compaction(_message.Message):
     __slots__ = ("phase", "keys_read", "keys", "bytes_before", "bytes_after", "reason")
@@ -196,11 +198,33 @@ class ChangeOfMembers(_message.Message):
     done: bool
     def __init__(self, done: bool = ...) -> None: ...
 
+class StateTransfer(_message.Message):
+    __slots__ = ("purpose", "phase", "peer", "done_bytes", "total_bytes")
+    PURPOSE_FIELD_NUMBER: _ClassVar[int]
+    PHASE_FIELD_NUMBER: _ClassVar[int]
+    PEER_FIELD_NUMBER: _ClassVar[int]
+    DONE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    TOTAL_BYTES_FIELD_NUMBER: _ClassVar[int]
+    purpose: str
+    phase: str
+    peer: str
+    done_bytes: int
+    total_bytes: int
+    def __init__(self, purpose: _Optional[str] = ..., phase: _Optional[str] = ..., peer: _Optional[str] = ..., done_bytes: _Optional[int] = ..., total_bytes: _Optional[int] = ...) -> None: ...
+
 class BackupRequest(_message.Message):
-    __slots__ = ("accepts_partitions",)
+    __slots__ = ("accepts_partitions", "accepts_compression", "resume_id", "offset", "release")
     ACCEPTS_PARTITIONS_FIELD_NUMBER: _ClassVar[int]
+    ACCEPTS_COMPRESSION_FIELD_NUMBER: _ClassVar[int]
+    RESUME_ID_FIELD_NUMBER: _ClassVar[int]
+    OFFSET_FIELD_NUMBER: _ClassVar[int]
+    RELEASE_FIELD_NUMBER: _ClassVar[int]
     accepts_partitions: bool
-    def __init__(self, accepts_partitions: bool = ...) -> None: ...
+    accepts_compression: bool
+    resume_id: bytes
+    offset: int
+    release: bool
+    def __init__(self, accepts_partitions: bool = ..., accepts_compression: bool = ..., resume_id: _Optional[bytes] = ..., offset: _Optional[int] = ..., release: bool = ...) -> None: ...
 
 class BeginBackup(_message.Message):
     __slots__ = ("number",)
@@ -209,7 +233,7 @@ class BeginBackup(_message.Message):
     def __init__(self, number: _Optional[int] = ...) -> None: ...
 
 class BackupDescription(_message.Message):
-    __slots__ = ("cluster_id", "node", "index", "term", "time_ms", "machine_version", "version", "size", "checksum", "partitions", "backup_number", "routing_version")
+    __slots__ = ("cluster_id", "node", "index", "term", "time_ms", "machine_version", "version", "size", "checksum", "partitions", "backup_number", "routing_version", "is_compressed")
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     NODE_FIELD_NUMBER: _ClassVar[int]
     INDEX_FIELD_NUMBER: _ClassVar[int]
@@ -222,6 +246,7 @@ class BackupDescription(_message.Message):
     PARTITIONS_FIELD_NUMBER: _ClassVar[int]
     BACKUP_NUMBER_FIELD_NUMBER: _ClassVar[int]
     ROUTING_VERSION_FIELD_NUMBER: _ClassVar[int]
+    IS_COMPRESSED_FIELD_NUMBER: _ClassVar[int]
     cluster_id: str
     node: str
     index: int
@@ -234,15 +259,20 @@ class BackupDescription(_message.Message):
     partitions: _containers.RepeatedCompositeFieldContainer[BackupDescription]
     backup_number: int
     routing_version: int
-    def __init__(self, cluster_id: _Optional[str] = ..., node: _Optional[str] = ..., index: _Optional[int] = ..., term: _Optional[int] = ..., time_ms: _Optional[int] = ..., machine_version: _Optional[int] = ..., version: _Optional[str] = ..., size: _Optional[int] = ..., checksum: _Optional[bytes] = ..., partitions: _Optional[_Iterable[_Union[BackupDescription, _Mapping]]] = ..., backup_number: _Optional[int] = ..., routing_version: _Optional[int] = ...) -> None: ...
+    is_compressed: bool
+    def __init__(self, cluster_id: _Optional[str] = ..., node: _Optional[str] = ..., index: _Optional[int] = ..., term: _Optional[int] = ..., time_ms: _Optional[int] = ..., machine_version: _Optional[int] = ..., version: _Optional[str] = ..., size: _Optional[int] = ..., checksum: _Optional[bytes] = ..., partitions: _Optional[_Iterable[_Union[BackupDescription, _Mapping]]] = ..., backup_number: _Optional[int] = ..., routing_version: _Optional[int] = ..., is_compressed: bool = ...) -> None: ...
 
 class BackupPart(_message.Message):
-    __slots__ = ("description", "data")
+    __slots__ = ("description", "data", "progress", "resume_id")
     DESCRIPTION_FIELD_NUMBER: _ClassVar[int]
     DATA_FIELD_NUMBER: _ClassVar[int]
+    PROGRESS_FIELD_NUMBER: _ClassVar[int]
+    RESUME_ID_FIELD_NUMBER: _ClassVar[int]
     description: BackupDescription
     data: bytes
-    def __init__(self, description: _Optional[_Union[BackupDescription, _Mapping]] = ..., data: _Optional[bytes] = ...) -> None: ...
+    progress: StateTransfer
+    resume_id: bytes
+    def __init__(self, description: _Optional[_Union[BackupDescription, _Mapping]] = ..., data: _Optional[bytes] = ..., progress: _Optional[_Union[StateTransfer, _Mapping]] = ..., resume_id: _Optional[bytes] = ...) -> None: ...
 
 class AuditRequest(_message.Message):
     __slots__ = ("wf_run_id", "principal", "since_ms", "until_ms")
@@ -323,7 +353,7 @@ class PartitionStatus(_message.Message):
     def __init__(self, partition: _Optional[int] = ..., slots: _Optional[int] = ..., nodes: _Optional[_Iterable[str]] = ..., replica: _Optional[_Union[NodeStatus, _Mapping]] = ..., first_slot: _Optional[int] = ...) -> None: ...
 
 class NodeStatus(_message.Message):
-    __slots__ = ("node", "role", "leader", "term", "commit_index", "applied_index", "pid", "members", "version", "entries_applied", "commands_applied", "syncs", "checkpoints", "log_cuts", "sync_p50_ms", "mark_index", "mark_hash", "machine_version", "machine_version_known", "log_bytes", "state_bytes", "disk_free_bytes", "disk_bytes", "partitions", "split", "cluster_id", "directory", "uptime_s", "last_backup_ms", "recent_sync_ms", "time_offset_ms", "has_suspended_keys", "restorable_ms", "is_paused")
+    __slots__ = ("node", "role", "leader", "term", "commit_index", "applied_index", "pid", "members", "version", "entries_applied", "commands_applied", "syncs", "checkpoints", "log_cuts", "sync_p50_ms", "mark_index", "mark_hash", "machine_version", "machine_version_known", "log_bytes", "state_bytes", "disk_free_bytes", "disk_bytes", "partitions", "split", "cluster_id", "directory", "uptime_s", "last_backup_ms", "recent_sync_ms", "time_offset_ms", "has_suspended_keys", "restorable_ms", "is_paused", "transfers")
     NODE_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
     LEADER_FIELD_NUMBER: _ClassVar[int]
@@ -358,6 +388,7 @@ class NodeStatus(_message.Message):
     HAS_SUSPENDED_KEYS_FIELD_NUMBER: _ClassVar[int]
     RESTORABLE_MS_FIELD_NUMBER: _ClassVar[int]
     IS_PAUSED_FIELD_NUMBER: _ClassVar[int]
+    TRANSFERS_FIELD_NUMBER: _ClassVar[int]
     node: str
     role: Role
     leader: str
@@ -392,4 +423,5 @@ class NodeStatus(_message.Message):
     has_suspended_keys: bool
     restorable_ms: int
     is_paused: bool
-    def __init__(self, node: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., pid: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., version: _Optional[str] = ..., entries_applied: _Optional[int] = ..., commands_applied: _Optional[int] = ..., syncs: _Optional[int] = ..., checkpoints: _Optional[int] = ..., log_cuts: _Optional[int] = ..., sync_p50_ms: _Optional[float] = ..., mark_index: _Optional[int] = ..., mark_hash: _Optional[bytes] = ..., machine_version: _Optional[int] = ..., machine_version_known: _Optional[int] = ..., log_bytes: _Optional[int] = ..., state_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_bytes: _Optional[int] = ..., partitions: _Optional[_Iterable[_Union[PartitionStatus, _Mapping]]] = ..., split: _Optional[_Union[_splits_pb2.Split, _Mapping]] = ..., cluster_id: _Optional[str] = ..., directory: _Optional[str] = ..., uptime_s: _Optional[float] = ..., last_backup_ms: _Optional[int] = ..., recent_sync_ms: _Optional[float] = ..., time_offset_ms: _Optional[int] = ..., has_suspended_keys: bool = ..., restorable_ms: _Optional[int] = ..., is_paused: bool = ...) -> None: ...
+    transfers: _containers.RepeatedCompositeFieldContainer[StateTransfer]
+    def __init__(self, node: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., pid: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., version: _Optional[str] = ..., entries_applied: _Optional[int] = ..., commands_applied: _Optional[int] = ..., syncs: _Optional[int] = ..., checkpoints: _Optional[int] = ..., log_cuts: _Optional[int] = ..., sync_p50_ms: _Optional[float] = ..., mark_index: _Optional[int] = ..., mark_hash: _Optional[bytes] = ..., machine_version: _Optional[int] = ..., machine_version_known: _Optional[int] = ..., log_bytes: _Optional[int] = ..., state_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_bytes: _Optional[int] = ..., partitions: _Optional[_Iterable[_Union[PartitionStatus, _Mapping]]] = ..., split: _Optional[_Union[_splits_pb2.Split, _Mapping]] = ..., cluster_id: _Optional[str] = ..., directory: _Optional[str] = ..., uptime_s: _Optional[float] = ..., last_backup_ms: _Optional[int] = ..., recent_sync_ms: _Optional[float] = ..., time_offset_ms: _Optional[int] = ..., has_suspended_keys: bool = ..., restorable_ms: _Optional[int] = ..., is_paused: bool = ..., transfers: _Optional[_Iterable[_Union[StateTransfer, _Mapping]]] = ...) -> None: ...
