@@ -64,6 +64,7 @@ _FIELDS_BY_LIMIT: Final = {
         PutWfSpecRequest.name PutWorkflowEventDefRequest.name PutWorkflowMigrationPlanRequest.name
         PutTenantRequest.id PutPrincipalRequest.id PutPrincipalRequest.per_tenant_acls[]
         PutTaskDefRequest.fingerprint PutWfSpecRequest.fingerprint GetLatestWfSpecRequest.fingerprint
+        PutStandaloneTaskRequest.module PutStandaloneTaskRequest.limits_digest
         PutStandaloneTaskRequest.fingerprint RunWfRequest.task_signature ScheduleWfRequest.task_signature
         VariableDef.name VariableAssignment.variable_name VariableMutation.lhs_name ThreadSpec.temporaries[]
         StartThreadNode.variables[] StartMultipleThreadsNode.variables[] UserTaskField.name SourceText.name

@@ -156,6 +156,7 @@ _ADDED_IN_4: Final = {
 }
 
 _ADDED_IN_5: Final = {
+    "PutStandaloneTaskRequest": "module limits_digest is_named",
     "RecordContinuousBackup": "restorable_ms",
     "IncidentTotals": "unserved",
     "PauseQueuesRequest": "queues resume",
@@ -165,7 +166,7 @@ _ADDED_IN_5: Final = {
     "RegisterTaskWorkerRequest": "only_hosts",
     "SharedPoll": "worker excluded",
     "TaskSet": "queues",
-    "TaskSet.Queue": "task_def queue revision",
+    "TaskSet.Queue": "task_def queue revision job_version",
     "Ticket": "shared is_connection",
     "LimitSettings": "is_no_lock",
     "OverrideLimitRequest": "except_overridden",

@@ -48,18 +48,20 @@ class Ticket(_message.Message):
     def __init__(self, tenant: _Optional[str] = ..., task_def: _Optional[str] = ..., worker_id: _Optional[str] = ..., worker_version: _Optional[str] = ..., stream: _Optional[int] = ..., number: _Optional[int] = ..., task_def_revision: _Optional[int] = ..., queue: _Optional[str] = ..., shared: _Optional[_Union[_task_requests_pb2.SharedPoll, _Mapping]] = ..., is_connection: bool = ...) -> None: ...
 
 class WorkerRecord(_message.Message):
-    __slots__ = ("tenant", "worker", "worker_id", "check_ms", "missed_checks")
+    __slots__ = ("tenant", "worker", "worker_id", "check_ms", "missed_checks", "has_left")
     TENANT_FIELD_NUMBER: _ClassVar[int]
     WORKER_FIELD_NUMBER: _ClassVar[int]
     WORKER_ID_FIELD_NUMBER: _ClassVar[int]
     CHECK_MS_FIELD_NUMBER: _ClassVar[int]
     MISSED_CHECKS_FIELD_NUMBER: _ClassVar[int]
+    HAS_LEFT_FIELD_NUMBER: _ClassVar[int]
     tenant: str
     worker: bytes
     worker_id: str
     check_ms: int
     missed_checks: int
-    def __init__(self, tenant: _Optional[str] = ..., worker: _Optional[bytes] = ..., worker_id: _Optional[str] = ..., check_ms: _Optional[int] = ..., missed_checks: _Optional[int] = ...) -> None: ...
+    has_left: bool
+    def __init__(self, tenant: _Optional[str] = ..., worker: _Optional[bytes] = ..., worker_id: _Optional[str] = ..., check_ms: _Optional[int] = ..., missed_checks: _Optional[int] = ..., has_left: bool = ...) -> None: ...
 
 class TicketRef(_message.Message):
     __slots__ = ("stream", "number")
@@ -635,7 +637,7 @@ class IndexFilling(_message.Message):
     def __init__(self, index: _Optional[bytes] = ..., begin: _Optional[bytes] = ...) -> None: ...
 
 class Timer(_message.Message):
-    __slots__ = ("tenant", "sleep", "event_timeout", "task_timeout", "task_retry", "event_retention", "correlated_event_expiry", "wf_run_retention", "user_task_action", "scheduled_start", "task_worker_silence", "bulk_work", "index_filling", "metric_minute", "metric_retention", "client_ids", "ended_process", "deleted_wf_spec", "migration_work", "node_timeout", "rest_is_over", "incident_filling", "wf_run_deadline", "failure_hold", "limit_key", "permit_review", "batch", "delivery_retention", "wf_run_delay", "worker_check", "subject_created_ms", "batch_attempt")
+    __slots__ = ("tenant", "sleep", "event_timeout", "task_timeout", "task_retry", "event_retention", "correlated_event_expiry", "wf_run_retention", "user_task_action", "scheduled_start", "task_worker_silence", "bulk_work", "index_filling", "metric_minute", "metric_retention", "client_ids", "ended_process", "deleted_wf_spec", "migration_work", "node_timeout", "rest_is_over", "incident_filling", "wf_run_deadline", "failure_hold", "limit_key", "permit_review", "batch", "delivery_retention", "wf_run_delay", "worker_check", "job_versions_check", "subject_created_ms", "batch_attempt")
     TENANT_FIELD_NUMBER: _ClassVar[int]
     SLEEP_FIELD_NUMBER: _ClassVar[int]
     EVENT_TIMEOUT_FIELD_NUMBER: _ClassVar[int]
@@ -666,6 +668,7 @@ class Timer(_message.Message):
     DELIVERY_RETENTION_FIELD_NUMBER: _ClassVar[int]
     WF_RUN_DELAY_FIELD_NUMBER: _ClassVar[int]
     WORKER_CHECK_FIELD_NUMBER: _ClassVar[int]
+    JOB_VERSIONS_CHECK_FIELD_NUMBER: _ClassVar[int]
     SUBJECT_CREATED_MS_FIELD_NUMBER: _ClassVar[int]
     BATCH_ATTEMPT_FIELD_NUMBER: _ClassVar[int]
     tenant: str
@@ -698,9 +701,10 @@ class Timer(_message.Message):
     delivery_retention: bytes
     wf_run_delay: _ids_pb2.WfRunId
     worker_check: bytes
+    job_versions_check: _ids_pb2.TaskDefId
     subject_created_ms: int
     batch_attempt: int
-    def __init__(self, tenant: _Optional[str] = ..., sleep: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., event_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., task_timeout: _Optional[_Union[AttemptRef, _Mapping]] = ..., task_retry: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., event_retention: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., correlated_event_expiry: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., wf_run_retention: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., user_task_action: _Optional[_Union[UserTaskAction, _Mapping]] = ..., scheduled_start: _Optional[_Union[ScheduledStart, _Mapping]] = ..., task_worker_silence: _Optional[_Union[TaskWorkerRef, _Mapping]] = ..., bulk_work: _Optional[_Union[BulkWork, _Mapping]] = ..., index_filling: _Optional[_Union[IndexFilling, _Mapping]] = ..., metric_minute: _Optional[int] = ..., metric_retention: _Optional[int] = ..., client_ids: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., ended_process: _Optional[_Union[ForgetNode, _Mapping]] = ..., deleted_wf_spec: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., migration_work: _Optional[_Union[MigrationWork, _Mapping]] = ..., node_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., rest_is_over: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., incident_filling: _Optional[_Union[IncidentFilling, _Mapping]] = ..., wf_run_deadline: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., failure_hold: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., limit_key: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., permit_review: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., batch: _Optional[_Union[DeferredMessage, _Mapping]] = ..., delivery_retention: _Optional[bytes] = ..., wf_run_delay: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., worker_check: _Optional[bytes] = ..., subject_created_ms: _Optional[int] = ..., batch_attempt: _Optional[int] = ...) -> None: ...
+    def __init__(self, tenant: _Optional[str] = ..., sleep: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., event_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., task_timeout: _Optional[_Union[AttemptRef, _Mapping]] = ..., task_retry: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., event_retention: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., correlated_event_expiry: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., wf_run_retention: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., user_task_action: _Optional[_Union[UserTaskAction, _Mapping]] = ..., scheduled_start: _Optional[_Union[ScheduledStart, _Mapping]] = ..., task_worker_silence: _Optional[_Union[TaskWorkerRef, _Mapping]] = ..., bulk_work: _Optional[_Union[BulkWork, _Mapping]] = ..., index_filling: _Optional[_Union[IndexFilling, _Mapping]] = ..., metric_minute: _Optional[int] = ..., metric_retention: _Optional[int] = ..., client_ids: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., ended_process: _Optional[_Union[ForgetNode, _Mapping]] = ..., deleted_wf_spec: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., migration_work: _Optional[_Union[MigrationWork, _Mapping]] = ..., node_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., rest_is_over: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., incident_filling: _Optional[_Union[IncidentFilling, _Mapping]] = ..., wf_run_deadline: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., failure_hold: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., limit_key: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., permit_review: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., batch: _Optional[_Union[DeferredMessage, _Mapping]] = ..., delivery_retention: _Optional[bytes] = ..., wf_run_delay: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., worker_check: _Optional[bytes] = ..., job_versions_check: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., subject_created_ms: _Optional[int] = ..., batch_attempt: _Optional[int] = ...) -> None: ...
 
 class PermitGrant(_message.Message):
     __slots__ = ("permit",)
@@ -801,3 +805,11 @@ class BatchedEvent(_message.Message):
     for_run: _external_event_pb2.ExternalEvent
     number: int
     def __init__(self, event: _Optional[_Union[_external_event_pb2.CorrelatedEvent, _Mapping]] = ..., for_run: _Optional[_Union[_external_event_pb2.ExternalEvent, _Mapping]] = ..., number: _Optional[int] = ...) -> None: ...
+
+class ServedVersions(_message.Message):
+    __slots__ = ("revisions", "unnamed")
+    REVISIONS_FIELD_NUMBER: _ClassVar[int]
+    UNNAMED_FIELD_NUMBER: _ClassVar[int]
+    revisions: _containers.RepeatedScalarFieldContainer[int]
+    unnamed: int
+    def __init__(self, revisions: _Optional[_Iterable[int]] = ..., unnamed: _Optional[int] = ...) -> None: ...

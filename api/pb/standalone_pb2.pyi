@@ -8,23 +8,31 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class PutStandaloneTaskRequest(_message.Message):
-    __slots__ = ("task", "inputs", "fingerprint", "is_of_caller")
+    __slots__ = ("task", "inputs", "fingerprint", "is_of_caller", "module", "limits_digest", "is_named")
     TASK_FIELD_NUMBER: _ClassVar[int]
     INPUTS_FIELD_NUMBER: _ClassVar[int]
     FINGERPRINT_FIELD_NUMBER: _ClassVar[int]
     IS_OF_CALLER_FIELD_NUMBER: _ClassVar[int]
+    MODULE_FIELD_NUMBER: _ClassVar[int]
+    LIMITS_DIGEST_FIELD_NUMBER: _ClassVar[int]
+    IS_NAMED_FIELD_NUMBER: _ClassVar[int]
     task: _expressions_pb2.TaskNode
     inputs: _containers.RepeatedCompositeFieldContainer[_expressions_pb2.VariableDef]
     fingerprint: str
     is_of_caller: bool
-    def __init__(self, task: _Optional[_Union[_expressions_pb2.TaskNode, _Mapping]] = ..., inputs: _Optional[_Iterable[_Union[_expressions_pb2.VariableDef, _Mapping]]] = ..., fingerprint: _Optional[str] = ..., is_of_caller: bool = ...) -> None: ...
+    module: str
+    limits_digest: str
+    is_named: bool
+    def __init__(self, task: _Optional[_Union[_expressions_pb2.TaskNode, _Mapping]] = ..., inputs: _Optional[_Iterable[_Union[_expressions_pb2.VariableDef, _Mapping]]] = ..., fingerprint: _Optional[str] = ..., is_of_caller: bool = ..., module: _Optional[str] = ..., limits_digest: _Optional[str] = ..., is_named: bool = ...) -> None: ...
 
 class TaskOptions(_message.Message):
-    __slots__ = ("task", "fields", "masked")
+    __slots__ = ("task", "fields", "masked", "defaulted")
     TASK_FIELD_NUMBER: _ClassVar[int]
     FIELDS_FIELD_NUMBER: _ClassVar[int]
     MASKED_FIELD_NUMBER: _ClassVar[int]
+    DEFAULTED_FIELD_NUMBER: _ClassVar[int]
     task: _expressions_pb2.TaskNode
     fields: _containers.RepeatedScalarFieldContainer[str]
     masked: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, task: _Optional[_Union[_expressions_pb2.TaskNode, _Mapping]] = ..., fields: _Optional[_Iterable[str]] = ..., masked: _Optional[_Iterable[str]] = ...) -> None: ...
+    defaulted: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, task: _Optional[_Union[_expressions_pb2.TaskNode, _Mapping]] = ..., fields: _Optional[_Iterable[str]] = ..., masked: _Optional[_Iterable[str]] = ..., defaulted: _Optional[_Iterable[int]] = ...) -> None: ...

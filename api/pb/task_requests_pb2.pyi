@@ -69,14 +69,16 @@ class PollTaskRequest(_message.Message):
 class TaskSet(_message.Message):
     __slots__ = ("queues",)
     class Queue(_message.Message):
-        __slots__ = ("task_def", "queue", "revision")
+        __slots__ = ("task_def", "queue", "revision", "job_version")
         TASK_DEF_FIELD_NUMBER: _ClassVar[int]
         QUEUE_FIELD_NUMBER: _ClassVar[int]
         REVISION_FIELD_NUMBER: _ClassVar[int]
+        JOB_VERSION_FIELD_NUMBER: _ClassVar[int]
         task_def: str
         queue: str
         revision: int
-        def __init__(self, task_def: _Optional[str] = ..., queue: _Optional[str] = ..., revision: _Optional[int] = ...) -> None: ...
+        job_version: int
+        def __init__(self, task_def: _Optional[str] = ..., queue: _Optional[str] = ..., revision: _Optional[int] = ..., job_version: _Optional[int] = ...) -> None: ...
     QUEUES_FIELD_NUMBER: _ClassVar[int]
     queues: _containers.RepeatedCompositeFieldContainer[TaskSet.Queue]
     def __init__(self, queues: _Optional[_Iterable[_Union[TaskSet.Queue, _Mapping]]] = ...) -> None: ...

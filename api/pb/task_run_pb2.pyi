@@ -16,7 +16,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class TaskRun(_message.Message):
-    __slots__ = ("id", "task_def_id", "attempts", "input_variables", "source", "scheduled_at", "status", "timeout_seconds", "total_attempts", "exponential_backoff", "total_checkpoints", "uncounted_attempts", "cancelled", "unlimited_retries", "non_retryable", "retry_on", "expiry_ms", "is_failed_compensation", "task_def_revision", "masked", "permits", "queue", "is_queue_masked", "next_attempt", "locks", "late_failure")
+    __slots__ = ("id", "task_def_id", "attempts", "input_variables", "source", "scheduled_at", "status", "timeout_seconds", "total_attempts", "exponential_backoff", "total_checkpoints", "uncounted_attempts", "cancelled", "unlimited_retries", "non_retryable", "retry_on", "expiry_ms", "is_failed_compensation", "task_def_revision", "masked", "permits", "queue", "is_queue_masked", "next_attempt", "locks", "late_failure", "is_moved")
     ID_FIELD_NUMBER: _ClassVar[int]
     TASK_DEF_ID_FIELD_NUMBER: _ClassVar[int]
     ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
@@ -43,6 +43,7 @@ class TaskRun(_message.Message):
     NEXT_ATTEMPT_FIELD_NUMBER: _ClassVar[int]
     LOCKS_FIELD_NUMBER: _ClassVar[int]
     LATE_FAILURE_FIELD_NUMBER: _ClassVar[int]
+    IS_MOVED_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.TaskRunId
     task_def_id: _ids_pb2.TaskDefId
     attempts: _containers.RepeatedCompositeFieldContainer[TaskAttempt]
@@ -69,7 +70,8 @@ class TaskRun(_message.Message):
     next_attempt: TaskRun
     locks: _containers.RepeatedCompositeFieldContainer[_permits_pb2.Permit]
     late_failure: LateFailure
-    def __init__(self, id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., attempts: _Optional[_Iterable[_Union[TaskAttempt, _Mapping]]] = ..., input_variables: _Optional[_Iterable[_Union[VarNameAndVal, _Mapping]]] = ..., source: _Optional[_Union[TaskRunSource, _Mapping]] = ..., scheduled_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.TaskStatus, str]] = ..., timeout_seconds: _Optional[int] = ..., total_attempts: _Optional[int] = ..., exponential_backoff: _Optional[_Union[_expressions_pb2.ExponentialBackoffRetryPolicy, _Mapping]] = ..., total_checkpoints: _Optional[int] = ..., uncounted_attempts: _Optional[int] = ..., cancelled: bool = ..., unlimited_retries: bool = ..., non_retryable: _Optional[_Iterable[str]] = ..., retry_on: _Optional[_Iterable[str]] = ..., expiry_ms: _Optional[int] = ..., is_failed_compensation: bool = ..., task_def_revision: _Optional[int] = ..., masked: bool = ..., permits: _Optional[_Iterable[_Union[_permits_pb2.Permit, _Mapping]]] = ..., queue: _Optional[str] = ..., is_queue_masked: bool = ..., next_attempt: _Optional[_Union[TaskRun, _Mapping]] = ..., locks: _Optional[_Iterable[_Union[_permits_pb2.Permit, _Mapping]]] = ..., late_failure: _Optional[_Union[LateFailure, _Mapping]] = ...) -> None: ...
+    is_moved: bool
+    def __init__(self, id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., attempts: _Optional[_Iterable[_Union[TaskAttempt, _Mapping]]] = ..., input_variables: _Optional[_Iterable[_Union[VarNameAndVal, _Mapping]]] = ..., source: _Optional[_Union[TaskRunSource, _Mapping]] = ..., scheduled_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.TaskStatus, str]] = ..., timeout_seconds: _Optional[int] = ..., total_attempts: _Optional[int] = ..., exponential_backoff: _Optional[_Union[_expressions_pb2.ExponentialBackoffRetryPolicy, _Mapping]] = ..., total_checkpoints: _Optional[int] = ..., uncounted_attempts: _Optional[int] = ..., cancelled: bool = ..., unlimited_retries: bool = ..., non_retryable: _Optional[_Iterable[str]] = ..., retry_on: _Optional[_Iterable[str]] = ..., expiry_ms: _Optional[int] = ..., is_failed_compensation: bool = ..., task_def_revision: _Optional[int] = ..., masked: bool = ..., permits: _Optional[_Iterable[_Union[_permits_pb2.Permit, _Mapping]]] = ..., queue: _Optional[str] = ..., is_queue_masked: bool = ..., next_attempt: _Optional[_Union[TaskRun, _Mapping]] = ..., locks: _Optional[_Iterable[_Union[_permits_pb2.Permit, _Mapping]]] = ..., late_failure: _Optional[_Union[LateFailure, _Mapping]] = ..., is_moved: bool = ...) -> None: ...
 
 class LateFailure(_message.Message):
     __slots__ = ("error", "delay_ms")
@@ -80,14 +82,16 @@ class LateFailure(_message.Message):
     def __init__(self, error: _Optional[_Union[LHTaskError, _Mapping]] = ..., delay_ms: _Optional[int] = ...) -> None: ...
 
 class VarNameAndVal(_message.Message):
-    __slots__ = ("var_name", "value", "masked")
+    __slots__ = ("var_name", "value", "masked", "is_default")
     VAR_NAME_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     MASKED_FIELD_NUMBER: _ClassVar[int]
+    IS_DEFAULT_FIELD_NUMBER: _ClassVar[int]
     var_name: str
     value: _values_pb2.VariableValue
     masked: bool
-    def __init__(self, var_name: _Optional[str] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., masked: bool = ...) -> None: ...
+    is_default: bool
+    def __init__(self, var_name: _Optional[str] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., masked: bool = ..., is_default: bool = ...) -> None: ...
 
 class TaskAttempt(_message.Message):
     __slots__ = ("log_output", "schedule_time", "start_time", "end_time", "task_worker_id", "task_worker_version", "status", "output", "error", "exception", "masked_value", "paused", "due_time", "awaits_permit", "delay_ms", "blocks", "completion_deadline", "is_completed_from_outside", "postponed_end", "worker", "overdue_until", "is_lost", "is_superseded")

@@ -33,7 +33,7 @@ WAIT_FOR_FIRST: WaitForThreadsStrategy
 WAIT_FOR_ANY: WaitForThreadsStrategy
 
 class WfSpec(_message.Message):
-    __slots__ = ("id", "created_at", "frozen_variables", "status", "thread_specs", "entrypoint_thread_name", "retention_policy", "migration", "parent_wf_spec", "module", "json_path_dialect", "input_index", "sources", "fingerprint")
+    __slots__ = ("id", "created_at", "frozen_variables", "status", "thread_specs", "entrypoint_thread_name", "retention_policy", "migration", "parent_wf_spec", "module", "json_path_dialect", "input_index", "sources", "fingerprint", "job")
     class ParentWfSpecReference(_message.Message):
         __slots__ = ("wf_spec_name", "wf_spec_major_version")
         WF_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
@@ -62,6 +62,7 @@ class WfSpec(_message.Message):
     INPUT_INDEX_FIELD_NUMBER: _ClassVar[int]
     SOURCES_FIELD_NUMBER: _ClassVar[int]
     FINGERPRINT_FIELD_NUMBER: _ClassVar[int]
+    JOB_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.WfSpecId
     created_at: _timestamp_pb2.Timestamp
     frozen_variables: _containers.RepeatedCompositeFieldContainer[ThreadVarDef]
@@ -76,7 +77,29 @@ class WfSpec(_message.Message):
     input_index: InputIndex
     sources: _containers.RepeatedCompositeFieldContainer[SourceText]
     fingerprint: str
-    def __init__(self, id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., frozen_variables: _Optional[_Iterable[_Union[ThreadVarDef, _Mapping]]] = ..., status: _Optional[_Union[_enums_pb2.MetadataStatus, str]] = ..., thread_specs: _Optional[_Mapping[str, ThreadSpec]] = ..., entrypoint_thread_name: _Optional[str] = ..., retention_policy: _Optional[_Union[WorkflowRetentionPolicy, _Mapping]] = ..., migration: _Optional[_Union[WfSpecVersionMigration, _Mapping]] = ..., parent_wf_spec: _Optional[_Union[WfSpec.ParentWfSpecReference, _Mapping]] = ..., module: _Optional[str] = ..., json_path_dialect: _Optional[int] = ..., input_index: _Optional[_Union[InputIndex, _Mapping]] = ..., sources: _Optional[_Iterable[_Union[SourceText, _Mapping]]] = ..., fingerprint: _Optional[str] = ...) -> None: ...
+    job: JobVersion
+    def __init__(self, id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., frozen_variables: _Optional[_Iterable[_Union[ThreadVarDef, _Mapping]]] = ..., status: _Optional[_Union[_enums_pb2.MetadataStatus, str]] = ..., thread_specs: _Optional[_Mapping[str, ThreadSpec]] = ..., entrypoint_thread_name: _Optional[str] = ..., retention_policy: _Optional[_Union[WorkflowRetentionPolicy, _Mapping]] = ..., migration: _Optional[_Union[WfSpecVersionMigration, _Mapping]] = ..., parent_wf_spec: _Optional[_Union[WfSpec.ParentWfSpecReference, _Mapping]] = ..., module: _Optional[str] = ..., json_path_dialect: _Optional[int] = ..., input_index: _Optional[_Union[InputIndex, _Mapping]] = ..., sources: _Optional[_Iterable[_Union[SourceText, _Mapping]]] = ..., fingerprint: _Optional[str] = ..., job: _Optional[_Union[JobVersion, _Mapping]] = ...) -> None: ...
+
+class JobVersion(_message.Message):
+    __slots__ = ("module", "limits_digest", "first_revision", "is_superseded", "others")
+    class Function(_message.Message):
+        __slots__ = ("module", "parameters")
+        MODULE_FIELD_NUMBER: _ClassVar[int]
+        PARAMETERS_FIELD_NUMBER: _ClassVar[int]
+        module: str
+        parameters: _containers.RepeatedScalarFieldContainer[str]
+        def __init__(self, module: _Optional[str] = ..., parameters: _Optional[_Iterable[str]] = ...) -> None: ...
+    MODULE_FIELD_NUMBER: _ClassVar[int]
+    LIMITS_DIGEST_FIELD_NUMBER: _ClassVar[int]
+    FIRST_REVISION_FIELD_NUMBER: _ClassVar[int]
+    IS_SUPERSEDED_FIELD_NUMBER: _ClassVar[int]
+    OTHERS_FIELD_NUMBER: _ClassVar[int]
+    module: str
+    limits_digest: str
+    first_revision: int
+    is_superseded: bool
+    others: _containers.RepeatedCompositeFieldContainer[JobVersion.Function]
+    def __init__(self, module: _Optional[str] = ..., limits_digest: _Optional[str] = ..., first_revision: _Optional[int] = ..., is_superseded: bool = ..., others: _Optional[_Iterable[_Union[JobVersion.Function, _Mapping]]] = ...) -> None: ...
 
 class InputIndex(_message.Message):
     __slots__ = ("fields", "unindexed")

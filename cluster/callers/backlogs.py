@@ -1,11 +1,14 @@
 """Counts the tasks that wait in one replica's queues, for gateways whose idle tickets wait at other partitions."""
 
 from collections.abc import Callable
-from itertools import islice
+from itertools import chain, islice
 from typing import Final
 
 from konik.statemachine.entry import QueueChanged
-from konik.statemachine.runs.tasks import queue, queue_pauses
+from konik.statemachine.runs.tasks import queue_pauses, revisions
+from konik.statemachine.runs.tasks.task_sets import queue_prefix
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import TASK_DEFS, task_def_key
 from konik.statemachine.storage.transaction import View
 
 COUNTED_MAX: Final = 100
@@ -17,10 +20,15 @@ class Backlog:
 
     def __init__(self, tenant: str, task_def: str, revision: int, report: Callable[[int], None]) -> None:
         self.tenant, self.report = tenant, report
-        self.prefix, self.stop = queue.servable(tenant, task_def, revision)
+        self.prefix, self._revision = queue_prefix(keys.TASK_QUEUE, tenant, task_def), revision
         self.task_def, _, self.queue = task_def.partition("/")
         self.tasks = 0
         """The number that was reported last."""
+
+    def length_in(self, view: View) -> int:
+        raw = view.get(task_def_key(self.tenant, self.task_def)) if self._revision > revisions.FIRST else None
+        lanes = revisions.servable(view, TASK_DEFS.parse(raw) if raw else None, self.prefix, self._revision)
+        return sum(1 for _ in islice(chain(*lanes), COUNTED_MAX))
 
 
 class Backlogs:
@@ -64,7 +72,7 @@ class Backlogs:
 
     def count(self, backlog: Backlog) -> None:
         """Reports the backlog. An unchanged number is reported too, because gateways subtract the tasks they get."""
-        tasks = sum(1 for _ in islice(self._view().scan(backlog.prefix, backlog.stop), COUNTED_MAX))
+        tasks = backlog.length_in(self._view())
         if tasks and queue_pauses.covers(
             queue_pauses.read(self._view(), backlog.tenant), backlog.task_def, backlog.queue
         ):

@@ -16,6 +16,7 @@ from konik.statemachine import limits, meta
 from konik.statemachine.context import Context
 from konik.statemachine.registry import Traits, command, stream
 from konik.statemachine.rejection import invalid
+from konik.statemachine.runs.tasks import presence
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import (
@@ -85,6 +86,7 @@ def _record_heartbeat(context: Context, name: str, id: str) -> None:
     if worker is None:
         worker = TaskWorkerMetadata(task_worker_id=id)
         _start_silence_timer(context, TaskWorkerRef(task_def=name, worker_id=id), context.now_ms)
+        presence.review_versions(context, name)
     set_timestamp(worker.latest_heartbeat, context.now_ms)
     context.save(TASK_WORKERS, key, worker)
 
@@ -115,6 +117,7 @@ def _on_silence_timer(context: Context, subject: Message, created_ms: int) -> No
     if heartbeat_ms <= context.now_ms - limits.WORKER_SILENT_S_MAX * 1000:
         context.remove(TASK_WORKERS, key)
         _delete_unused_group(context, subject.task_def)
+        presence.review_versions(context, subject.task_def)
     else:
         _start_silence_timer(context, subject, heartbeat_ms)
 

@@ -12,7 +12,15 @@ from konik.api.pb import reviews_pb2 as reviews
 from konik.api.pb.courier_pb2 import WaitClosed, WaitClosing
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.feed_pb2 import FeedTrim
-from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId, ExternalEventId, NodeRunId, TaskRunId, WfRunId
+from konik.api.pb.ids_pb2 import (
+    CorrelatedEventId,
+    ExternalEventDefId,
+    ExternalEventId,
+    NodeRunId,
+    TaskDefId,
+    TaskRunId,
+    WfRunId,
+)
 from konik.api.pb.metadata_requests_pb2 import ApplyWorkflowMigrationPlanRequest
 from konik.api.pb.permits_pb2 import LimitId, Permit
 from konik.api.pb.run_requests_pb2 import RunWfRequest
@@ -103,6 +111,7 @@ _HOMES: Final[dict[type[Message], Home | None]] = {
     internal.RemainingKeys: None,
     internal.MigrationStart: None,
     FeedTrim: None,
+    TaskDefId: None,
     Empty: None,
 }
 """None means that the message concerns a whole partition. It stays with its sender, unless `outbox.send_to` is used."""

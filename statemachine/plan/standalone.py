@@ -19,7 +19,7 @@ from google.protobuf.field_mask_pb2 import FieldMask
 from google.protobuf.message import DecodeError
 
 from konik.api.pb.enums_pb2 import BYTES
-from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
+from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment, VariableDef
 from konik.api.pb.standalone_pb2 import PutStandaloneTaskRequest, TaskOptions
 from konik.api.pb.task_def_pb2 import TaskDef, TaskDefRevision
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, WfSpec
@@ -87,6 +87,10 @@ def _signature(request: PutStandaloneTaskRequest, task_def: TaskDef) -> TaskDef 
 
 def call_of(spec: WfSpec) -> TaskNode:
     return spec.thread_specs[_THREAD].nodes[f"1-{spec.id.name.removeprefix(TASK_PREFIX)}-TASK"].task
+
+
+def inputs_of(spec: WfSpec) -> list[VariableDef]:
+    return [each.var_def for each in spec.thread_specs[_THREAD].variable_defs if each.var_def.name != TASK_OPTIONS]
 
 
 def has_same_options(one: TaskNode, other: TaskNode) -> bool:

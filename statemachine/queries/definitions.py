@@ -45,6 +45,7 @@ from konik.statemachine.queries.shared.lookups import get, require_natural
 from konik.statemachine.queries.shared.pagination import Pair, Scan, beginning_with, everything, fill
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import not_found
+from konik.statemachine.runs.tasks import job_versions
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
     EXTERNAL_EVENT_DEFS,
@@ -72,9 +73,15 @@ def get_wf_spec(reader: Reader, request: WfSpecId) -> WfSpec:
 
 @query("GetLatestWfSpec", GetLatestWfSpecRequest, (ACL_WORKFLOW, READ))
 def get_latest_wf_spec(reader: Reader, request: GetLatestWfSpecRequest) -> WfSpec:
-    """Returns the latest version, or the latest one with a given major version or fingerprint."""
+    """Returns the latest version, or the latest one with a given major version or fingerprint.
+
+    For a standalone task, the latest version is the newest one that is served.
+    """
     if request.fingerprint:
         key = fingerprint_key(reader, request.name, request.fingerprint)
+    elif is_task_name(request.name) and not request.HasField("major_version"):
+        served = job_versions.served(reader, request.name.removeprefix(TASK_PREFIX))
+        key = wf_spec_key(reader.tenant, served[0].spec.id) if served else None
     else:
         key = latest_key(reader, request.name, request.major_version if request.HasField("major_version") else None)
     if key is None:

@@ -1,24 +1,32 @@
-"""Chooses the version with which a standalone task starts. `plan/standalone.py` describes its WfSpec.
+"""Chooses the version and the options of a job. `plan/standalone.py` describes its WfSpec.
 
-The worker that has registered last defines the latest version, so options follow a deploy and a rollback alike. While
-workers differ, a caller's signature can be older or newer than that version's.
+A job is a run of a version with its caller's signature, so every worker that can read the caller's arguments can serve
+it, also after a rollback. Its options are those of the newest served version that can (`tasks/job_versions.py`). It
+takes them when it is queued, and again when it is rescued.
 """
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from copy import deepcopy
-from itertools import islice
+from itertools import chain, islice
 
+from konik.api.pb.expressions_pb2 import TaskNode
 from konik.api.pb.run_requests_pb2 import RunWfRequest
+from konik.api.pb.standalone_pb2 import TaskOptions
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.context import Reader
 from konik.statemachine.definitions import fingerprint_key
 from konik.statemachine.names import TASK_OPTIONS, TASK_PREFIX
-from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.standalone import call_of, has_same_options, options_in
+from konik.statemachine.plan.compiled import Plan, fresh_task_run
+from konik.statemachine.plan.standalone import call_of, has_same_options, options_in, with_options
 from konik.statemachine.rejection import not_found
+from konik.statemachine.runs.tasks import changes, creation, job_versions, revisions
+from konik.statemachine.runs.tasks.job_versions import plan_at
+from konik.statemachine.runs.tasks.task_runs import Task
+from konik.statemachine.runs.variables import Scope
+from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import TASK_DEFS, task_def_key, wf_spec_prefix
+from konik.statemachine.storage.tables import VARIABLES, variable_part, wf_spec_prefix
 
 
 def callers_version(reader: Reader, name: str, inputs: Collection[str], signature: str) -> Plan:
@@ -41,8 +49,7 @@ def start_of(reader: Reader, request: RunWfRequest) -> tuple[Plan, RunWfRequest]
     has_same_defaults = all(
         before[each].var_def.default_value == after[names[each]].var_def.default_value for each in omitted
     )
-    # Old workers can serve only the caller's own version, so it is left only for changed options or defaults.
-    if has_same_defaults and has_same_options(mine, theirs):
+    if _can_stay(reader, own, latest, has_same_defaults=has_same_defaults):
         return own, request
     if _takes(latest, request.variables):
         return latest, request
@@ -51,6 +58,49 @@ def start_of(reader: Reader, request: RunWfRequest) -> tuple[Plan, RunWfRequest]
     kept = {each: before[each].var_def.default_value for each in omitted if after[names[each]].required}
     renamed = _renamed(request, {**request.variables, **kept}, names)
     return (latest, renamed) if _takes(latest, renamed.variables) else (own, request)
+
+
+def _can_stay(reader: Reader, own: Plan, latest: Plan, *, has_same_defaults: bool) -> bool:
+    """Older workers can serve only the caller's own version, so a job leaves it only for what it cannot have there."""
+    mine, theirs = call_of(own.spec), call_of(latest.spec)
+    if not version.JOB_DEPLOYS.is_active(reader.txn):
+        return has_same_defaults and has_same_options(mine, theirs)
+    lacks_mask = any(b.masked and not a.masked for a, b in zip(mine.variables, theirs.variables, strict=False))
+    if lacks_mask or own.spec.retention_policy != latest.spec.retention_policy:
+        return False
+    # A released worker does not fill in its own defaults.
+    return has_same_defaults or not job_versions.is_unnamed(reader, mine.task_def_id.name, latest.spec.id)
+
+
+def newer_call(reader: Reader, own: Plan) -> TaskNode | None:
+    """Returns the version's call with the options that it has now, or None if those are its own."""
+    served = job_versions.served(reader, own.name.removeprefix(TASK_PREFIX))
+    if (served and served[0].spec.id == own.spec.id) or not version.JOB_DEPLOYS.is_active(reader.txn):
+        return None
+    mine, call = call_of(own.spec), deepcopy(call_of(_newest_for(reader, own, served).spec))
+    call.task_def_revision = mine.task_def_revision
+    del call.variables[:]
+    call.variables.extend(mine.variables)
+    return call
+
+
+def options_of(run: Run) -> TaskOptions | None:
+    """Returns the options of the job's start."""
+    stored = run.context.load(VARIABLES, run.prefix + variable_part(0, TASK_OPTIONS))
+    return None if stored is None else options_in(stored.value.bytes)
+
+
+def renew_options(run: Run, task: Task) -> None:
+    """Gives a rescued job the options that the same start would get now. Does nothing for a workflow's call."""
+    if not run.plan.is_task or not version.JOB_DEPLOYS.is_active(run.context.txn):
+        return
+    options = options_of(run) or TaskOptions()
+    call = with_options(newer_call(run.context, run.plan) or call_of(run.plan.spec), options)
+    wanted = fresh_task_run(call, run.wf_run.wf_spec_id)
+    creation.fill_route(run, wanted, call, Scope(run, run.threads[0]))
+    if task.task_run.is_moved:
+        wanted.queue = task.task_run.queue
+    changes.apply(task, wanted)
 
 
 def _renamed(request: RunWfRequest, inputs: Mapping[str, VariableValue], names: Mapping[str, str]) -> RunWfRequest:
@@ -66,51 +116,59 @@ def _renamed(request: RunWfRequest, inputs: Mapping[str, VariableValue], names: 
 
 
 def _versions(reader: Reader, name: str, inputs: Collection[str], signature: str) -> tuple[Plan, Plan]:
-    """Returns the caller's version and the latest one."""
-    prefix, task = wf_spec_prefix(reader.tenant, name), name.removeprefix(TASK_PREFIX)
-    if (found := reader.first(prefix, keys.after(prefix))) is None:
+    """Returns the caller's version, and the one whose options it has."""
+    task = name.removeprefix(TASK_PREFIX)
+    if not (served := job_versions.served(reader, task)):
         raise not_found(
             f"no worker has registered the task {task} for standalone starts. Start a Python worker of Konik 0.4.0 or "
             "later that serves it, or start the task once from Python with the permission to register tasks"
         )
-    latest = _plan(reader, found[0])
+    latest = served[0]
     if signature == latest.spec.fingerprint or (not signature and _takes(latest, inputs)):
         return latest, latest
     if not signature:
-        plans = (_plan(reader, each) for each in _keys(reader, prefix))
-        own = next((each for each in plans if _takes(each, inputs)), latest)
+        stored = (plan_at(reader, each) for each in _keys(reader, wf_spec_prefix(reader.tenant, name)))
+        own = next((each for each in chain(served, stored) if _takes(each, inputs)), latest)
     elif (key := fingerprint_key(reader, name, signature)) is not None:
-        own = _plan(reader, key)
+        own = next((each for each in served if each.spec.fingerprint == signature), None) or plan_at(reader, key)
     else:
         raise not_found(
             f"no worker has registered the task {task} with this caller's signature. Start a worker that has the "
             "caller's code, or give the caller the permission to register tasks"
         )
-    if _is_forced_between(reader, task, own, latest):
-        raise not_found(
-            f"the task {task} has changed incompatibly since this caller's signature, so its workers could misread "
-            "the call. Update the caller, or roll the workers back"
-        )
-    return own, latest
+    if not version.JOB_DEPLOYS.is_active(reader.txn):
+        return _legacy_versions(reader, task, own, latest)
+    return own, _newest_for(reader, own, served)
 
 
-def _is_forced_between(reader: Reader, task: str, own: Plan, latest: Plan) -> bool:
-    """A worker gets the calls of all earlier revisions, also those that it was not checked against."""
-    first, last = (max(1, call_of(each.spec).task_def_revision) for each in (own, latest))
-    task_def = reader.definition(TASK_DEFS, task_def_key(reader.tenant, task)) if first < last else None
-    return task_def is not None and any(each.is_forced for each in task_def.revisions[first:last])
+def _newest_for(reader: Reader, own: Plan, served: Iterable[Plan]) -> Plan:
+    """Returns the first version whose workers can serve the jobs of `own`, or else `own`."""
+    task, lane = own.name.removeprefix(TASK_PREFIX), revisions.Lane(_revision(own), is_job=True)
+    return next((each for each in served if revisions.serves(reader, task, _revision(each), lane)), own)
+
+
+def _revision(plan: Plan) -> int:
+    return call_of(plan.spec).task_def_revision or revisions.FIRST
 
 
 def _keys(reader: Reader, prefix: bytes) -> Iterator[bytes]:
     return (key for key, _ in islice(reader.scan(prefix, keys.after(prefix)), limits.TASK_VERSIONS_TRIED_MAX))
 
 
-def _plan(reader: Reader, key: bytes) -> Plan:
-    plan = reader.plan(key)
-    assert plan is not None, "a stored WfSpec has no plan"
-    return plan
-
-
 def _takes(plan: Plan, inputs: Collection[str]) -> bool:
     declared = plan.entrypoint.variables
     return declared.keys() >= set(inputs) and all(name in inputs for name, each in declared.items() if each.required)
+
+
+# Legacy: the behaviour and the data of earlier versions.
+
+
+def _legacy_versions(reader: Reader, task: str, own: Plan, latest: Plan) -> tuple[Plan, Plan]:
+    """In version 4, a worker gets the jobs of all earlier revisions, also those that it was not checked against."""
+    first, last = _revision(own), _revision(latest)
+    if first < last and not revisions.serves(reader, task, last, revisions.Lane(first, is_job=True)):
+        raise not_found(
+            f"the task {task} has changed incompatibly since this caller's signature, so its workers could misread "
+            "the call. Update the caller, or roll the workers back"
+        )
+    return own, latest

@@ -42,6 +42,7 @@ from konik.api.pb.internal_pb2 import (
     KeptValue,
     QueuedBulkJob,
     RunInputs,
+    ServedVersions,
     Timer,
     WaitingTicket,
 )
@@ -99,6 +100,7 @@ TASK_WORKER_GROUPS = Table(TaskWorkerGroup)
 TASK_WORKERS = Table(TaskWorkerMetadata)
 MIGRATION_PLANS = Table(WorkflowMigrationPlan)
 SWITCH_RULES = Table(SwitchRule)
+SERVED_VERSIONS = Table(ServedVersions)
 QUEUE_PAUSES = Table(QueuePauses)
 SCHEDULED_WF_RUNS = Table(ScheduledWfRun)
 SCHEDULE_STATES = Table(ScheduleState)
@@ -151,6 +153,7 @@ DEFINITIONS: dict[bytes, Table[Any]] = {
     keys.WF_SPEC: WF_SPECS,
     keys.MIGRATION_PLAN: MIGRATION_PLANS,
     keys.SWITCH_RULE: SWITCH_RULES,
+    keys.SERVED_VERSIONS: SERVED_VERSIONS,
     keys.QUEUE_PAUSES: QUEUE_PAUSES,
     keys.SUBSCRIPTIONS: SUBSCRIPTIONS,
 }
@@ -250,6 +253,11 @@ def migration_plan_key(tenant: str, id: WorkflowMigrationPlanId) -> bytes:
 
 
 @keys.cached(1024)
+@keys.cached(1024)
+def served_versions_key(tenant: str, task: str) -> bytes:
+    return keys.SERVED_VERSIONS + keys.text(tenant) + keys.text(task)
+
+
 def switch_rule_key(tenant: str, name: str) -> bytes:
     return keys.SWITCH_RULE + keys.text(tenant) + keys.text(name)
 

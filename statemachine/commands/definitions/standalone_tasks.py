@@ -1,25 +1,25 @@
 """PutStandaloneTask, which stores the WfSpec of a task that is started without a workflow (`plan/standalone.py`)."""
 
-from typing import Final
+from copy import deepcopy
+from itertools import islice
 
 from konik.api.pb.security_pb2 import ACL_TASK, WRITE_METADATA
 from konik.api.pb.standalone_pb2 import PutStandaloneTaskRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.statemachine import version
+from konik.statemachine import limits, version
 from konik.statemachine.commands.definitions import wf_specs
 from konik.statemachine.context import Context
 from konik.statemachine.definitions import StoredDefinitions, fingerprint_key, latest_key, version_ids
 from konik.statemachine.names import TASK_PREFIX
-from konik.statemachine.plan.standalone import spec_of
+from konik.statemachine.plan.standalone import call_of, has_same_options, inputs_of, spec_of
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import not_found
+from konik.statemachine.runs.tasks import job_versions
+from konik.statemachine.runs.tasks.job_versions import OF_CALLERS, OF_WORKERS
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import same, set_timestamp
 from konik.statemachine.storage.tables import WF_SPECS, wf_spec_prefix
-
-_OF_CALLERS: Final = 0
-_OF_WORKERS: Final = 1
-"""The major versions. Starts take the highest, so a caller's version never displaces a worker's."""
+from konik.statemachine.values import work
 
 
 @command(
@@ -35,18 +35,61 @@ def put_standalone_task(context: Context, request: PutStandaloneTaskRequest) -> 
     if (task_def := StoredDefinitions(context).task_def(task)) is None:
         raise not_found(f"Couldn't find TaskDef {task}")
     spec = spec_of(request, task_def, context)
-    name, major = spec.id.name, _OF_CALLERS if request.is_of_caller else _OF_WORKERS
-    known = _load(context, fingerprint_key(context, name, spec.fingerprint))
-    if known is not None and known.id.major_version > major:
+    if request.is_of_caller:
+        return _put_for_caller(context, spec)
+    if not version.JOB_DEPLOYS.is_active(context.txn):
+        return _legacy_put_for_worker(context, spec)
+    spec.job.module, spec.job.limits_digest = request.module, request.limits_digest
+    before = [each for each in job_versions.served(context, task) if each.spec.id.major_version == OF_WORKERS]
+    answer = deepcopy(_put_for_worker(context, spec))
+    job_versions.on_registered(context, task, answer.id.revision, before, is_named=request.is_named)
+    answer.job.is_superseded = job_versions.served(context, task)[0].spec.id != answer.id
+    for other in (each.spec for each in before if each.spec.id != answer.id):
+        answer.job.others.add(module=other.job.module, parameters=[each.name for each in inputs_of(other)])
+    return answer
+
+
+def _put_for_caller(context: Context, spec: WfSpec) -> WfSpec:
+    """Callers with different signatures each keep their version, instead of taking turns."""
+    known = _load(context, fingerprint_key(context, spec.id.name, spec.fingerprint))
+    if known is not None and (known.id.major_version == OF_WORKERS or _is_stored_as(spec, known)):
         return known
-    # Callers with different signatures each keep their version, instead of taking turns.
-    if (stored := known if request.is_of_caller else _load(context, latest_key(context, name, major))) is not None:
-        spec.id.CopyFrom(stored.id)
-        spec.created_at.CopyFrom(stored.created_at)
-        if same(spec, stored):
-            return stored
+    return _add(context, spec, OF_CALLERS)
+
+
+def _put_for_worker(context: Context, spec: WfSpec) -> WfSpec:
+    """The same code can give another WfSpec, after an upgrade or another worker's new mask. It is no newer for that."""
+    prefix = wf_spec_prefix(context.tenant, spec.id.name) + keys.descending(OF_WORKERS)
+    for _, raw in islice(context.scan(prefix, keys.after(prefix)), limits.COMPARED_WF_SPECS_MAX):
+        context.spend(len(raw) // work.STORED_BYTES_PER_UNIT)
+        if _is_alike(spec, stored := WF_SPECS.parse(raw)):
+            if _is_stored_as(spec, stored):
+                return stored
+            if not spec.job.HasField("first_revision"):
+                spec.job.first_revision = job_versions.first_revision(stored)
+    return _add(context, spec, OF_WORKERS)
+
+
+def _is_alike(one: WfSpec, other: WfSpec) -> bool:
+    return (
+        one.fingerprint == other.fingerprint
+        and has_same_options(call_of(one), call_of(other))
+        and [each.default_value for each in inputs_of(one)] == [each.default_value for each in inputs_of(other)]
+    )
+
+
+def _is_stored_as(spec: WfSpec, stored: WfSpec) -> bool:
+    mine, theirs = deepcopy(spec), deepcopy(stored)
+    for each in (mine, theirs):
+        each.ClearField("id")
+        each.ClearField("created_at")
+        each.job.first_revision = 0
+    return same(mine, theirs)
+
+
+def _add(context: Context, spec: WfSpec, major: int) -> WfSpec:
     # A deleted version keeps its number, because its runs would otherwise get another signature.
-    taken = (each.revision for each in version_ids(context, name) if each.major_version == major)
+    taken = (each.revision for each in version_ids(context, spec.id.name) if each.major_version == major)
     spec.id.major_version, spec.id.revision = major, max(taken, default=-1) + 1
     set_timestamp(spec.created_at, context.now_ms)
     wf_specs.store(context, spec)
@@ -62,3 +105,13 @@ def retire(context: Context, task: str) -> None:
     prefix = wf_spec_prefix(context.tenant, TASK_PREFIX + task)
     for _, raw in list(context.scan(prefix, keys.after(prefix))):
         wf_specs.retire(context, WF_SPECS.parse(raw))
+    job_versions.on_deleted(context, task)
+
+
+# Legacy: the behaviour and the data of earlier versions.
+
+
+def _legacy_put_for_worker(context: Context, spec: WfSpec) -> WfSpec:
+    """In version 4, the worker that has registered last has the latest version."""
+    latest = _load(context, latest_key(context, spec.id.name, OF_WORKERS))
+    return latest if latest is not None and _is_stored_as(spec, latest) else _add(context, spec, OF_WORKERS)

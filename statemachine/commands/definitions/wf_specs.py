@@ -18,12 +18,14 @@ from konik.statemachine.commands.definitions.usage import require_unused, wf_spe
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.definitions import StoredDefinitions, fingerprint_key, latest_key
 from konik.statemachine.limits import DELETED_WF_SPEC_LOOK_MS
+from konik.statemachine.names import TASK_PREFIX, is_task_name
 from konik.statemachine.plan.check import check
 from konik.statemachine.plan.checks.references import dialect_for
 from konik.statemachine.plan.versions import copy_sources, succeed
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import already_exists, not_found
 from konik.statemachine.runs import switch_rules
+from konik.statemachine.runs.tasks import job_versions
 from konik.statemachine.storage import counts
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import DELETED_WF_SPECS, WF_SPECS, deleted_wf_spec_key, wf_spec_key
@@ -93,6 +95,8 @@ def delete_wf_spec(context: Context, request: DeleteWfSpecRequest) -> Empty:
     assert spec is not None, "the check has found a version that is not stored"
     switch_rules.on_deleting(context, spec.id)
     retire(context, spec)
+    if is_task_name(spec.id.name):
+        job_versions.on_deleted(context, spec.id.name.removeprefix(TASK_PREFIX))
     return Empty()
 
 

@@ -4,6 +4,7 @@ The job sends one message to each WfRun and gets one outcome back, so a WfRun th
 """
 
 from collections.abc import Iterator
+from contextlib import suppress
 from itertools import islice
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
@@ -13,8 +14,9 @@ from konik.api.pb.internal_pb2 import BulkBatchResult, IncidentAction, IncidentM
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.rejection import failed_precondition
-from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs import standalone, wf_runs
 from konik.statemachine.runs.engine import engine_of
+from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.incidents import compensations, holds, losses, membership, records, steps
 from konik.statemachine.runs.jobs import progress
 from konik.statemachine.runs.tasks import attempts, task_runs
@@ -109,7 +111,10 @@ def _retry_now(run: Run, incident: str) -> None:
 
 @messages.on("SkipBackoffOfTaskRun", TaskRunId)
 def _on_retry_now(context: Context, id: TaskRunId) -> None:
-    if wf_runs.find(context, id.wf_run_id) is not None and (task := task_runs.find(context, id)) is not None:
+    run = wf_runs.find(context, id.wf_run_id)
+    if run is not None and (task := task_runs.find(context, id)) is not None:
+        with suppress(NodeFailure):  # The new options name a limit that is not declared.
+            standalone.renew_options(run, task)
         attempts.skip_backoff(task)
 
 

@@ -48,7 +48,7 @@ def move(task: Task, to: str) -> None:
     """Puts a call that is not running into another queue."""
     task_run = task.task_run
     queued = queue.take_out(task) if task_run.status == TASK_SCHEDULED else None
-    task_run.queue, task_run.is_queue_masked = to, False
+    task_run.queue, task_run.is_queue_masked, task_run.is_moved = to, False, True
     if task.attempt.paused:
         attempts.schedule_unless_held(task)
     elif queued is not None and not (task_run.permits and holds.hold_for_queue(task)):

@@ -1,5 +1,7 @@
 """Creates a TaskRun from a task node of a WfSpec: finds its TaskDef and evaluates its inputs."""
 
+from collections.abc import Iterable
+
 from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
@@ -20,15 +22,20 @@ from konik.statemachine.values.errors import EvaluationError, shortened
 from konik.statemachine.values.expressions.evaluate import evaluate
 
 
-def create(run: Run, task_run: TaskRun, node: TaskNode, scope: Scope, *, may_be_held: bool = False) -> None:
+def create(
+    run: Run, task_run: TaskRun, node: TaskNode, scope: Scope, *, may_be_held: bool = False, omitted: Iterable[int] = ()
+) -> None:
     """Completes a new TaskRun that has its `task_guid` and `source`, stores it, and offers it to the workers.
 
-    A thread that has just moved is not paused. Every other caller passes `may_be_held`.
+    A thread that has just moved is not paused. Every other caller passes `may_be_held`. `omitted` are the positions of
+    the arguments that a job's start has left out.
 
     Raises NodeFailure or EvaluationError if the TaskDef does not exist or an input cannot be evaluated, and Rejection
     if the inputs are too large to store.
     """
     fill_call(run, task_run, node, scope)
+    for position in omitted:
+        task_run.input_variables[position].is_default = True
     fill_route(run, task_run, node, scope)
     schedule(run, task_run, may_be_held=may_be_held)
 

@@ -10,7 +10,7 @@ entry that made the previous one. An election or a stop of the whole cluster the
 from collections.abc import Iterator
 from typing import Final
 
-from konik.api.pb.ids_pb2 import TaskRunId
+from konik.api.pb.ids_pb2 import TaskDefId, TaskRunId
 from konik.api.pb.internal_pb2 import Ticket, Timer, WorkerRecord
 from konik.api.pb.task_requests_pb2 import TaskSet
 from konik.statemachine import limits, messages, meta
@@ -18,13 +18,17 @@ from konik.statemachine.context import Context, Reader
 from konik.statemachine.runs.tasks import task_sets
 from konik.statemachine.runs.tasks.task_sets import DIGEST_BYTES, POSITION
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import SERVED_VERSIONS, served_versions_key
 from konik.statemachine.timing import timers
+from konik.statemachine.topology import routing
 
 _CONNECTIONS: Final = keys.TICKET + b"\xff"
 """No encoded tenant starts with this byte."""
 
 REVIEW: Final = messages.MessageKind("ReviewWorkerOfTaskRun", TaskRunId)
 """The worker of the running attempt was lost, or has come back. `supervision.py` handles it."""
+REVIEW_VERSIONS: Final = messages.MessageKind("ReviewVersionsOfTask", TaskDefId)
+"""A worker of the task has come or gone. `job_versions.py` handles it."""
 
 
 def is_known(reader: Reader, worker: bytes) -> bool:
@@ -38,7 +42,7 @@ def attempts_of(tenant: str, worker: bytes) -> bytes:
 
 
 def serving(reader: Reader, task_def: str) -> Iterator[WorkerRecord]:
-    """Yields the workers of the TaskDef that have missed no check."""
+    """Yields the workers of the TaskDef that have neither left nor missed a check."""
     for digest in dict.fromkeys(task_sets.serving(reader.txn, reader.tenant, task_def)):
         yield from with_set(reader, digest)
 
@@ -47,7 +51,34 @@ def with_set(reader: Reader, digest: bytes) -> Iterator[WorkerRecord]:
     """Like `serving`, for one task set."""
     prefix = _key(reader.tenant, digest)
     records = (WorkerRecord.FromString(raw) for _, raw in reader.txn.scan(prefix, keys.after(prefix)))
-    return (each for each in records if not each.missed_checks)
+    return (each for each in records if not each.missed_checks and not each.has_left)
+
+
+def job_versions(context: Context, task_def: str) -> set[int]:
+    """Returns the versions of `task:NAME` that are named by workers which have neither left nor been lost."""
+    digests = set(task_sets.serving(context.txn, context.tenant, task_def))
+    named = (task_sets.job_versions(context, each).get(task_def) for each in digests if _has_worker(context, each))
+    return {each for each in named if each is not None}
+
+
+def review_versions(context: Context, task_def: str, named: int | None = None) -> None:
+    """Call it when a worker of the task comes or goes, with the version that it names."""
+    record = context.definition(SERVED_VERSIONS, served_versions_key(context.tenant, task_def))
+    if record is not None and record.revisions != [named]:
+        context.send(REVIEW_VERSIONS, TaskDefId(name=task_def))
+
+
+def _has_worker(context: Context, digest: bytes) -> bool:
+    prefix = _key(context.tenant, digest)
+    return any(not WorkerRecord.FromString(raw).has_left for _, raw in context.txn.scan(prefix, keys.after(prefix)))
+
+
+def _review_set(context: Context, worker: bytes) -> None:
+    """Call it before a worker counts as live, and after it has ceased to."""
+    digest = worker[:DIGEST_BYTES]
+    if routing.own_number(context.txn) == routing.DEFINITIONS and not _has_worker(context, digest):
+        for task_def, named in task_sets.job_versions(context, digest).items():
+            review_versions(context, task_def, named)
 
 
 def connect(context: Context, ticket: Ticket, tasks: TaskSet) -> bytes:
@@ -59,18 +90,21 @@ def connect(context: Context, ticket: Ticket, tasks: TaskSet) -> bytes:
         _review_attempts(context, worker)
     elif known.check_ms:
         timers.stop(context, known.check_ms, key)
+    _review_set(context, worker)
     record = WorkerRecord(tenant=context.tenant, worker=worker, worker_id=ticket.worker_id)
     context.txn.put(key, record.SerializeToString(deterministic=True))
     return _CONNECTIONS + key
 
 
-def on_ticket_removed(context: Context, key: bytes) -> None:
+def on_ticket_removed(context: Context, key: bytes, *, has_left: bool = False) -> None:
     """Starts the checks if that was a worker's last connection. Switches the context to its tenant."""
     line = key[: -POSITION.size]
     if key.startswith(_CONNECTIONS) and context.txn.first(line, keys.after(line)) is None:
         record = _load(context, line.removeprefix(_CONNECTIONS))
         assert record is not None, "a connection without its worker"
+        record.has_left = has_left
         _check_later(context, record)
+        _review_set(context, record.worker)
 
 
 def on_all_tickets_removed(context: Context) -> None:
@@ -98,6 +132,7 @@ def _on_missed_check(context: Context, worker: bytes, created_ms: int) -> None:
         _check_later(context, record)
         return
     context.txn.delete(key)
+    _review_set(context, worker)
     alike = _key(context.tenant, worker[:DIGEST_BYTES])
     if context.txn.first(alike, keys.after(alike)) is None:
         task_sets.delete(context, worker[:DIGEST_BYTES])

@@ -109,7 +109,7 @@ def _attempts_for(context: Context, ticket: Ticket, count: int) -> Iterator[task
     if queue_pauses.is_paused(context, ticket.task_def, ticket.queue):
         return iter(())
     prefix = queue_prefix(keys.TASK_QUEUE, context.tenant, queue_name(ticket.task_def, ticket.queue))
-    return revisions.oldest_attempts(context.txn, prefix, ticket.task_def_revision, count)
+    return revisions.oldest_attempts(context, ticket.task_def, prefix, ticket.task_def_revision, count)
 
 
 def _take(context: Context, queued: task_sets.Pair, process: Process, ticket: Ticket) -> None:
@@ -173,12 +173,6 @@ def forget(task: Task) -> None:
         _signal_change(task)
 
 
-def servable(tenant: str, task_def: str, revision: int) -> tuple[bytes, bytes]:
-    """Returns the range of keys of the waiting attempts that such a ticket could get, from the queue's prefix."""
-    prefix = queue_prefix(keys.TASK_QUEUE, tenant, task_def)
-    return prefix, revisions.end_of_servable(prefix, revision)
-
-
 def withdraw(context: Context, process: Process, ticket: TicketRef) -> None:
     """Removes a waiting ticket. Does nothing if it has already been assigned or dropped."""
     key = _ticket_key(keys.TICKET_PLACE, process, ticket)
@@ -186,7 +180,7 @@ def withdraw(context: Context, process: Process, ticket: TicketRef) -> None:
     if queue_key is not None:
         context.txn.delete(queue_key)
         context.txn.delete(key)
-        presence.on_ticket_removed(context, queue_key)
+        presence.on_ticket_removed(context, queue_key, has_left=True)
 
 
 def withdraw_all(context: Context, process: Process) -> None:
@@ -313,13 +307,16 @@ def offer_at(task: Task, attempt: AttemptRef) -> None:
     """Like `offer`, for an attempt that has its place in line."""
     context, task_def = task.context, queue_name(task.task_def, task.task_run.queue)
     prefix = queue_prefix(keys.TICKET, context.tenant, task_def)
-    revision = revisions.key_part(task.task_run.task_def_revision)
-    found = context.txn.first(prefix + revision, keys.after(prefix))
-    for shared in task_sets.first_tickets(context, task.task_def, task.task_run.queue, task.task_run.task_def_revision):
+    lane = revisions.lane_of(context.txn, task.task_run)
+    found = context.txn.first(prefix + revisions.key_part(lane.revision), keys.after(prefix))
+    if found is not None and lane.is_job:  # If the lowest revision is incompatible, so are all others.
+        revision = revisions.lane_in(prefix, found[0]).revision
+        found = found if revisions.serves(context, task.task_def, revision, lane) else None
+    for shared in task_sets.first_tickets(context, task.task_def, task.task_run.queue, lane):
         if found is None or shared[0][-POSITION.size :] < found[0][-POSITION.size :]:
             found = shared
     if found is None or queue_pauses.is_paused(context, task.task_def, task.task_run.queue):
-        key = queue_prefix(keys.TASK_QUEUE, context.tenant, task_def) + revision + attempt.place
+        key = queue_prefix(keys.TASK_QUEUE, context.tenant, task_def) + lane.key_part + attempt.place
         context.txn.put(key, attempt.SerializeToString(deterministic=True))
         context.txn.put(_pointer_key(task), key)
         _signal_change(task)

@@ -1,33 +1,42 @@
 """The revisions of a TaskDef: which one a call uses, and which workers may serve it.
 
-A call goes only to a worker that has the call's revision or a later one. Nearly all attempts and tickets are of the
-first revision, and their keys end in their position. Those of a later revision sort after them in the same queue:
+A call goes only to a worker that has the call's revision or a later one. A job also does not cross a forced revision,
+which is an incompatible one. A queue has a *lane* for each kind of call, so that a worker skips those that it cannot
+serve with one read. Tickets have the first two forms:
 
-    queue + position
-    queue + LATER + revision + position
+    queue + position                            calls of workflows, with the first revision
+    queue + LATER + revision + position         with a later one
+    queue + LATER + revision + JOB + position   jobs
 """
 
 from collections.abc import Iterator, Sequence
+from functools import cache
 from itertools import islice
-from typing import Final
+from typing import Final, NamedTuple
 
 from konik.api.pb.task_def_pb2 import TaskDef, TaskDefRevision
+from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import TypeDefinition, VariableValue
+from konik.statemachine import version
 from konik.statemachine.context import Reader
 from konik.statemachine.limits import TASK_DEF_REVISIONS_MAX
+from konik.statemachine.names import is_task_name
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import TASK_DEFS, task_def_key
-from konik.statemachine.storage.transaction import Transaction
+from konik.statemachine.storage.transaction import Readable, View
 from konik.statemachine.values import types
 
 FIRST: Final = 1
 """In calls and tickets, 0 also stands for the first revision."""
 
 _LATER: Final = b"\xff"
-"""No position starts with this byte, because a position starts with a log index."""
+_JOB: Final = b"\xff"
+"""No position starts with these bytes, because a position starts with a log index."""
 _PART_BYTES: Final = len(_LATER) + len(keys.number(0))
 _SIGNATURES: Final = b"signatures"
 """Follows the key of a TaskDef in the cache of definitions. No stored key does."""
+
+Pair = tuple[bytes, bytes]
 
 
 class Signature:
@@ -99,45 +108,104 @@ def key_part(revision: int) -> bytes:
     return _LATER + keys.number(min(revision, TASK_DEF_REVISIONS_MAX + 1)) if revision > FIRST else b""
 
 
-def end_of_servable(queue: bytes, revision: int) -> bytes:
-    """Returns the exclusive upper bound of the attempts that a worker with this revision can serve."""
-    return queue + (_LATER if revision <= FIRST else key_part(revision + 1))
+class Lane(NamedTuple):
+    """The attempts of one queue that the same workers can serve. Lanes compare in the order of their keys."""
+
+    revision: int
+    is_job: bool
+
+    @property
+    def key_part(self) -> bytes:
+        return _job_part(self.revision) if self.is_job else key_part(self.revision)
+
+    def span(self, queue: bytes) -> tuple[bytes, bytes]:
+        """Returns the range of its keys."""
+        start = queue + self.key_part
+        return start, start + _LATER
 
 
-def oldest_attempts(txn: Transaction, queue: bytes, revision: int, count: int) -> Iterator[tuple[bytes, bytes]]:
+_FIRST_LANE: Final = Lane(FIRST, False)
+
+
+@cache
+def _job_part(revision: int) -> bytes:
+    return _LATER + keys.number(revision) + _JOB
+
+
+def lane_of(state: Readable, task_run: TaskRun) -> Lane:
+    """Returns the lane in which the call's next attempt waits."""
+    is_job = is_task_name(task_run.source.wf_spec_id.name) and version.JOB_DEPLOYS.is_active(state)
+    revision = task_run.task_def_revision
+    return Lane(revision or FIRST, is_job) if revision or is_job else _FIRST_LANE
+
+
+def task_def_of(reader: Reader, name: str) -> TaskDef | None:
+    return reader.definition(TASK_DEFS, task_def_key(reader.tenant, name))
+
+
+def can_serve(task_def: TaskDef | None, revision: int, lane: Lane) -> bool:
+    """Returns whether a worker with this revision may get the lane's attempts."""
+    revision = revision or FIRST
+    if revision <= lane.revision or not lane.is_job or task_def is None:
+        return revision >= lane.revision
+    return not any(each.is_forced for each in task_def.revisions[lane.revision : revision])
+
+
+def serves(reader: Reader, name: str, revision: int, lane: Lane) -> bool:
+    """Like `can_serve`, for the TaskDef with this name."""
+    return (revision or FIRST) == lane.revision or can_serve(task_def_of(reader, name), revision, lane)
+
+
+def heads(
+    state: View, queue: bytes, revision: int = TASK_DEF_REVISIONS_MAX, first: Pair | None = None
+) -> Iterator[tuple[Lane, Pair]]:
+    """Yields the first attempt of each lane up to that revision. A caller that has the queue's `first` passes it."""
+    last = revision or FIRST
+    stop = queue + key_part(last + 1)
+    found = first or state.first(queue, stop)
+    while found is not None and found[0] < stop:
+        lane = lane_in(queue, found[0])
+        yield lane, found
+        found = None if lane == (last, True) else state.first(lane.span(queue)[1], stop)
+
+
+def servable(state: View, task_def: TaskDef | None, queue: bytes, revision: int) -> list[Iterator[Pair]]:
+    """Returns the attempts of each lane that a worker with this revision can serve."""
+    lanes = (lane for lane, _ in heads(state, queue, revision) if can_serve(task_def, revision, lane))
+    return [state.scan(*lane.span(queue)) for lane in lanes]
+
+
+def oldest_attempts(reader: Reader, name: str, queue: bytes, revision: int, count: int) -> Iterator[Pair]:
     """Yields up to `count` attempts that a worker with this revision can serve, the longest-waiting one first.
 
     The caller must delete each from the queue before it asks for the next.
     """
-    stop = end_of_servable(queue, revision)
-    if revision > FIRST:
-        yield from islice(iter(lambda: oldest_attempt(txn, queue, revision), None), count)
-    elif (first := txn.first(queue, stop)) is not None:
-        yield from [first] if count == 1 else list(islice(txn.scan(first[0], stop), count))
+    found = [each for each in heads(reader.txn, queue, revision) if serves(reader, name, revision, each[0])]
+    if len(found) > 1:
+        yield from islice(iter(lambda: oldest_attempt(reader, name, queue, revision), None), count)
+    elif found:
+        lane, first = found[0]
+        yield from [first] if count == 1 else list(islice(reader.txn.scan(first[0], lane.span(queue)[1]), count))
 
 
-def oldest_attempt(
-    txn: Transaction, queue: bytes, revision: int, first: tuple[bytes, bytes] | None = None
-) -> tuple[bytes, bytes] | None:
-    """Returns the first of `oldest_attempts`. A caller that has read the queue's first pair passes it as `first`."""
-    stop = end_of_servable(queue, revision)
-    found = first or txn.first(queue, stop)
-    if found is None or found[0] >= stop:
-        return None
-    oldest = found
-    while revision > FIRST and (found := txn.first(queue + key_part(_parts(queue, found[0])[0] + 1), stop)):
-        oldest = min(oldest, found, key=lambda pair: place(queue, pair[0]))
+def oldest_attempt(reader: Reader, name: str, queue: bytes, revision: int, first: Pair | None = None) -> Pair | None:
+    """Returns the first of `oldest_attempts`. `first` is as for `heads`."""
+    oldest = None
+    for lane, head in heads(reader.txn, queue, revision, first):
+        if serves(reader, name, revision, lane) and (not oldest or place(queue, head[0]) < place(queue, oldest[0])):
+            oldest = head
     return oldest
 
 
 def place(queue: bytes, key: bytes) -> bytes:
     """Returns the place of a queued attempt, by which those of all queues are ordered."""
-    return _parts(queue, key)[1]
+    rest = key[len(queue) :]
+    return rest[_PART_BYTES:].removeprefix(_JOB) if rest.startswith(_LATER) else rest
 
 
-def _parts(queue: bytes, key: bytes) -> tuple[int, bytes]:
-    """Returns the revision and the position in a key."""
+def lane_in(queue: bytes, key: bytes) -> Lane:
+    """Returns the lane in the key of an attempt. For a ticket's key, it has the worker's revision."""
     rest = key[len(queue) :]
     if not rest.startswith(_LATER):
-        return FIRST, rest
-    return int.from_bytes(rest[len(_LATER) : _PART_BYTES], "big"), rest[_PART_BYTES:]
+        return _FIRST_LANE
+    return Lane(int.from_bytes(rest[len(_LATER) : _PART_BYTES], "big"), rest.startswith(_JOB, _PART_BYTES))

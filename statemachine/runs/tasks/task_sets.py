@@ -10,7 +10,7 @@ same set and the same exclusions wait in one line. An index leads from each queu
 
 import heapq
 from bisect import bisect_right
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from hashlib import blake2b
 from itertools import chain, islice
 from struct import Struct
@@ -20,6 +20,7 @@ from konik.api.pb.task_requests_pb2 import SharedPoll, TaskSet
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.runs.tasks import queue_pauses, revisions
+from konik.statemachine.runs.tasks.revisions import Lane, Pair
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.transaction import Transaction
 
@@ -34,8 +35,6 @@ LINES_COMPARED_MAX: Final = 8
 _SHARED: Final = keys.TICKET + b"\xfe"
 """No encoded tenant starts with this byte."""
 _SERVED: Final = Struct(">II")
-
-Pair = tuple[bytes, bytes]
 
 
 def queue_name(task_def: str, queue: str) -> str:
@@ -85,7 +84,8 @@ def is_served(reader: Reader, task_run: TaskRun) -> bool:
     """Returns whether the set of any worker that is not lost can serve the call."""
     prefix = _served(reader.tenant, task_run.task_def_id.name, task_run.queue)
     known = (_SERVED.unpack(served)[1] for _, served in reader.txn.scan(prefix, keys.after(prefix)))
-    return any(revision >= task_run.task_def_revision for revision in known)
+    lane = revisions.lane_of(reader.txn, task_run)
+    return any(revisions.serves(reader, task_run.task_def_id.name, revision, lane) for revision in known)
 
 
 def all_lines(tenant: str) -> bytes:
@@ -93,32 +93,40 @@ def all_lines(tenant: str) -> bytes:
     return _SHARED + keys.text(tenant)
 
 
+def job_versions(context: Context, digest: bytes) -> Mapping[str, int]:
+    """Returns the version of `task:NAME` that the set's workers have, by task."""
+    return _queues_of(context, digest).job_versions
+
+
 def line(tenant: str, poll: SharedPoll) -> bytes:
     """Returns the prefix under which such a ticket waits."""
     return _SHARED + keys.text(tenant) + poll.worker[:DIGEST_BYTES] + bytes([len(poll.excluded)]) + poll.excluded
 
 
-def first_tickets(context: Context, task_def: str, queue: str, revision: int) -> list[Pair]:
+def first_tickets(context: Context, task_def: str, queue: str, lane: Lane) -> list[Pair]:
     """Returns the first ticket of each line that can serve such an attempt, up to LINES_COMPARED_MAX."""
     txn, tenant = context.txn, context.tenant
     start = _served(tenant, task_def, queue)
     if not (few := list(islice(txn.scan(start, keys.after(start)), LINES_COMPARED_MAX + 1))):
         return []
     waiting = queue_prefix(keys.TASK_QUEUE, tenant, queue_name(task_def, queue))
-    if txn.first(waiting, revisions.end_of_servable(waiting, revision)) is not None:
+    if txn.first(*lane.span(waiting)) is not None:
         return []  # Such a ticket would have taken that attempt.
     sets: Iterator[Pair] = iter(few)
     if len(few) > LINES_COMPARED_MAX:  # Begin at any set, so that each gets its turn.
         middle = start + blake2b(POSITION.pack(context.index, context.counter), digest_size=4).digest()
         sets = chain(txn.scan(middle, keys.after(start)), txn.scan(start, middle))
-    return list(islice(_first_tickets(txn, tenant, sets, revision), LINES_COMPARED_MAX))
+    return list(islice(_first_tickets(context, task_def, sets, lane), LINES_COMPARED_MAX))
 
 
-def _first_tickets(txn: Transaction, tenant: str, sets: Iterator[Pair], needed: int) -> Iterator[Pair]:
+def _first_tickets(context: Context, task_def: str, sets: Iterator[Pair], lane: Lane) -> Iterator[Pair]:
+    txn, tenant = context.txn, context.tenant
     for key, served in sets:
         number, revision = _SERVED.unpack(served)
+        if not revisions.serves(context, task_def, revision, lane):
+            continue
         start = lines = _SHARED + keys.text(tenant) + key[-DIGEST_BYTES:]
-        while revision >= needed and (ticket := txn.first(start, keys.after(lines))) is not None:
+        while (ticket := txn.first(start, keys.after(lines))) is not None:
             its_line = ticket[0][: -POSITION.size]
             if not int.from_bytes(its_line[len(lines) + 1 :], "little") >> number & 1:
                 yield ticket
@@ -130,11 +138,13 @@ def oldest_attempts(context: Context, poll: SharedPoll) -> Iterator[Pair]:
 
     The caller must delete each from its queue before it asks for the next.
     """
-    txn, queues = context.txn, _queues_of(context, poll.worker[:DIGEST_BYTES])
+    queues = _queues_of(context, poll.worker[:DIGEST_BYTES])
     heads: list[tuple[bytes, bytes, int, Pair]] = []
 
     def add_head(prefix: bytes, revision: int, first: Pair | None = None) -> None:
-        if (attempt := revisions.oldest_attempt(txn, prefix, revision, first)) is not None:
+        if (
+            attempt := revisions.oldest_attempt(context, queues.task_defs[prefix], prefix, revision, first)
+        ) is not None:
             heapq.heappush(heads, (revisions.place(prefix, attempt[0]), prefix, revision, attempt))
 
     for found in queues.nonempty(context, int.from_bytes(poll.excluded, "little")):
@@ -154,6 +164,8 @@ class _Queues:
             for number, each in enumerate(tasks.queues)
         )
         self._prefixes = [prefix for prefix, _, _ in self._queues]
+        self.task_defs = {prefix: tasks.queues[number].task_def for prefix, number, _ in self._queues}
+        self.job_versions = {each.task_def: each.job_version for each in tasks.queues if each.HasField("job_version")}
         self.names = [(each.task_def, each.queue) for each in tasks.queues]
 
     def nonempty(self, reader: Reader, excluded: int) -> Iterator[tuple[bytes, int, Pair]]:

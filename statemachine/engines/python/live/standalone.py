@@ -9,7 +9,9 @@ from dataclasses import replace
 from functools import partial
 
 from konik.api.pb.expressions_pb2 import TaskNode
+from konik.api.pb.standalone_pb2 import TaskOptions
 from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.names import TASK_OPTIONS
@@ -17,22 +19,22 @@ from konik.statemachine.plan.compiled import Plan, fresh_task_run
 from konik.statemachine.plan.standalone import call_of, options_in, with_options
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
 from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.standalone import newer_call, options_of
 from konik.statemachine.storage.tables import (
     LIMIT_DEFS,
     TASK_DEFS,
-    VARIABLES,
     limit_def_key,
     task_def_key,
-    variable_part,
 )
 from konik.statemachine.values.value import is_null
 
 
 def check_start(context: Context, plan: Plan, given: Mapping[str, VariableValue]) -> None:
     """Raises INVALID_ARGUMENT for invalid options or a missing mask, and NOT_FOUND for a missing limit."""
-    if not plan.has_limits and TASK_OPTIONS not in given:
+    newer = newer_call(context, plan)
+    if newer is None and not plan.has_limits and TASK_OPTIONS not in given:
         return
-    call = call_of(plan.spec)
+    call = newer or call_of(plan.spec)
     if TASK_OPTIONS in given:
         options = options_in(given[TASK_OPTIONS].bytes)
         call = with_options(call, options, partial(context.release.has_field, context.txn))
@@ -56,17 +58,26 @@ def _require_masks(context: Context, call: TaskNode, wanted: Iterable[str]) -> N
             raise invalid(f"the caller masks the {what} of {name}, and its worker does not. Mask it there first")
 
 
-def with_request(at: At) -> At:
-    """Returns the thread at a step that has the options of the run's start."""
+def with_request(at: At) -> tuple[At, list[int]]:
+    """Returns the thread at a step that has the job's options, and the positions of the omitted arguments."""
     run = at.run
-    options = run.context.load(VARIABLES, run.prefix + variable_part(0, TASK_OPTIONS))
-    if options is None:
-        return at
+    newer, options = newer_call(run.context, run.plan), options_of(run)
+    omitted = _omitted(at, options)
+    if newer is None and options is None:
+        return at, omitted
     request = deepcopy(at.plan.node)
-    request.task.CopyFrom(with_options(request.task, options_in(options.value.bytes)))
+    request.task.CopyFrom(with_options(newer or request.task, options or TaskOptions()))
     step = requests.as_step(at.plan, request)
     step.fresh_task = fresh_task_run(request.task, run.wf_run.wf_spec_id)
-    return replace(at, plan=step)
+    return replace(at, plan=step), omitted
+
+
+def _omitted(at: At, options: TaskOptions | None) -> list[int]:
+    passed, sent = at.run.wf_run.passed_inputs, () if options is None else set(options.defaulted)
+    if not (passed or sent) or not version.JOB_DEPLOYS.is_active(at.run.context.txn):
+        return []
+    arguments = enumerate(at.plan.node.task.variables[:])
+    return [position for position, each in arguments if position in sent or not passed.get(each.variable_name, True)]
 
 
 def keep_result(at: At, result: VariableValue, *, is_masked: bool) -> None:

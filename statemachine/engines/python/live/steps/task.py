@@ -19,6 +19,7 @@ from konik.statemachine.engines.python.live.steps.step import StepType, optional
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.standalone import renew_options
 from konik.statemachine.runs.tasks import attempts, changes, creation
 from konik.statemachine.runs.tasks.task_runs import OPEN, Task
 from konik.statemachine.runs.variables import Scope
@@ -30,10 +31,9 @@ _NAMES: Final = {TASK_OUTPUT_SERDE_ERROR: "VAR_MUTATION_ERROR", TASK_INPUT_VAR_S
 
 
 def _arrive(at: At) -> None:
-    if at.run.plan.is_task:
-        at = standalone.with_request(at)
+    at, omitted = standalone.with_request(at) if at.run.plan.is_task else (at, [])
     node, task_run = at.plan.node.task, _with_policy(at)
-    creation.create(at.run, task_run, node, Scope(at.run, at.thread))
+    creation.create(at.run, task_run, node, Scope(at.run, at.thread), omitted=omitted)
     at.node_run.task.task_run_id.CopyFrom(task_run.id)
 
 
@@ -103,6 +103,7 @@ def repeat(at: At, earlier: TaskRun, *, is_recomputed: bool = False) -> None:
                 adapt(at, task)
     task.task_run.source.wf_spec_id.CopyFrom(at.node_run.wf_spec_id)
     if task.task_run.status != TASK_SUCCESS:
+        renew_options(at.run, task)
         attempts.reopen(task)
     task.save()
 
