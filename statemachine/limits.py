@@ -231,6 +231,9 @@ TASK_ATTEMPTS_KEPT_MAX = 2_000
 UNLIMITED_ATTEMPTS_KEPT_MAX = 20
 """Attempts stored in a TaskRun with unlimited retries."""
 
+QUEUE_PAUSES_MAX = 1_000
+"""Paused tasks and queues of one tenant."""
+
 HELD_PER_TRANSACTION_MAX = 100
 """Queued attempts of a paused or terminated WfRun that one transaction takes out of their queues."""
 

@@ -217,6 +217,7 @@ class Machine:
         last_first: bool = False,
         share: bool = False,
         is_overdue: Callable[[], bool] = lambda: False,
+        clock_ms: int = 0,
     ) -> Result:
         """Authorises a query, and answers it from the current state. The name of a command stands for its survey.
 
@@ -237,6 +238,7 @@ class Machine:
                 last_first=last_first,
                 is_overdue=is_overdue,
             )
+            reader.lag_ms = max(0, clock_ms - reader.now_ms)
             return self._calls.query(method, request, reader, share=share)
         except Rejection as rejection:
             return rejected(rejection)

@@ -108,7 +108,14 @@ class StateReader:
 
         with self._stopping_on_damage:
             result = self._machine.query(
-                method, tenant, principal, request, last_first=last_first, share=share, is_overdue=is_overdue
+                method,
+                tenant,
+                principal,
+                request,
+                last_first=last_first,
+                share=share,
+                is_overdue=is_overdue,
+                clock_ms=int(self._clock.wall() * 1000),
             )
         self._query_time.spend(self.payer(method, tenant), self._clock.monotonic() - started)
         return result
@@ -131,6 +138,13 @@ class StateReader:
         tracker = ReadTracker(self._state)
         with self._stopping_on_damage:
             result = self._machine.query(
-                method, tenant, principal, request, tracker, last_first=last_first, share=share
+                method,
+                tenant,
+                principal,
+                request,
+                tracker,
+                last_first=last_first,
+                share=share,
+                clock_ms=int(self._clock.wall() * 1000),
             )
         return result, self._watches.follow(tracker.prefixes, then)

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
-from typing import Any, Final, TypeAlias
+from typing import Any, TypeAlias
 
 from konik.api.pb.calls_pb2 import PauseQueuesRequest, QueuePauses, QueueSelection, QueueSummary
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
@@ -12,6 +12,7 @@ from konik.sdk.client.incidents import OnProgress, Resolution
 from konik.sdk.errors import WorkflowError, abridged
 from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
+from konik.sdk.names import TASK_PREFIX
 from konik.sdk.resources.machine_version import CALL_STATES, require_version
 from konik.sdk.resources.searches import pages
 from konik.sdk.transport.interfaces import ApiClient
@@ -19,8 +20,6 @@ from konik.sdk.transport.interfaces import ApiClient
 log = logger(__name__)
 
 NamedTask: TypeAlias = Task[Any] | str | None
-
-_JOBS: Final = "task:"
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,7 +59,7 @@ def selection(task: NamedTask, queue: str | None) -> QueueSelection:
 
 def _name_of(task: Task[Any] | str) -> str:
     name: str = task if isinstance(task, str) else standalone.typed(task).name
-    return name.removeprefix(_JOBS)
+    return name.removeprefix(TASK_PREFIX)
 
 
 async def list_queues(client: ApiClient, task: NamedTask) -> list[Queue]:
@@ -111,7 +110,7 @@ async def abort(
     if dry_run:
         return incidents.counted(sum(each.waiting_jobs for _, each in found))
     request = ResolveIncidentRequest(action=ResolveIncidentRequest.ABORT, queues=wanted, reason=reason)
-    request.wf_spec_name = wanted.task and _JOBS + wanted.task  # The permission for that task's jobs is then enough.
+    request.wf_spec_name = wanted.task and TASK_PREFIX + wanted.task  # The permission for these jobs is then enough.
     return await incidents.resolve(client, request, on_progress)
 
 

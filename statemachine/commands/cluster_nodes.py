@@ -33,6 +33,7 @@ from konik.statemachine.registry import internal
 from konik.statemachine.rejection import invalid
 from konik.statemachine.runs.incidents import backfill as incident_backfill
 from konik.statemachine.runs.jobs import queue as job_queue
+from konik.statemachine.runs.queues import backfill as call_backfill
 from konik.statemachine.runs.tasks import attempts, queue
 from konik.statemachine.storage import keys
 from konik.statemachine.timing import timers
@@ -58,6 +59,8 @@ def raise_version(context: Context, request: RaiseVersion) -> Empty:
         incident_backfill.begin(context)
     if version.SHARED_POLLS.is_active(context.txn) and not version.SHARED_POLLS.is_in(before):
         queue.recall_unread(context)
+    if version.CALL_STATES.is_active(context.txn) and not version.CALL_STATES.is_in(before):
+        call_backfill.begin(context)
     if not version.JOB_QUEUES.is_in(before):
         job_queue.restart_all(context)
     if version.PARTIAL_PAUSES.is_active(context.txn) and not version.PAUSED_LIMITS.is_in(before):

@@ -13,6 +13,7 @@ from konik.statemachine.plan.compiled import NodePlan, Plan, ThreadPlan
 from konik.statemachine.runs import ids, indexed_inputs, variables
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.events import external_events
+from konik.statemachine.runs.queues import delayed_runs
 from konik.statemachine.runs.wf_runs import Run, wake
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import set_timestamp
@@ -55,6 +56,7 @@ def start_wf_run(
     if at_task:
         engine_of(plan).start_task(run)
     else:
+        delayed_runs.add(run)
         wake(context, wf_run.id)
 
 

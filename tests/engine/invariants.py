@@ -6,6 +6,7 @@ from typing import TypeVar
 
 from google.protobuf.message import Message
 
+from konik.api.pb.calls_pb2 import OpenCall
 from konik.api.pb.enums_pb2 import (
     HALTED,
     HALTING,
@@ -16,7 +17,7 @@ from konik.api.pb.enums_pb2 import (
     TASK_SCHEDULED,
     LHStatus,
 )
-from konik.api.pb.ids_pb2 import NodeRunId
+from konik.api.pb.ids_pb2 import NodeRunId, TaskRunId
 from konik.api.pb.incidents_pb2 import Incident, IncidentRun
 from konik.api.pb.internal_pb2 import AttemptRef, Timer, WaitingTicket
 from konik.api.pb.node_run_pb2 import NodeRun
@@ -26,9 +27,12 @@ from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import meta
 from konik.statemachine.context import Context, Plans
 from konik.statemachine.engines.littlehorse import advance, halts
-from konik.statemachine.indexing import index_entries, indexes
+from konik.statemachine.indexing import call_lists, index_entries, indexes
+from konik.statemachine.indexing.index_keys import letter
+from konik.statemachine.queries import calls
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.incidents import holds, membership, records, steps
+from konik.statemachine.runs.queues import backfill, groups
 from konik.statemachine.runs.tasks import history
 from konik.statemachine.runs.user_tasks import OPEN
 from konik.statemachine.runs.wf_runs import TERMINAL
@@ -233,7 +237,33 @@ def check_indexes(view: MemoryView) -> None:
     for table in indexes.INDEXED:
         for _, found in objects(view, table):
             expected |= index_entries.entries(context, table, found)
-    assert dict(_table(view, keys.INDEX)) == expected
+    assert {key: id for key, id in _table(view, keys.INDEX) if letter(key) != call_lists.LETTER} == expected
+    check_call_lists(view)
+
+
+def check_call_lists(view: MemoryView) -> None:
+    """Each unfinished call is listed once, in the group of its queue and state, unless it runs in the default queue."""
+    context = Context(view, Plans(), TENANT, "", 0, 0, 0)
+    ids = [each.id for _, each in objects(view, TASK_RUNS)]
+    ids += [
+        TaskRunId(wf_run_id=it.id) for _, it in objects(view, WF_RUNS) if it.is_delayed and it.status not in TERMINAL
+    ]
+    expected = {
+        (call.id.SerializeToString(), keys.text(call.task), keys.text(call.queue), call.state)
+        for call in (calls.describe(context, id) for id in ids)
+        if call.state and (call.state, call.queue) != (OpenCall.RUNNING, "default")
+    }
+    listed = {
+        key: (id.SerializeToString(), group.task, group.queue, group.state)
+        for group in groups.find(context)
+        for key, id in groups.entries(context, group)
+    }
+    assert sorted(listed.values()) == sorted(
+        expected if backfill.is_complete(context) else expected & {*listed.values()}
+    )
+    pointers = [raw for key, raw in _table(view, keys.WF_RUN) if _part(key) == keys.PART_LISTED_CALL]
+    assert sorted(pointers) == [key for key, _ in _table(view, keys.INDEX) if letter(key) == call_lists.LETTER]
+    assert all(group.calls == len(list(groups.entries(context, group))) for group in groups.find(context))
 
 
 def check_counts(view: MemoryView) -> None:
@@ -245,6 +275,7 @@ def check_counts(view: MemoryView) -> None:
     for _, run in objects(view, TASK_RUNS):
         if run.status == TASK_SCHEDULED:
             counted[counts.waiting_task_runs(TENANT, run.task_def_id.name)] += 1
+    counted.update(call_lists.count_key(key) for key, _ in _table(view, keys.INDEX) if letter(key) == call_lists.LETTER)
     assert {key: counts.number(raw) for key, raw in _table(view, keys.COUNT)} == counted
 
 

@@ -15,8 +15,6 @@ from konik.statemachine.storage.tables import QUEUE_PAUSES, TASK_DEFS, task_def_
 from konik.statemachine.timing import batches
 from konik.statemachine.values.value import MASK
 
-_PAUSES_MAX = 1_000
-
 
 @command("PauseQueues", PauseQueuesRequest, (ACL_TASK, WRITE_METADATA), "queues.task", since=version.CALL_STATES)
 def pause_queues(context: Context, request: PauseQueuesRequest) -> QueuePauses:
@@ -36,8 +34,8 @@ def pause_queues(context: Context, request: PauseQueuesRequest) -> QueuePauses:
             raise failed_precondition(f"the whole {whole} is paused; resume that instead")
     else:
         paused = [*before.paused] if wanted in before.paused else [*before.paused, wanted]
-    if len(paused) > _PAUSES_MAX:
-        raise failed_precondition(f"a tenant has at most {_PAUSES_MAX} pauses; pause a whole task or queue")
+    if len(paused) > limits.QUEUE_PAUSES_MAX:
+        raise failed_precondition(f"a tenant has at most {limits.QUEUE_PAUSES_MAX} pauses; pause a whole task or queue")
     if (after := QueuePauses(paused=paused)) != before:
         store(context, after)
     return after

@@ -32,6 +32,7 @@ TREATMENTS = {
         ReviewEndedThreads SwitchAtFirstWait
         VariableChanged WakeClaimDependents WakeThreads WithdrawQueuedAttempts""",
     "It stays in one log, which keeps or loses both ends together.": """
+        ActOnCallOfQueue ListEarlierCall ListEarlierCalls RematchTickets ReviewPausedCall ReviewPausedCalls
         ActOnWfRunOfIncident CompareAfterRecovery DeleteWfRunOfBulkJob DrainBacklog FindPassedOverWaiters
         ForwardCorrelatedEvent MigrateWfRun MigrateWfRunOfBulkJob RepairWfRunOfIncident RestartBulkJobs
         ResumeAfterRecovery ReviewBulkJobs ReviewLimitKey RunScheduledWf SettleCorrelationKey SweepClaims

@@ -20,7 +20,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits
 from konik.statemachine.commands import bulk_jobs
 from konik.statemachine.entry import ClientId
-from konik.statemachine.indexing import indexes
+from konik.statemachine.indexing import call_lists, indexes
 from konik.statemachine.partitions import homes
 from konik.statemachine.rejection import Code
 from konik.statemachine.splits import belonging, census, fork, plans
@@ -299,7 +299,11 @@ def test_a_decision_exists_for_every_message_without_a_home() -> None:
     """Both halves deliver such a message if it is deferred at the fork, unless `fork` removes it from the child."""
     homeless = {kind.__name__ for kind, home in homes._HOMES.items() if home is None}
     of_reviews = {"Review", "ReviewCursor"}  # A split enlarges the scope of a review, which then starts again.
-    assert homeless == {"BulkBatch", "Empty", "FeedTrim", "LimitSweep", "MigrationStart", "RunWfRequest"} | of_reviews
+    assert (
+        homeless
+        == {"BulkBatch", "Empty", "FeedTrim", "LimitSweep", "MigrationStart", "RemainingKeys", "RunWfRequest"}
+        | of_reviews
+    )
 
 
 def test_a_decision_exists_for_every_table_and_index() -> None:
@@ -311,6 +315,6 @@ def test_a_decision_exists_for_every_table_and_index() -> None:
     assert keys.OF_EACH_LOG - kept - {keys.COUNT} <= {*belonging.DIVIDED, *fork.PARENT_ONLY}
     of_definitions = ("_WF_SPEC_", "_USER_TASK_DEF", "_STRUCT_DEF", "_MIGRATION_PLAN", "_PRINCIPAL", "_METRIC_WINDOW")
     letters = {name: found for name, found in vars(indexes).items() if name[0] == "_" and isinstance(found, bytes)}
-    assert {
-        found for name, found in letters.items() if not name.startswith(of_definitions)
+    assert {found for name, found in letters.items() if not name.startswith(of_definitions)} | {
+        call_lists.LETTER
     } == belonging._INDEXES.keys()

@@ -18,7 +18,7 @@ READERS = {
     "CancelBulkJob SearchBulkJob ListWfMetrics ListTaskMetrics GetMetricWindow SearchWfMetricWindow "
     "GetTaskDefMetricsWindow GetWfSpecMetricsWindow ListRuns ListSchedules PreviewMigration GetVariablesAtStep "
     "ListLimits ListLimitKeys GetLimitKey ListClaims ListSubscriptions AwaitChanges ReadStream GetStreamAddress",
-    "ACL_TASK": "GetTaskDef ListTaskRuns SearchTaskRun GetCheckpoint PollTask CountTaskRun GetTaskTimes",
+    "ACL_TASK": "GetTaskDef ListTaskRuns SearchTaskRun GetCheckpoint PollTask CountTaskRun GetTaskTimes ListCalls",
     "ACL_TASK_WORKER_GROUP": "GetTaskWorkerGroup ListTaskQueues",
     "ACL_EXTERNAL_EVENT": "GetExternalEventDef GetExternalEvent GetCorrelatedEvent ListExternalEvents "
     "SearchExternalEvent SearchCorrelatedEvent SearchExternalEventDef",
@@ -43,7 +43,7 @@ WRITERS = {
     "ACL_WORKFLOW": "PutWfSpec DeleteWfSpec DeleteWfRun PutWorkflowMigrationPlan DeleteWorkflowMigrationPlan "
     "CreateBulkJob DeleteBulkJob MigrateWfSpec PutLimit OverrideLimit DeleteLimit "
     "PutSubscription DeleteSubscription AcknowledgeChanges",
-    "ACL_TASK": "PutTaskDef DeleteTaskDef PutStandaloneTask",
+    "ACL_TASK": "PauseQueues PutTaskDef DeleteTaskDef PutStandaloneTask",
     "ACL_EXTERNAL_EVENT": "PutExternalEventDef DeleteExternalEventDef",
     "ACL_WORKFLOW_EVENT": "PutWorkflowEventDef DeleteWorkflowEventDef",
     "ACL_TENANT": "PutTenant",

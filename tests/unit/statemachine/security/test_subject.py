@@ -74,6 +74,8 @@ OF_WF_SPECS: dict[str, dict[str, Any]] = {
     "PreviewMigration": {"migrate": {"wf_spec_id": WfSpecId(name="order")}},
     "ListIncidents": {"wf_spec_name": "order"},
     "ListIncidentRuns": {"wf_spec_name": "order"},
+    "ListCalls": {"queues": {"task": "order"}},
+    "PauseQueues": {"queues": {"task": "order"}},
     "ResolveIncident": {"wf_spec_name": "order"},
     "CountNodeRun": {"wf_spec_filter": {"wf_spec_name": "order"}},
     "ScheduleWf": {"wf_spec_name": "order", "id": "daily"},
