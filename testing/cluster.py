@@ -449,9 +449,9 @@ class Cluster:
 
     queues = _call(Client.queues)
     pause_queue = _call(Client.pause_queue)
-    resume_queue = _call(Client.resume_queue)
+    resume_queue = _command(Client.resume_queue)
     abort_queue = _call(Client.abort_queue)
-    move_queue = _call(Client.move_queue)
+    move_queue = _command(Client.move_queue)
     incidents = _plain_call(Client.incidents)
     incident_runs = _call(Client.incident_runs)
     rescue_incident = _call(Client.rescue_incident)

@@ -59,7 +59,9 @@ class MemoryView:
             start = found[0] + b"\0"
 
     def scan_back(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
-        yield from reversed(list(self.scan(start, stop)))
+        while (key := next(self._keys.irange(start, stop, (True, False), reverse=True), None)) is not None:
+            yield key, self.pairs[key]
+            stop = key
 
     def first(self, start: bytes, stop: bytes) -> tuple[bytes, bytes] | None:
         key = next(self._keys.irange(start), stop)

@@ -11,6 +11,7 @@ from konik.api.pb.internal_pb2 import RaiseVersion
 from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerRequest
 from konik.sdk import FailedPrecondition, Limit, NotFound, Var, WorkflowError, parallel, task, workflow
 from konik.statemachine import version
+from konik.statemachine.registry import METHODS
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from tests.engine.invariants import check_call_lists
@@ -82,15 +83,16 @@ def test_a_run_with_several_calls_is_found_once_and_also_by_its_inputs(cluster):
     run, client = cluster.start(newsletter, "bulk"), cluster.sync_client()
     later = cluster.start(newsletter.options(delay=HOUR), "bulk")
     for where in None, {"queue": "bulk"}:
-        assert [each.id for each in client.runs(newsletter, state="queued", where=where)] == [run.id]
-        assert [each.id for each in client.runs(newsletter, state="delayed", where=where)] == [later.id]
+        assert [each.id for each in client.runs(newsletter, state="queued", where=where)] == [run.id.id]
+        assert [each.id for each in client.runs(newsletter, state="delayed", where=where)] == [later.id.id]
         assert not list(client.runs(newsletter, state="running", where=where))
 
 
-@pytest.mark.parametrize("ending", ["abort", "terminate", "delete"])
+@pytest.mark.parametrize("ending", ["AbortWfRun", "TerminateWfRun", "DeleteWfRun"])
 @pytest.mark.parametrize("options", [{}, {"delay": HOUR}])
 def test_a_job_that_has_ended_is_not_counted(cluster, ending, options):
-    getattr(cluster.sync_client().start(mail.options(**options), "ada"), ending)()
+    id = cluster.start(mail.options(**options), "ada").id
+    cluster.engine.call(ending, METHODS[ending].request(**{"id" if ending == "DeleteWfRun" else "wf_run_id": id}))
     assert not counts(cluster, mail)
 
 
@@ -141,7 +143,7 @@ def test_calls_that_nobody_serves_are_an_incident_until_a_worker_comes(cluster, 
     pass_time(cluster, 30)
     (incident,) = cluster.incidents()
     assert (incident.workflow, incident.step, incident.queue, incident.runs) == ("newsletter", "mail", "blk", 1)
-    assert reason in incident.error and cluster.incident_runs(incident) == [run.id]
+    assert reason in incident.error and cluster.incident_runs(incident) == [run.id.id]
     busy = Worker(cluster, "mail/blk")
     assert not cluster.incidents()
     busy.disconnect()
@@ -207,10 +209,9 @@ def test_a_paused_queue_starts_nothing_and_continues_in_its_order(cluster, pause
 def test_the_test_kit_follows_a_pause(queue):
     cluster = Cluster(mail)
     cluster.pause_queue(mail)
-    run = cluster.start(mail.options(queue=queue), "ada")
+    cluster.start(mail.options(queue=queue), "ada")
     assert not cluster.calls
     cluster.resume_queue(mail)
-    run.result()
     assert cluster.calls == [("mail", "ada")]
 
 
