@@ -16,7 +16,7 @@ from rich.progress import Progress
 
 from konik.bench import machine
 from konik.bench.cluster import own_packages_only, started
-from konik.bench.comparison import jobs, sampling, sizes
+from konik.bench.comparison import backlog, job_rounds, jobs, sampling, sizes
 from konik.bench.comparison.jobs import Figures, Way
 from konik.bench.comparison.sampling import Sample, Window
 from konik.bench.comparison.servers import NODES, Security, Servers, Subject, in_turn, new_cluster
@@ -42,6 +42,8 @@ VERSIONS = (Subject.RELEASE, Subject.CHECKOUT)
 ON_RELEASE = {way: f"{way} on the release" for way in (Way.START, Way.START_MANY)}
 
 LONG_ROUNDS_MAX = 3
+JOBS_PER_RUN = 3
+"""The jobs whose instructions are counted, for each of `Settings.instruction_runs`."""
 SAGAS_PER_S = 40
 """The sagas of a sample, for each of `Settings.seconds`."""
 
@@ -54,6 +56,7 @@ class Part(StrEnum):
     INSTRUCTIONS = "instructions"
     SAGA = "saga"
     JOBS = "jobs"
+    BACKLOG = "backlog"
     FAILOVER = "failover"
 
 
@@ -94,6 +97,10 @@ class Results:
     sagas: dict[Subject, list[Report]] = field(default_factory=dict)
     jobs: dict[str, list[Figures]] = field(default_factory=dict)
     """By `Way` on this checkout, and by the names in `ON_RELEASE`."""
+    job_instructions: dict[Subject, list[float]] = field(default_factory=dict)
+    """In millions."""
+    view_ms: dict[int, list[float]] = field(default_factory=dict)
+    """By the number of waiting jobs."""
 
 
 async def compare(settings: Settings, progress: Progress) -> Results:
@@ -111,12 +118,14 @@ async def compare(settings: Settings, progress: Progress) -> Results:
     if Part.STEPS in parts:
         found.samples.update(await alternate(Part.STEPS, KONIK, settings.rounds, partial(_sample, settings), progress))
     if Part.INSTRUCTIONS in parts:
-        found.million_instructions.update(await _count_instructions(settings, progress))
+        await _count_instructions(settings, found, progress)
     if Part.SAGA in parts:
         found.sagas.update(await alternate(Part.SAGA, VERSIONS, rounds, partial(_saga, settings), progress))
     if Part.JOBS in parts:
         names = (*ON_RELEASE.values(), *Way)
         found.jobs.update(await alternate(Part.JOBS, names, rounds, partial(_jobs, settings), progress))
+    if Part.BACKLOG in parts:
+        found.view_ms.update(await backlog.view_ms(settings.directory, settings.rounds, progress))
     if Part.FAILOVER not in parts:
         return found
     async with started(len(NODES), settings.directory) as cluster:
@@ -184,10 +193,9 @@ async def _sample(settings: Settings, subject: Subject) -> Sample:
         return replace(taken, result=await sampling.result_latency(servers, protocol, workload, settings.latency_runs))
 
 
-async def _count_instructions(settings: Settings, progress: Progress) -> dict[Subject, list[float]]:
+async def _count_instructions(settings: Settings, found: Results, progress: Progress) -> None:
     """Counts both versions concurrently. Timers add instructions as time passes, so both must see the same machine."""
     bar = progress.add_task("instructions", total=settings.long_rounds, now="starting nodes under valgrind")
-    counts: dict[Subject, list[float]] = {subject: [] for subject in VERSIONS}
     ready = asyncio.Barrier(len(VERSIONS))
 
     async def count(subject: Subject) -> None:
@@ -196,7 +204,9 @@ async def _count_instructions(settings: Settings, progress: Progress) -> dict[Su
             for number in range(settings.long_rounds):
                 await ready.wait()
                 progress.update(bar, completed=number, now=f"round {number + 1}")
-                counts[subject].append(await node.millions_per_task(settings.instruction_runs))
+                millions = await node.millions_per_task(settings.instruction_runs)
+                found.million_instructions.setdefault(subject, []).append(millions)
+            found.job_instructions[subject] = await _count_jobs(node, python, settings, ready)
 
     try:
         async with asyncio.TaskGroup() as group:
@@ -205,7 +215,32 @@ async def _count_instructions(settings: Settings, progress: Progress) -> dict[Su
     except ExceptionGroup as errors:
         raise errors.exceptions[0] from None
     progress.update(bar, completed=settings.long_rounds)
-    return counts
+
+
+async def _count_jobs(
+    node: instructions.CountedNode, python: str, settings: Settings, ready: asyncio.Barrier
+) -> list[float]:
+    """Each version runs its own SDK. Most of the jobs wait in the queue, which costs more than finding a worker."""
+    command = python, job_rounds.__file__, *node.cluster.client.servers.addresses
+    process = await asyncio.create_subprocess_exec(*command, stdin=PIPE, stdout=PIPE, env=own_packages_only())
+
+    async def run(count: int) -> None:
+        assert process.stdin is not None and process.stdout is not None
+        process.stdin.write(b"%d\n" % count)
+        if not await process.stdout.readline():
+            raise KonikError(f"`{' '.join(command)}` has ended early")
+
+    try:
+        await run(2 * job_rounds.SLOTS)
+        found, count = list[float](), JOBS_PER_RUN * settings.instruction_runs
+        for _ in range(settings.long_rounds):
+            await ready.wait()
+            found.append(await node.millions(run(count)) / count)
+        return found
+    finally:
+        if process.returncode is None:
+            process.kill()
+            await process.wait()
 
 
 async def _saga(settings: Settings, subject: Subject) -> Report:

@@ -9,7 +9,7 @@ from statistics import median
 from typing import Any
 
 from konik.bench import machine
-from konik.bench.comparison import sampling
+from konik.bench.comparison import backlog, sampling
 from konik.bench.comparison.jobs import Way
 from konik.bench.comparison.schedule import ON_RELEASE, Results, Settings
 from konik.bench.comparison.servers import Subject
@@ -22,10 +22,12 @@ from konik.sdk.errors import KonikError
 # A checkout must be no slower than the release. The margins are the noise between rounds; key writes have none.
 KEY_WRITES_RATIO_MAX = 1.0
 INSTRUCTIONS_RATIO_MAX = 1.05
+JOB_INSTRUCTIONS_RATIO_MAX = 1.1
 TIME_RATIO_MAX = 1.1
 
 SECURITY_RATIO_MAX = 1.15
 RESULT_RATIO_MAX = 2.0
+VIEW_RATIO_MAX = 2.0
 
 LITTLEHORSE_RATIOS_MAX = (0.89, 0.85, 0.47, 0.31, 1.1)
 """For a `@workflow`: the CPU time with each size of value, as measured for 0.3.0, and the latency."""
@@ -206,6 +208,16 @@ def _tables(results: Results) -> dict[tuple[str, str], list[Row]]:
     if results.samples:
         found["With TLS", "plain"] = _security_rows(results)
         found["To `result()`", "to the next task"] = [_result_row(results)]
+    if views := results.view_ms:
+        found[f"{backlog.LONG:,} waiting jobs", f"{backlog.SHORT:,}"] = [
+            Row(
+                "The view of queues and incidents",
+                "{:.2f} ms",
+                views[backlog.LONG],
+                views[backlog.SHORT],
+                VIEW_RATIO_MAX,
+            )
+        ]
     if results.jobs:
         found["A standalone task", "the release"] = [
             _row(results.jobs, STANDALONE_CPU, Way.START, ON_RELEASE[Way.START], TIME_RATIO_MAX),
@@ -247,6 +259,9 @@ def _release_rows(results: Results) -> list[Row]:
     if counts := results.million_instructions:
         name = "Instructions per task with a number"
         rows.append(Row(name, "{:.2f} million", counts[checkout], counts[release], INSTRUCTIONS_RATIO_MAX))
+    if counts := results.job_instructions:
+        name = "Instructions per job"
+        rows.append(Row(name, "{:.2f} million", counts[checkout], counts[release], JOB_INSTRUCTIONS_RATIO_MAX))
     if writes := results.key_writes:
         rows.append(Row("Key writes per task", "{:.1f}", [writes[checkout]], [writes[release]], KEY_WRITES_RATIO_MAX))
     if results.sagas:

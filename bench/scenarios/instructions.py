@@ -11,7 +11,7 @@ import asyncio
 import shutil
 import sys
 import tempfile
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -96,9 +96,13 @@ class CountedNode:
 
     async def millions_per_task(self, runs: int, on_progress: Callable[[int], None] = lambda _: None) -> float:
         """Runs that many workflows and returns the millions of instructions per task. Raises CannotCount."""
+        return await self.millions(_complete(self.cluster, self._workload, runs, on_progress)) / (runs * STEPS)
+
+    async def millions(self, work: Awaitable[object]) -> float:
+        """Returns the millions of instructions that the node executes during the work. Raises CannotCount."""
         await self._counts.forget(self._pid)
-        await _complete(self.cluster, self._workload, runs, on_progress)
-        return await self._counts.of(self._pid) / (runs * STEPS) / 1e6
+        await work
+        return await self._counts.of(self._pid) / 1e6
 
 
 def require_valgrind() -> None:
