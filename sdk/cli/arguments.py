@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Annotated, Any
 
 import typer
+from typer.core import TyperGroup
 
 from konik.api.inputs.quantities import parse_seconds
 from konik.sdk.cli.errors import UsageError
@@ -17,6 +18,14 @@ Yes = Annotated[bool, typer.Option(*_YES, help="Do not ask for confirmation.")]
 
 _NEGATIVE = re.compile(r"-\.?\d")
 """A negative number or duration. No option starts like that."""
+
+
+class ListsByDefault(TyperGroup):
+    """A group of commands that runs `list` if no other is named."""
+
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
+        is_command = bool(args) and (args[0] in self.commands or args[0] in ctx.help_option_names)
+        return super().parse_args(ctx, args if is_command else ["list", *args])
 
 
 def prepared(root: Any, arguments: Sequence[str]) -> list[str]:

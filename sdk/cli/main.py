@@ -41,6 +41,7 @@ from konik.sdk.cli.commands.objects import app as objects
 from konik.sdk.cli.commands.outcomes import events, request, result, variables
 from konik.sdk.cli.commands.partition import app as partition
 from konik.sdk.cli.commands.partition import rebalance
+from konik.sdk.cli.commands.queue import app as queue
 from konik.sdk.cli.commands.repair import rewind, set_variables
 from konik.sdk.cli.commands.runs import list_runs, tail
 from konik.sdk.cli.commands.schedule import app as schedule
@@ -209,6 +210,7 @@ app.add_typer(objects, name="objects")
 app.add_typer(subscription, name="subscription")
 app.add_typer(member, name="member")
 app.add_typer(partition, name="partition")
+app.add_typer(queue, name="queue")
 app.add_typer(schedule, name="schedule")
 
 

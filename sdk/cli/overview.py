@@ -14,7 +14,7 @@ GROUPS: Final = {
     "Control runs": "pause, resume, terminate, rerun, delete, schedule, limit",
     "Send to runs": "interrupt, request, assign",
     "Repair runs": "set, rewind, fail, bulk",
-    "Inspect runs": "variables, events, steps, tail, record, audit",
+    "Inspect runs": "queue, variables, events, steps, tail, record, audit",
     "Change code": "migrate, rollback, undeploy, graph, schema",
     "Manage data": "subscription, export, objects, compact",
     "Set up nodes": "init, certs, check, server, administrator, bench, version",

@@ -59,9 +59,9 @@ def as_dict(problem: Problem) -> dict[str, Any]:
     }
 
 
-def describe(report: HealthReport, problems: Sequence[Problem]) -> RenderableType:
+def describe(report: HealthReport, problems: Sequence[Problem], healthy: str = "No problems.") -> RenderableType:
     """Returns the table of the problems, and a line about the nodes that are restarting."""
-    parts: list[RenderableType] = [_table(report.node, problems) if problems else Text("No problems.", "green")]
+    parts: list[RenderableType] = [_table(report.node, problems) if problems else Text(healthy, "green")]
     if report.restarting:
         parts.append(Text(f"Restarting: {', '.join(report.restarting)}. Stop no other node meanwhile.", "yellow"))
     return Group(*parts)

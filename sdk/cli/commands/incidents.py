@@ -1,7 +1,9 @@
 """`konik incidents` groups failed and retrying runs and resolves them, and `konik steps` counts runs by step."""
 
+import asyncio
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
+from contextlib import suppress
 from dataclasses import asdict
 from datetime import datetime
 from typing import Annotated, Any
@@ -12,15 +14,15 @@ from rich.console import Console, RenderableType
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn
 from rich.table import Column, Table
 from rich.text import Text
-from typer.core import TyperGroup
 
+from konik.api.pb import incidents_pb2 as pb
 from konik.api.pb.incidents_pb2 import IncidentRun
 from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk.cli.arguments import Yes
+from konik.sdk.cli.arguments import ListsByDefault, Yes
 from konik.sdk.cli.commands.migrate import Accept, DryRun, checked, conclude
 from konik.sdk.cli.commands.repair import Compensate, To, Values, assignment, step_of
-from konik.sdk.cli.connection import Certificates, Server, ask_cluster
+from konik.sdk.cli.connection import ANSWER_S, Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import inputs_of
 from konik.sdk.cli.output import LINE_EVERY_S, Format, Output, Watch, as_dict, print_all, printable, watch
@@ -30,22 +32,17 @@ from konik.sdk.cli.values import moment
 from konik.sdk.client import incidents
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
+from konik.sdk.errors import KonikError
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.registration.specs import version_text
 from konik.sdk.resources import migrations, repairs
 from konik.sdk.resources.migration_reports import MigrationReport
-
-
-class _ListsByDefault(TyperGroup):
-    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
-        is_command = bool(args) and (args[0] in self.commands or args[0] in ctx.help_option_names)
-        return super().parse_args(ctx, args if is_command else ["list", *args])
-
+from konik.sdk.resources.searches import every_page
 
 app = typer.Typer(
-    cls=_ListsByDefault,
+    cls=ListsByDefault,
     add_completion=False,
-    help="Show failed, held, retrying and stuck runs, grouped by error.\n\n"
+    help="Show failed, held, retrying and stuck runs, and those without a worker, grouped by error.\n\n"
     "Without a command, it lists the incidents: `konik incidents`, or `konik incidents buy` for one workflow.",
 )
 
@@ -118,9 +115,11 @@ def rescue(
     Runs that are retrying make their next attempt now. The cluster does the work, and continues after Ctrl-C.
     """
     incident = ask_cluster(server, certificates, lambda client: _find(client, id, workflow))
+    if incident.queue:
+        raise UsageError(f"the runs of incident {incident.id} have not failed. {incident.error}")
     verb = "skip" if skip else "close the incident at" if incident.state == "stuck" else "rescue"
     if approved(f"{verb} {incident.step} in {_runs_of(incident)}", yes=yes, dry_run=dry_run):
-        _follow("rescued", lambda client, show: incidents.rescue(client, incident, skip, show), server, certificates)
+        follow_job("rescued", lambda client, show: incidents.rescue(client, incident, skip, show), server, certificates)
         if not skip and incident.step.startswith("undo "):
             typer.echo(f"The compensations have started. `konik incidents {incident.workflow}` lists new failures.")
 
@@ -143,7 +142,7 @@ def abort(
     incident = ask_cluster(server, certificates, lambda client: _find(client, id, workflow))
     question, done = ("abort", "aborted") if incident.state != "failed" else ("dismiss", "dismissed")
     if approved(f"{question} {_runs_of(incident)}", yes=yes, dry_run=dry_run):
-        _follow(done, lambda client, show: incidents.abort(client, incident, reason, show), server, certificates)
+        follow_job(done, lambda client, show: incidents.abort(client, incident, reason, show), server, certificates)
 
 
 @app.command()
@@ -163,7 +162,7 @@ def fail(
     if incident.state != "held":
         raise UsageError(f"the runs of incident {incident.id} are {incident.state}, and `fail` takes only held ones")
     if approved(f"let {_runs_of(incident)} fail", yes=yes, dry_run=dry_run):
-        _follow("failed", lambda client, show: incidents.fail(client, incident, show), server, certificates)
+        follow_job("failed", lambda client, show: incidents.fail(client, incident, show), server, certificates)
 
 
 @app.command(name="set")
@@ -190,7 +189,9 @@ def set_variables(
 
     action = ask_cluster(server, certificates, parse)
     if approved(f"set {', '.join(given)} in {_runs_of(incident)}", yes=yes, dry_run=dry_run):
-        _follow("changed", lambda client, show: incidents.repair(client, incident, action, show), server, certificates)
+        follow_job(
+            "changed", lambda client, show: incidents.repair(client, incident, action, show), server, certificates
+        )
 
 
 @app.command()
@@ -213,7 +214,9 @@ def rewind(
     action = repairs.rewinding(step_of(to), compensate, checked(accept))
     incident = ask_cluster(server, certificates, lambda client: _find(client, id, workflow))
     if approved(f"rewind {_runs_of(incident)} to {to}", yes=yes, dry_run=dry_run):
-        _follow("rewound", lambda client, show: incidents.repair(client, incident, action, show), server, certificates)
+        follow_job(
+            "rewound", lambda client, show: incidents.repair(client, incident, action, show), server, certificates
+        )
 
 
 @app.command()
@@ -245,7 +248,7 @@ def migrate(
     elif approved(
         f"move {_runs_of(incident)} to version {version_text(action.migrate.wf_spec_id)}", yes=yes, dry_run=dry_run
     ):
-        _follow("moved", lambda client, show: incidents.repair(client, incident, action, show), server, certificates)
+        follow_job("moved", lambda client, show: incidents.repair(client, incident, action, show), server, certificates)
 
 
 def steps(
@@ -270,6 +273,22 @@ def steps(
     print_all(output, map(asdict, counts), lambda: _step_table(counts))
 
 
+async def unserved(client: Client) -> list[pb.Incident] | None:
+    """Returns the incidents of calls without a worker, as an addition to another view. None if they cannot be read."""
+    with suppress(KonikError, TimeoutError):
+        async with asyncio.timeout(ANSWER_S):
+            found = await every_page(client, "ListIncidents", pb.ListIncidentsRequest(), pb.IncidentList)
+        return [each for each in found if each.HasField("unserved")]
+    return None
+
+
+def unserved_lines(found: Iterable[pb.Incident]) -> list[Text]:
+    return [
+        Text(f"{counted(it.wf_runs)} of {it.wf_spec_name}, waiting since {moment(it.first_time)}: {it.pattern}.", "red")
+        for it in found
+    ]
+
+
 async def _incidents(client: Client, workflow: str | None) -> list[Incident]:
     return await incidents.list_incidents(client, await spec_name(client, workflow) or None)
 
@@ -284,11 +303,12 @@ async def _find(client: Client, id: str, workflow: str | None) -> Incident:
     return found[0]
 
 
-def _follow(
+def follow_job(
     done: str,
     resolve: Callable[[Client, OnProgress], Awaitable[Resolution]],
     server: Server,
     certificates: Certificates,
+    noun: str = "run",
 ) -> None:
     """Shows a job's progress on standard error and its outcome on standard output. Exits with 1 after a refusal."""
     errors = Console(stderr=True, highlight=False)
@@ -301,12 +321,12 @@ def _follow(
             bar.update(task, completed=progress.succeeded + progress.refused, total=progress.total)
             if not errors.is_terminal and time.monotonic() - printed_s >= LINE_EVERY_S:
                 printed_s = time.monotonic()
-                errors.print(f"{progress.succeeded + progress.refused:,} of {progress.total:,} runs")
+                errors.print(f"{progress.succeeded + progress.refused:,} of {progress.total:,} {noun}s")
 
         end = ask_cluster(server, certificates, lambda client: resolve(client, show))
     left = end.total - end.succeeded - end.refused
     others = [f"{count:,} {what}" for count, what in ((end.refused, "refused"), (left, "no longer in it")) if count > 0]
-    typer.echo(", ".join((f"{end.succeeded:,} of {counted(end.total)} {done}", *others)))
+    typer.echo(", ".join((f"{end.succeeded:,} of {counted(end.total, noun)} {done}", *others)))
     for run, reason in end.refusals.items():
         typer.echo(printable(f"{run}: {reason}"), err=True)
     if end.refused:
@@ -314,6 +334,8 @@ def _follow(
 
 
 def _runs_of(incident: Incident) -> str:
+    if incident.queue:
+        return f"{counted(incident.runs)} of {incident.workflow} without a worker"
     if incident.is_business_error:
         return f"{counted(incident.runs)} of {incident.workflow} with a business error"
     return f"{counted(incident.runs, f'{incident.state} run')} of {incident.workflow}"
@@ -334,7 +356,7 @@ def _incident_table(found: list[Incident]) -> RenderableType:
         Column("since", no_wrap=True, min_width=8),
     )
     for each in found:
-        state = Text(each.state, "yellow" if each.state == "retrying" else "red")
+        state = Text("no worker" if each.queue else each.state, "yellow" if each.state == "retrying" else "red")
         if each.is_business_error:
             state = Text("business\nerror")
         if each.held_until is not None:

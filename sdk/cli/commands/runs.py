@@ -3,17 +3,17 @@
 import time
 from contextlib import suppress
 from copy import deepcopy
-from typing import Annotated
+from typing import Annotated, Any
 
 import typer
 from rich.table import Column, Table
 from rich.text import Text
 
-from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, LHStatus
+from konik.api.pb.calls_pb2 import OpenCall
+from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, RUNNING, LHStatus
 from konik.api.pb.incidents_pb2 import CurrentStep
 from konik.api.pb.overview_pb2 import RunList, RunSummary
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
-from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.cli.commands.start import request_of
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
@@ -40,8 +40,8 @@ from konik.sdk.errors import FailedPrecondition, InvalidArgument, NotFound
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.names import TASK_PREFIX
 from konik.sdk.registration.contracts import Contract
-from konik.sdk.resources.machine_version import require_version
-from konik.sdk.resources.searches import every_page, search_request
+from konik.sdk.resources.machine_version import CALL_STATES, require_version
+from konik.sdk.resources.searches import STATES, every_page, search_request
 
 PAGE = 1_000
 ENDED = (COMPLETED, ERROR, EXCEPTION)
@@ -68,6 +68,9 @@ Until = Annotated[
 def list_runs(
     workflow: Annotated[str | None, typer.Argument(help="Only runs of this workflow or task.")] = None,
     status: Status = None,
+    state: Annotated[
+        str | None, typer.Option(help=f"Only runs with a call of a task in this state: {', '.join(STATES)}.")
+    ] = None,
     version: Annotated[
         str | None, typer.Option(help="Only runs that are in this version of the workflow now, such as 0.3.")
     ] = None,
@@ -89,7 +92,8 @@ def list_runs(
     """List runs, the latest first.
 
     For example: `konik list buy --status failed --where order.customer=Ada`. The last column has the step at which each
-    run waits, or the cause of its failure.
+    run waits, or the cause of its failure. A run that waits for a task shows the state of that call, such as QUEUED.
+    `--status running` includes all of those, and `--state running` only the calls that have started.
     """
     if where and workflow is None:
         raise UsageError("--where filters by the inputs or variables of one workflow; name the workflow")
@@ -98,7 +102,7 @@ def list_runs(
     start, end = period(since, until)
     wanted = equalities(where or [])
     try:
-        request = search_request(workflow, status=status, since=start, until=end)
+        request = search_request(workflow, status=status, state=state, since=start, until=end)
     except ValueError as error:
         raise UsageError(str(error)) from error
     request.id_prefix, request.roots_only = (id or "").strip(), not children and workflow is None
@@ -121,11 +125,12 @@ def list_runs(
             await current_spec(client, workflow)  # Raises if the name is misspelt.
         return runs
 
-    async def in_full(client: Client) -> list[WfRun]:
-        runs = list[WfRun]()
+    async def in_full(client: Client) -> list[dict[str, Any]]:
+        runs = list[dict[str, Any]]()
         for summary in await read(client):
             with suppress(NotFound):  # It was deleted after the search.
-                runs.append(await client.get_wf_run(summary.id))
+                added = {name: value for name, value in as_dict(summary).items() if name in ("call_state", "inputs")}
+                runs.append(as_dict(await client.get_wf_run(summary.id)) | added)
         return runs
 
     def table() -> Table:
@@ -135,7 +140,7 @@ def list_runs(
         watch(time.sleep, table)
     else:
         runs = [] if output is Format.TABLE else ask_cluster(server, certificates, in_full)
-        print_all(output, map(as_dict, runs), table)
+        print_all(output, runs, table)
 
 
 def tail(
@@ -211,29 +216,41 @@ async def _latest_where(
 async def _latest(client: Client, request: SearchWfRunRequest, limit: int) -> list[RunSummary]:
     if request.input_filters or request.statuses or request.id_prefix:
         await require_version(client, "a search by inputs, by an id's prefix, or for failed runs,")
+    if request.call_state:
+        await require_version(client, "a search by the state of a call", needed=CALL_STATES)
     is_by_id = bool(request.id_prefix) and not request.input_filters
-    runs, page = list[RunSummary](), RunList(bookmark=b"")
+    runs, page = dict[str, RunSummary](), RunList(bookmark=b"")
     while len(runs) < limit and page.HasField("bookmark"):
         request.bookmark, request.limit = page.bookmark, limit - len(runs)
         page = await client.call("ListRuns", request, RunList, last_first=not is_by_id)
         # An older server ignores `roots_only`.
-        runs += (run for run in page.results if not (request.roots_only and run.id.HasField("parent_wf_run_id")))
-    return runs
+        found = (run for run in page.results if not (request.roots_only and run.id.HasField("parent_wf_run_id")))
+        runs |= {wf_run_id_text(run.id): run for run in found}  # A run with several calls can be on several pages.
+    return list(runs.values())
 
 
 def _table(runs: list[RunSummary]) -> Table:
     others = (Column(name, no_wrap=True, min_width=8) for name in ("workflow", "status", "started", "took"))
-    table = Table(Column("run", overflow="fold"), *others, Column("step or cause", overflow="fold"))
+    has_arguments = any(map(_arguments, runs))
+    texts = (Column(name, overflow="fold") for name in (*["arguments"] * has_arguments, "step or cause"))
+    table = Table(Column("run", overflow="fold"), *others, *texts)
     for run in runs:
+        is_at_call = run.status == RUNNING and run.call_state
         table.add_row(
             Text(wf_run_id_text(run.id)),
             run.wf_spec_id.name,
-            coloured(LHStatus.Name(run.status)),
+            coloured(OpenCall.State.Name(run.call_state) if is_at_call else LHStatus.Name(run.status)),
             moment(run.start_time),
             took(run.start_time, run.end_time),
+            *[Text(shortened(_arguments(run)))] * has_arguments,
             Text(shortened(_current(run))),
         )
     return table
+
+
+def _arguments(run: RunSummary) -> str:
+    is_job = run.wf_spec_id.name.startswith(TASK_PREFIX)
+    return ", ".join(f"{each.path}={each.text}" for each in run.inputs).replace("\n", " ") if is_job else ""
 
 
 def _current(run: RunSummary) -> str:

@@ -9,10 +9,10 @@ from rich.live import Live
 from rich.markup import escape
 from rich.table import Table
 
+from konik.api.pb.calls_pb2 import OpenCall
 from konik.api.pb.enums_pb2 import COMPLETED, HALTED, LHStatus
 from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.repairs_pb2 import StepVariables
-from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.cli.commands.control import Id, existing
 from konik.sdk.cli.commands.repair import step_of
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
@@ -62,7 +62,7 @@ def show(
         return
     if page.run.HasField("failure"):
         terminal.print(f"[bold red]{escape(str(cause_of(page.run.failure)))}[/]", soft_wrap=True)
-    terminal.print(_head(page.run), soft_wrap=True)
+    terminal.print(_head(page), soft_wrap=True)
     if page.steps:
         terminal.print(steps_view(page, terminal.width))
     for section in sections(page):
@@ -96,7 +96,7 @@ async def _read(client: Client, id: str, console: Console, *, watch: bool) -> Pa
             if not watch or page.run.threads_held or page.run.status in (COMPLETED, HALTED, *FAILED):
                 return page
             below = ("\n" + "\n".join(section) for section in sections(page))
-            live.update(Group(_head(page.run), steps_view(page, console.width), *below), refresh=True)
+            live.update(Group(_head(page), steps_view(page, console.width), *below), refresh=True)
             await client.clock.sleep(REFRESH_S)
 
 
@@ -118,10 +118,12 @@ def _variables_at(step: NodeRunId, found: StepVariables) -> str:
     return "\n".join(lines)
 
 
-def _head(run: WfRun) -> str:
+def _head(page: Page) -> str:
+    run = page.run
     version = f"{run.wf_spec_id.major_version}.{run.wf_spec_id.revision}"
     time = took(run.start_time, run.end_time)
-    status = coloured(LHStatus.Name(run.status)) + f", {coloured('HELD')}" * bool(run.threads_held)
+    status = coloured(OpenCall.State.Name(page.job_state) if page.job_state else LHStatus.Name(run.status))
+    status += f", {coloured('HELD')}" * bool(run.threads_held)
     delay = f", delayed until {moment(run.delayed_until)}" * run.HasField("delayed_until")
     times = f"started {moment(run.start_time)}{delay}{time and f', took {time}'}"
     return f"{run.wf_spec_id.name} {version}  {status}  {times}"

@@ -12,11 +12,12 @@ from rich.table import Table
 from rich.text import Text
 
 from konik.api.pb.cluster_pb2 import HealthReport, PartitionStatus
+from konik.api.pb.incidents_pb2 import Incident
 from konik.api.pb.splits_pb2 import Split
 from konik.sdk.admin import tolerance
 from konik.sdk.admin.health import PARTITION_UNAVAILABLE, health_of
 from konik.sdk.admin.status import ClusterStatus, MemberStatus, cluster_status
-from konik.sdk.cli.commands import health
+from konik.sdk.cli.commands import health, incidents
 from konik.sdk.cli.connection import Certificates, Server, ask
 from konik.sdk.cli.errors import FAILED
 from konik.sdk.cli.output import Format, Output, Watch, print_one, watch
@@ -55,18 +56,24 @@ def status(
 
     One server lists the members, and then each member is asked for its own status. With several partitions, a
     second table shows the replicas of each. A split that is running or was rolled back is named below, and so are
-    the problems that `konik health` lists. The exit code is 1 if a partition is unavailable, or no server responds.
+    the problems that `konik health` lists, and the tenant's calls that no worker can serve. The exit code is 1 if a
+    partition is unavailable, or no server responds.
     """
     if as_json:
         typer.echo("konik status: --json is deprecated; use --output json instead", err=True)
         output = Format.JSON
     if watched:
-        watch(time.sleep, lambda: _tables(*ask(server, certificates, _look)))
+        watch(time.sleep, lambda: _tables(*ask(server, certificates, _look_with_queues)))
         return
-    found, report = ask(server, certificates, _look)
-    print_one(output, as_dict(found, report), lambda: _tables(found, report))
+    found, report, unserved = ask(server, certificates, _look_with_queues)
+    print_one(output, as_dict(found, report, unserved), lambda: _tables(found, report, unserved))
     if _unavailable(found, report):
         raise typer.Exit(FAILED)
+
+
+async def _look_with_queues(client: Client) -> tuple[ClusterStatus, HealthReport | None, list[Incident] | None]:
+    found, report = await _look(client)
+    return found, report, None if _unavailable(found, report) else await incidents.unserved(client)
 
 
 async def _look(client: Client) -> tuple[ClusterStatus, HealthReport | None]:
@@ -90,7 +97,9 @@ def _unavailable(found: ClusterStatus, report: HealthReport | None) -> set[int]:
     return {number for number, each in partitions if not each.leader and (each.reachable or not is_indirect)}
 
 
-def as_dict(found: ClusterStatus, report: HealthReport | None = None) -> dict[str, Any]:
+def as_dict(
+    found: ClusterStatus, report: HealthReport | None = None, unserved: list[Incident] | None = None
+) -> dict[str, Any]:
     """The JSON form. Programs depend on these keys; what no node has answered is null."""
     return {
         "leader": found.leader,
@@ -100,7 +109,19 @@ def as_dict(found: ClusterStatus, report: HealthReport | None = None) -> dict[st
         "split": None if found.split is None else _split(found.split),
         "failures_survived": tolerance.failures_survived(found),
         "problems": None if report is None else [health.as_dict(problem) for problem in report.problems],
+        "unserved": None if unserved is None else [_unserved(each) for each in unserved],
         "ignored": list(found.ignored),
+    }
+
+
+def _unserved(incident: Incident) -> dict[str, Any]:
+    return {
+        "incident": incident.id,
+        "workflow": incident.wf_spec_name,
+        "task": incident.unserved.task,
+        "queue": incident.unserved.queue,
+        "runs": incident.wf_runs,
+        "reason": incident.pattern,
     }
 
 
@@ -156,7 +177,9 @@ def _caption(found: ClusterStatus) -> str | None:
     return f"{', '.join(reported)}: no route from here. Shown as reported by {witnesses}."
 
 
-def _tables(found: ClusterStatus, report: HealthReport | None = None) -> RenderableType:
+def _tables(
+    found: ClusterStatus, report: HealthReport | None = None, unserved: list[Incident] | None = None
+) -> RenderableType:
     parts: list[RenderableType] = [_members_table(found)]
     if found.partitions:
         parts.append(_partitions_table(found))
@@ -165,8 +188,8 @@ def _tables(found: ClusterStatus, report: HealthReport | None = None) -> Rendera
     parts += [Text(f"Ignored: {each}.", "yellow") for each in found.ignored]
     parts.append(Text(tolerance.describe(found)))
     if report is not None:
-        parts.append(health.describe(report, report.problems))
-    return Group(*parts)
+        parts.append(health.describe(report, report.problems, "The nodes are healthy." if unserved else "No problems."))
+    return Group(*parts, *incidents.unserved_lines(unserved or ()))
 
 
 def _describe_split(split: Split, found: ClusterStatus) -> str:

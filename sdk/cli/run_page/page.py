@@ -7,13 +7,21 @@ from typing import Any, TypeVar
 
 from google.protobuf.message import Message
 
+from konik.api.pb.calls_pb2 import OpenCall
 from konik.api.pb.enums_pb2 import RUNNING
 from konik.api.pb.external_event_pb2 import ExternalEvent, ExternalEventDef
 from konik.api.pb.ids_pb2 import ExternalEventDefId
 from konik.api.pb.limits_pb2 import Claim, ClaimList, GetLimitKeyRequest, LimitKeyDetails, ListClaimsRequest
 from konik.api.pb.node_run_pb2 import LogLine, NodeRun
+from konik.api.pb.overview_pb2 import RunList
 from konik.api.pb.permits_pb2 import Permit
-from konik.api.pb.queries_pb2 import ExternalEventList, ListExternalEventsRequest, ListVariablesRequest, VariableList
+from konik.api.pb.queries_pb2 import (
+    ExternalEventList,
+    ListExternalEventsRequest,
+    ListVariablesRequest,
+    SearchWfRunRequest,
+    VariableList,
+)
 from konik.api.pb.repairs_pb2 import StepVariables
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.user_task_pb2 import UserTaskRun
@@ -35,8 +43,9 @@ from konik.sdk.cli.run_page.history import (
 )
 from konik.sdk.cli.values import shortened
 from konik.sdk.client.async_client import Client
-from konik.sdk.errors import FailedPrecondition, NotFound, PermissionDenied
-from konik.sdk.names import TASK_OPTIONS, is_generated_variable, step_label
+from konik.sdk.errors import FailedPrecondition, InvalidArgument, NotFound, PermissionDenied
+from konik.sdk.ids import wf_run_id_text
+from konik.sdk.names import TASK_OPTIONS, TASK_PREFIX, is_generated_variable, step_label
 from konik.sdk.resources import repairs
 from konik.sdk.resources.failures import read_sealed_compensations
 from konik.sdk.resources.searches import every_page
@@ -100,6 +109,8 @@ class Page:
     rescues: list[str]
     switches: list[tuple[NodeRun, StepVariables]]
     """The latest ones, each with the carried values if the cluster still has them."""
+    job_state: OpenCall.State = OpenCall.NONE
+    """For a job whose status is RUNNING: the state of its call."""
 
     @property
     def run(self) -> WfRun:
@@ -138,6 +149,7 @@ async def read_page(client: Client, run: WfRun) -> Page:
         origin_step=None if origin is None else await reader.step(origin.step),
         rescues=[rescue_command(*each) for each in await find_rescues(client, history)],
         switches=[(each, await reader.carried(each)) for each in history.switches[-SWITCHES_MAX:]],
+        job_state=await reader.job_state(),
     )
 
 
@@ -199,6 +211,15 @@ class _Reader:
         listed = await self.get("ListVariables", request, VariableList) or VariableList()
         own = (each for each in listed.results if each.id.thread_run_number == 0 and each.value.WhichOneof("value"))
         return [each for each in own if not is_generated_variable(each.id.name) and each.id.name != TASK_OPTIONS]
+
+    async def job_state(self) -> OpenCall.State:
+        run = self._run
+        if run.status == RUNNING and run.wf_spec_id.name.startswith(TASK_PREFIX):
+            request = SearchWfRunRequest(wf_spec_name=run.wf_spec_id.name, id_prefix=wf_run_id_text(run.id), limit=1)
+            with suppress(InvalidArgument):  # The task has been deleted.
+                found = await self.get("ListRuns", request, RunList) or RunList()
+                return next((each.call_state for each in found.results if each.id == run.id), OpenCall.NONE)
+        return OpenCall.NONE
 
     async def carried(self, switch: NodeRun) -> StepVariables:
         with suppress(NotFound, PermissionDenied, FailedPrecondition):

@@ -4,7 +4,7 @@ import shlex
 
 from google.protobuf.timestamp_pb2 import Timestamp
 
-from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_PENDING, TASK_SCHEDULED, TASK_TIMEOUT
+from konik.api.pb.enums_pb2 import RUNNING, TASK_FAILED, TASK_PENDING, TASK_SCHEDULED, TASK_TIMEOUT
 from konik.api.pb.limits_pb2 import LimitKeyDetails
 from konik.api.pb.node_run_pb2 import WaitForThreadsRun
 from konik.api.pb.permits_pb2 import Permit
@@ -81,7 +81,8 @@ def _task(task: TaskRun, run: WfRun) -> list[str]:
     if task.cancelled:
         return [f"It waits for the cancelled task {name} to stop."]
     if attempt.paused:
-        lines = [f"The run is paused: {attempt_of(task)} of {name} starts when it resumes."]
+        paused = "The run" if run.status != RUNNING else "Its queue or its thread"
+        lines = [f"{paused} is paused: {attempt_of(task)} of {name} starts when it resumes."]
     elif attempt.HasField("completion_deadline"):
         until = upcoming(attempt.completion_deadline)
         lines = [f"{name} waits to be completed with its token: {attempt_of(task)} times out at {until}."]
@@ -98,6 +99,7 @@ def _task(task: TaskRun, run: WfRun) -> list[str]:
             lines.append(f"Only a worker that serves the queue {task.queue} can take it.")
         if task.task_def_revision:
             lines.append("Only a worker that has the task's changed signature can take it.")
+        lines.append(f"`konik queue {name}` shows its workers, its backlog and any pause.")
     elif attempt.is_lost:
         lines = [
             f"{name} has lost its worker {attempt.task_worker_id}, which may still run {attempt_of(task)}. It has no "
