@@ -55,6 +55,12 @@ ANSWERED_AT_ONCE = 'method!~"PollTask|Work|Await.*|Backup|Audit"'
 FAILED = 'status!~"OK|CANCELLED"'
 RUNS = 'change=~"started|running_to_.*"'
 ATTEMPTS = 'change=~"taskattempt_running_to_.*"'
+QUEUE = "{{tenant}}/{{task_def}} in {{queue}}"
+
+
+def of_queues(combine: str, metric: str) -> str:
+    return backlog(combine, "tenant, task_def, queue", f"queue_{metric}")
+
 
 OVERVIEW = [
     Panel("Who leads", "none", {REPLICA: f"{now('role')} == 2"}, "A partition without a leader serves no calls."),
@@ -75,10 +81,23 @@ OVERVIEW = [
         {"{{change}}": total("change", rate("status_changes_total", ATTEMPTS))},
     ),
     Panel(
-        "Tasks that wait for a worker",
+        "Calls in each queue, by state",
         "none",
-        {"{{tenant}}/{{task_def}}": f"topk(10, {backlog('sum', 'tenant, task_def', 'tasks_waiting')})"},
-        "Rises when workers are too few, too slow, or gone.",
+        {
+            f"{QUEUE}: {state}": f"topk(5, {of_queues('sum', f'{state}_calls')})"
+            for state in ("queued", "limited", "running", "retrying", "delayed")
+        },
+        "Queued calls rise when workers are too few, too slow, or gone.",
+    ),
+    Panel("Workers of each queue", "none", {QUEUE: f"bottomk(10, {of_queues('max', 'workers')})"}),
+    Panel(
+        "Time until a queue's backlog is gone",
+        "s",
+        {
+            QUEUE: f"({of_queues('sum', 'queued_calls')} + {of_queues('sum', 'limited_calls')})"
+            f" / clamp_min(-{of_queues('sum', 'growth_per_second')}, 0)"
+        },
+        "At the present rate. A backlog that does not shrink has no line.",
     ),
     Panel(
         "Calls and blocks that wait for a limit",
@@ -89,11 +108,11 @@ OVERVIEW = [
     Panel(
         "Longest wait for a worker, a limit or a subscription's reader",
         "s",
-        {
+        {QUEUE: "time() - " + of_queues("min", "oldest_call_timestamp_seconds")}
+        | {
             "{{tenant}}/{{" + of + "}}": "time() - "
             + backlog("min", f"tenant, {of}", f"oldest_{name}_timestamp_seconds")
             for of, name in (
-                ("task_def", "waiting_task"),
                 ("limit", "limit_waiter"),
                 ("subscription", "waiting_change"),
             )

@@ -36,11 +36,29 @@ class _BacklogKind(NamedTuple):
     labels: _Labels
     metrics: dict[str, Callable[[list[float]], float]]
     """The metric of each of a backlog's values, in their order, and how it combines several backlogs."""
+    names: int = 2
+    """How many of the labels are names that users choose. Those come first."""
 
 
 _KINDS: Final[dict[type, _BacklogKind]] = {
     backlogs.TaskBacklog: _BacklogKind(
         ("tenant", "task_def"), {"tasks_waiting": sum, "oldest_waiting_task_timestamp_seconds": min}
+    ),
+    backlogs.QueueBacklog: _BacklogKind(
+        ("tenant", "task_def", "queue"),
+        {
+            "queue_queued_calls": sum,
+            "queue_limited_calls": sum,
+            "queue_retrying_calls": sum,
+            "queue_running_calls": sum,
+            "queue_delayed_calls": sum,
+            "queue_paused_calls": sum,
+            "queue_workers": min,
+            "queue_paused": min,
+            "queue_growth_per_second": sum,
+            "queue_oldest_call_timestamp_seconds": min,
+        },
+        names=3,
     ),
     backlogs.LimitBacklog: _BacklogKind(
         ("tenant", "limit"), {"limit_waiters": sum, "oldest_limit_waiter_timestamp_seconds": min}
@@ -73,7 +91,7 @@ class _Largest:
         self._combine(of, values)
         if len(self._ranks) > NAMED_MAX:
             _, smallest = heappop(self._ranks)
-            self._combine((OTHER, OTHER, *smallest[2:]), self.series.pop(smallest))
+            self._combine((OTHER,) * self.kind.names + smallest[self.kind.names :], self.series.pop(smallest))
 
     def _combine(self, of: _Labels, values: _Values) -> None:
         if of in self.series:
@@ -116,13 +134,14 @@ class BacklogMetrics:
         started_at, found = self._clock.wall(), dict[tuple[type, _Labels], _Largest]()
         for backlog in backlogs.read_all(self._read):
             if backlog is not None:
-                kind, state = type(backlog.values), backlog.of[2:]
+                kind = type(backlog.values)
+                state = backlog.of[_KINDS[kind].names :]
                 found.setdefault((kind, state), _Largest(_KINDS[kind])).add(*backlog)
             yield
         self._latest = _exported(found.values(), started_at)
 
     def _read(self, tenant: str) -> Reader:
-        return Reader(self._view(), Plans(), tenant, "", 0)
+        return Reader(self._view(), Plans(), tenant, "", int(self._clock.wall() * 1000))
 
 
 def _exported(found: Iterable[_Largest] = (), started_at: float = 0.0) -> dict[str, Labelled]:

@@ -15,6 +15,7 @@ from konik.statemachine.context import Reader
 from konik.statemachine.feed import queues, subscriptions
 from konik.statemachine.indexing import indexes
 from konik.statemachine.queries.incidents import is_business_error
+from konik.statemachine.queries.queues import of_task
 from konik.statemachine.runs.incidents import records
 from konik.statemachine.runs.permits import waiters
 from konik.statemachine.storage import counts, keys
@@ -28,6 +29,21 @@ class TaskBacklog(NamedTuple):
     """The TaskRuns of one TaskDef that wait for a worker."""
 
     waiting: int
+    since_s: float | None
+
+
+class QueueBacklog(NamedTuple):
+    """One queue of one TaskDef, as in a QueueSummary."""
+
+    queued: int
+    limited: int
+    retrying: int
+    running: int
+    delayed: int
+    paused: int
+    workers: int
+    is_paused: bool
+    growth_per_second: float
     since_s: float | None
 
 
@@ -55,10 +71,10 @@ class IncidentBacklog(NamedTuple):
 
 
 class NamedBacklog(NamedTuple):
-    """One backlog. `of` is its tenant and its name, and for incidents also their state."""
+    """One backlog. `of` is its tenant and its name, followed by a queue's name or the incidents' state."""
 
     of: tuple[str, ...]
-    values: TaskBacklog | LimitBacklog | SubscriptionBacklog | IncidentBacklog
+    values: TaskBacklog | QueueBacklog | LimitBacklog | SubscriptionBacklog | IncidentBacklog
 
 
 Steps = Iterator[NamedBacklog | None]
@@ -70,7 +86,7 @@ Read = Callable[[str], Reader]
 
 def read_all(read: Read) -> Steps:
     for _, raw in _rows(read, keys.TENANT):
-        for of_kind in (_tasks, _limits, _subscriptions, _incidents):
+        for of_kind in (_tasks, _queues, _limits, _subscriptions, _incidents):
             yield from of_kind(read, TENANTS.parse(raw).id.id)
         yield None
 
@@ -97,6 +113,16 @@ def _oldest_task_s(reader: Reader, task_def: str) -> float | None:
         return None
     task_run = reader.load(TASK_RUNS, task_run_key(reader.tenant, TaskRunId.FromString(found[1])))
     return None if task_run is None else milliseconds(task_run.attempts[-1].schedule_time) / 1000
+
+
+def _queues(read: Read, tenant: str) -> Steps:
+    for _, raw in _rows(read, keys.TASK_DEF + keys.text(tenant)):
+        task = of_task(read(tenant), TASK_DEFS.parse(raw).id.name)
+        for each in task.queues:
+            calls = each.queued, each.limited, each.retrying, each.running, each.delayed, each.paused
+            since_s = milliseconds(each.waiting_since) / 1000 if each.HasField("waiting_since") else None
+            values = QueueBacklog(*calls, len(each.workers), each.is_paused, each.growth_per_minute / 60, since_s)
+            yield NamedBacklog((tenant, task.name, each.name), values) if any(values) else None
 
 
 def _limits(read: Read, tenant: str) -> Steps:

@@ -19,7 +19,8 @@ tests:
       - {series: 'konik_disk_bytes{job="konik", node="n1"}', values: '100x600'}
       - {series: 'konik_disk_free_bytes{job="konik", node="n1"}', values: '80x600'}
       - {series: 'konik_checkpoint_behind_seconds{job="konik", node="n1"}', values: '30x600'}
-      - {series: 'konik_tasks_waiting{job="konik", node="n1", tenant="default", task_def="pay"}', values: '20x600'}
+      - {series: 'konik_queue_queued_calls{job="konik", node="n1", tenant="default", task_def="pay", queue="default"}', values: '20x600'}
+      - {series: 'konik_queue_oldest_call_timestamp_seconds{job="konik", node="n1", tenant="default", task_def="pay", queue="default"}', values: '0+60x600'}
       - {series: 'konik_status_changes_total{job="konik", node="n1", change="taskattempt_running_to_error"}', values: '0+1x600'}
       - {series: 'konik_status_changes_total{job="konik", node="n1", change="taskattempt_running_to_success"}', values: '0+99x600'}
       - {series: 'konik_certificate_expires_timestamp_seconds{job="konik", node="n1", file="node.pem"}', values: '31536000x600'}
@@ -115,7 +116,8 @@ tests:
       - {series: 'konik_disk_bytes{job="konik", node="n1"}', values: '100000x1600'}
       - {series: 'konik_disk_free_bytes{job="konik", node="n1"}', values: '9000-2x1600'}
       - {series: 'konik_checkpoint_behind_seconds{job="konik", node="n1"}', values: '0+60x1600'}
-      - {series: 'konik_tasks_waiting{job="konik", node="n1", tenant="default", task_def="pay"}', values: '5000x1600'}
+      - {series: 'konik_queue_queued_calls{job="konik", node="n1", tenant="default", task_def="pay", queue="default"}', values: '1x1600'}
+      - {series: 'konik_queue_oldest_call_timestamp_seconds{job="konik", node="n1", tenant="default", task_def="pay", queue="default"}', values: '0x1600'}
       - {series: 'konik_status_changes_total{job="konik", node="n1", change="taskattempt_running_to_error"}', values: '0+20x1600'}
       - {series: 'konik_status_changes_total{job="konik", node="n1", change="taskattempt_running_to_success"}', values: '0+80x1600'}
       - {series: 'konik_certificate_expires_timestamp_seconds{job="konik", node="n1", file="node.pem"}', values: '900000x1600'}
@@ -174,8 +176,10 @@ tests:
       - {series: 'konik_applied_index{job="konik", node="n1", partition="1"}', values: '50x30'}
       - {series: 'konik_outbox_messages{job="konik", node="n1", partition="1"}', values: '40x30'}
       - {series: 'konik_definition_updates_waiting{job="konik", node="n1", partition="0"}', values: '0x30'}
-      - {series: 'konik_tasks_waiting{job="konik", node="n1", partition="1", tenant="t", task_def="pay"}', values: '600x30'}
-      - {series: 'konik_tasks_waiting{job="konik", node="n2", partition="1", tenant="t", task_def="pay"}', values: '600x30'}
+      - {series: 'konik_queue_queued_calls{job="konik", node="n1", partition="1", tenant="t", task_def="pay", queue="default"}', values: '5000x30'}
+      - {series: 'konik_queue_oldest_call_timestamp_seconds{job="konik", node="n1", partition="1", tenant="t", task_def="pay", queue="default"}', values: '0+60x30'}
+      - {series: 'konik_queue_queued_calls{job="konik", node="n2", partition="1", tenant="t", task_def="pay", queue="default"}', values: '5000x30'}
+      - {series: 'konik_queue_oldest_call_timestamp_seconds{job="konik", node="n2", partition="1", tenant="t", task_def="pay", queue="default"}', values: '0+60x30'}
     promql_expr_test:
       - expr: ALERTS
         eval_time: 30m
@@ -192,8 +196,10 @@ tests:
       - {series: 'konik_applied_index{job="konik", node="n1", partition="1"}', values: '9x30'}
       - {series: 'konik_outbox_messages{job="konik", node="n1", partition="0"}', values: '20000x30'}
       - {series: 'konik_definition_updates_waiting{job="konik", node="n1", partition="0"}', values: '1x30'}
-      - {series: 'konik_tasks_waiting{job="konik", node="n1", partition="0", tenant="t", task_def="pay"}', values: '600x30'}
-      - {series: 'konik_tasks_waiting{job="konik", node="n1", partition="1", tenant="t", task_def="pay"}', values: '600x30'}
+      - {series: 'konik_queue_queued_calls{job="konik", node="n1", partition="0", tenant="t", task_def="pay", queue="default"}', values: '5x30'}
+      - {series: 'konik_queue_oldest_call_timestamp_seconds{job="konik", node="n1", partition="0", tenant="t", task_def="pay", queue="default"}', values: '0+60x30'}
+      - {series: 'konik_queue_queued_calls{job="konik", node="n1", partition="1", tenant="t", task_def="pay", queue="default"}', values: '5x30'}
+      - {series: 'konik_queue_oldest_call_timestamp_seconds{job="konik", node="n1", partition="1", tenant="t", task_def="pay", queue="default"}', values: '0x30'}
       - {series: 'konik_health_nodes_answered{job="konik", node="n1"}', values: '2x30'}
       - {series: 'konik_problem{job="konik", node="n1", kind="partition-unavailable", partition="1", runbook="lost-partition"}', values: '1x30'}
       - {series: 'konik_problem{job="konik", node="n1", kind="replica-down", partition="2", subject="n1"}', values: '1x30'}
@@ -338,12 +344,32 @@ tests:
         exp_samples:
           - {labels: '{alertname="KonikBacklogMetricsOld", partition="1"}', value: 1}
 
+  - name: one old call is enough, unless its queue is paused or it waits for a limit
+    interval: 1m
+    input_series:
+      - {series: 'konik_applied_index{job="konik", node="n1"}', values: '9x12'}
+      - {series: 'konik_queue_queued_calls{job="konik", node="n1", queue="mial"}', values: '1x12'}
+      - {series: 'konik_queue_paused{job="konik", node="n1", queue="mial"}', values: '0x12'}
+      - {series: 'konik_queue_oldest_call_timestamp_seconds{job="konik", node="n1", queue="mial"}', values: '0x12'}
+      - {series: 'konik_queue_queued_calls{job="konik", node="n1", queue="paused"}', values: '1x12'}
+      - {series: 'konik_queue_paused{job="konik", node="n1", queue="paused"}', values: '1x12'}
+      - {series: 'konik_queue_oldest_call_timestamp_seconds{job="konik", node="n1", queue="paused"}', values: '0x12'}
+      - {series: 'konik_queue_queued_calls{job="konik", node="n1", queue="limited"}', values: '0x12'}
+      - {series: 'konik_queue_paused{job="konik", node="n1", queue="limited"}', values: '0x12'}
+      - {series: 'konik_queue_oldest_call_timestamp_seconds{job="konik", node="n1", queue="limited"}', values: '0x12'}
+    promql_expr_test:
+      - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="KonikTasksWait", queue="mial"}', value: 1}
+
   - name: a replica that is cut off reports queues that have drained
     interval: 1m
     input_series:
       - {series: 'konik_applied_index{job="konik", node="n1"}', values: '9x15'}
       - {series: 'konik_applied_index{job="konik", node="n2"}', values: '5x15'}
-      - {series: 'konik_tasks_waiting{job="konik", node="n2", tenant="t", task_def="pay"}', values: '5000x15'}
+      - {series: 'konik_queue_queued_calls{job="konik", node="n2", tenant="t", task_def="pay", queue="default"}', values: '5000x15'}
+      - {series: 'konik_queue_oldest_call_timestamp_seconds{job="konik", node="n2", tenant="t", task_def="pay", queue="default"}', values: '0x15'}
       - {series: 'konik_outbox_messages{job="konik", node="n2"}', values: '20000x15'}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})

@@ -183,14 +183,15 @@ groups:
           runbook: slow-cluster
       - alert: KonikTasksWait
         expr: >-
-          sum by (namespace, job, tenant, task_def)
-          (konik_tasks_waiting and on (namespace, job, partition, node) konik:latest_replica) > 1000
-        for: 10m
+          time() - min by (namespace, job, tenant, task_def, queue)
+          (konik_queue_oldest_call_timestamp_seconds and konik_queue_queued_calls > 0 unless konik_queue_paused == 1
+          and on (namespace, job, partition, node) konik:latest_replica) > 300
+        for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} tasks {{ $labels.task_def }} of tenant {{ $labels.tenant }} wait for a worker."
-          description: Too few workers poll for them. `GetTaskWorkerGroup` lists the workers.
-          runbook: stuck-worker
+          summary: "A call of {{ $labels.task_def }} has waited {{ $value | humanizeDuration }} in the queue {{ $labels.queue }} of tenant {{ $labels.tenant }}."
+          description: "The queue has too few workers, or none. `konik queue` shows which."
+          runbook: queue-backlog
       - alert: KonikTasksFail
         expr: >-
           sum without (partition) (max by (namespace, job, partition)

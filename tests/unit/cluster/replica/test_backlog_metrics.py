@@ -140,6 +140,8 @@ def test_the_smallest_backlogs_are_combined_and_keep_their_state_and_age(cluster
     monkeypatch.setattr(backlog_metrics, "NAMED_MAX", 2)
     assert total(cluster, "tasks_waiting") == {"c": 4, "a": 3, OTHER: 3}
     assert total(cluster, oldest)[OTHER] == first_s
+    assert total(cluster, "queue_queued_calls") == {"c default": 4, "a default": 3, f"{OTHER} {OTHER}": 3}
+    assert total(cluster, "queue_oldest_call_timestamp_seconds")[f"{OTHER} {OTHER}"] == first_s
     monkeypatch.setattr(backlog_metrics, "NAMED_MAX", 0)
     start(cluster, holds, [1, 2])
     start(cluster, fails, [1])
@@ -155,7 +157,7 @@ def test_long_names_with_the_same_start_have_their_own_series(cluster):
 
 def test_a_long_count_spans_scrapes_and_is_exported_only_whole_and_not_after_a_split(cluster):
     [partition] = cluster.partitions
-    for number in range(4 * backlog_metrics.SLICES_MAX):
+    for number in range(2 * backlog_metrics.SLICES_MAX):
         queue_tasks(partition, f"task-{number}", 1)
     slow, whole, nothing = meter(partition, step_seconds=1), scrape(meter(partition)), {COUNTED: {(): 0}}
     assert [scrape(slow) for _ in range(6)] == [nothing] * 4 + [whole] * 2
