@@ -10,6 +10,7 @@ from littlehorse.model import GetLatestWfSpecRequest, LHStatus, RunWfRequest
 
 from konik.api.pb.cluster_pb2 import NodeStatus
 from konik.api.pki import ca
+from konik.sdk import SyncClient, task
 from tests.operations.machines import Machines, blocks
 from tests.processes import defective_server
 from tests.processes.partitioned import children_of, wait_for_exit
@@ -177,6 +178,21 @@ def test_stuck_worker(machines: Machines) -> None:
     with PublishedClient(node.client) as restarted:
         restarted.work(charges, "charge-card")
         assert restarted.ended(run, 90).status == LHStatus.COMPLETED
+
+
+@task
+def send_mail() -> None:
+    pass
+
+
+@pytest.mark.thorough
+def test_queue_backlog(machines: Machines) -> None:
+    show, move = blocks("queue-backlog")
+    with SyncClient(machines.nodes["konik-1"].client) as client:
+        client.start(send_mail.options(queue="mial"))
+        assert "no worker" in machines.follow(show)
+        machines.follow(move)
+        assert [(each.name, each.queued) for each in client.queues(send_mail)] == [("mail", 1)]
 
 
 async def hangs() -> None:
