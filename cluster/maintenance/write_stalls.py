@@ -7,7 +7,7 @@ from konik.cluster.callers.proposer import Proposer
 from konik.cluster.clock import Clock
 from konik.cluster.consensus.driver import Driver
 
-STALL_SECONDS: Final = 5.0
+STALL_SECONDS: Final = 6.0
 """A shorter wait is a slow entry or a slow sync. After this one, a handover still ends before callers time out."""
 
 
