@@ -69,6 +69,7 @@ _FIELDS_BY_LIMIT: Final = {
         VariableDef.name VariableAssignment.variable_name VariableMutation.lhs_name ThreadSpec.temporaries[]
         StartThreadNode.variables[] StartMultipleThreadsNode.variables[] UserTaskField.name SourceText.name
         FailureDef.failure_name FailureHandlerDef.specific_failure FailureEdge.classes[] FailureEdge.only_if
+        TaskNode.retry_on[]
         TaskNode.non_retryable[] Node.places[] IndexedInput.path IndexedInput.keys[] InputIndex.unindexed[]
         TimeZone.name TimeZone.version RunWfRequest.trace_parent
         RegisterTaskWorkerRequest.task_worker_id PollTaskRequest.client_id PollTaskRequest.task_worker_version
@@ -178,6 +179,7 @@ _FIELDS_BY_LIMIT: Final = {
     """,
     LIST_ITEMS_MAX: """
         LHTaskError.causes LHTaskException.causes ReportedCause.classes Cut.partitions
+        TaskNode.retry_on ScheduleOptions.headers
         LHTaskError.classes LHTaskException.classes FailureEdge.classes TaskNode.non_retryable IndexedInput.keys
         LHPath.path ThreadVarDef.json_indexes ServerACL.resources ServerACL.allowed_actions
         AwaitWorkflowEventRequest.event_def_ids WorkRequest.reports ClassOrigins.paths ClassOrigins.namesakes

@@ -64,6 +64,10 @@ class Delivery(NamedTuple):
             task.is_supervised = bool(task_run.attempts[-1].worker)
             if task_run.non_retryable:
                 task.non_retryable.extend(task_run.non_retryable)
+            if task_run.retry_on:
+                task.retry_on.extend(task_run.retry_on)
+            if task_run.expiry_ms:
+                task.has_expired = task_run.attempts[-1].start_time.ToMilliseconds() >= task_run.expiry_ms
         return answer.SerializeToString()
 
 

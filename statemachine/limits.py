@@ -554,6 +554,9 @@ STEPS_SUMMARISED_MAX = 3
 INPUTS_SUMMARISED_MAX = 2
 """Identifying inputs in the summary of a WfRun."""
 
+ARGUMENTS_INDEXED_MAX = 2
+"""Of a standalone task. Every start pays for each, and a search finds the others by reading the runs."""
+
 ARGUMENTS_SUMMARISED_MAX = 8
 """Arguments in the summary of a standalone task."""
 

@@ -170,6 +170,10 @@ _ADDED_IN_5: Final = {
     "Ticket": "shared is_connection",
     "LimitSettings": "is_no_lock",
     "OverrideLimitRequest": "except_overridden",
+    "RunWfRequest": "expires_ms expires_from unless_waiting",
+    "ScheduleOptions": "expires_ms headers",
+    "TaskNode": "retry_on",
+    "TypeDefinition": "is_any",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

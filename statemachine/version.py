@@ -342,6 +342,10 @@ OPTIONAL_LOCKS: Final = Change(5)
 """A limit of one can be declared as no lock, and the incident of a lost lock says so."""
 LONG_LOG: Final = Change(5)
 """Replicas keep hours of log. A follower of an earlier release would load all of it into memory."""
+INDEXED_ARGUMENTS: Final = Change(5)
+"""A standalone task is indexed by its arguments."""
+START_REMARKS: Final = Change(5)
+"""RunWf tells its caller of inputs that it has converted to strings, and of a stopped run that it has used."""
 PARTIAL_PAUSES: Final = Change(5)
 """A limit's pause can leave out the keys that have an override. A pause that comes straight from version 3 does."""
 RESTORABLE_IDS: Final = Change(5)

@@ -25,29 +25,30 @@ _sym_db = _symbol_database.Default()
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
 from konik.api.pb import enums_pb2 as konik_dot_v1_dot_enums__pb2
 from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
+from konik.api.pb import values_pb2 as konik_dot_v1_dot_values__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18konik/v1/schedules.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14konik/v1/enums.proto\x1a\x12konik/v1/ids.proto\"O\n\x08TimeZone\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07version\x18\x02 \x01(\t\x12\x13\n\x0btransitions\x18\x03 \x03(\x03\x12\x0f\n\x07offsets\x18\x04 \x03(\x11\"\xa7\x01\n\x0fScheduleOptions\x12%\n\ttime_zone\x18\x01 \x01(\x0b\x32\x12.konik.v1.TimeZone\x12\"\n\x07overlap\x18\x02 \x01(\x0e\x32\x11.konik.v1.Overlap\x12\x1d\n\x10\x63\x61tch_up_seconds\x18\x03 \x01(\x03H\x00\x88\x01\x01\x12\x15\n\rtime_variable\x18\x04 \x01(\tB\x13\n\x11_catch_up_seconds\"\xbb\x03\n\x06\x46iring\x12(\n\x04time\x18\x01 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12%\n\x05\x63\x61use\x18\x02 \x01(\x0e\x32\x16.konik.v1.Firing.Cause\x12)\n\x07outcome\x18\x03 \x01(\x0e\x32\x18.konik.v1.Firing.Outcome\x12$\n\twf_run_id\x18\x04 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\"\n\x06status\x18\x05 \x01(\x0e\x32\x12.konik.v1.LHStatus\x12\x15\n\rerror_message\x18\x06 \x01(\t\x12\r\n\x05\x63ount\x18\x07 \x01(\x03\x12-\n\tlast_time\x18\x08 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\",\n\x05\x43\x61use\x12\x08\n\x04\x43RON\x10\x00\x12\x0b\n\x07TRIGGER\x10\x01\x12\x0c\n\x08\x42\x41\x43KFILL\x10\x02\"h\n\x07Outcome\x12\x0b\n\x07STARTED\x10\x00\x12\x13\n\x0fSKIPPED_OVERLAP\x10\x01\x12\x12\n\x0eSKIPPED_MISSED\x10\x02\x12\x12\n\x0eSKIPPED_PAUSED\x10\x03\x12\x13\n\x0f\x46\x41ILED_TO_START\x10\x04\"\x96\x04\n\rScheduleState\x12\x0e\n\x06paused\x18\x01 \x01(\x08\x12-\n\tnext_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x1a\n\rmajor_version\x18\x03 \x01(\x05H\x00\x88\x01\x01\x12\x15\n\x08revision\x18\x04 \x01(\x05H\x01\x88\x01\x01\x12\x0f\n\x07started\x18\x05 \x01(\x03\x12\x17\n\x0fskipped_overlap\x18\x06 \x01(\x03\x12\x16\n\x0eskipped_missed\x18\x07 \x01(\x03\x12\x16\n\x0eskipped_paused\x18\x08 \x01(\x03\x12\x17\n\x0f\x66\x61iled_to_start\x18\t \x01(\x03\x12 \n\x06recent\x18\n \x03(\x0b\x32\x10.konik.v1.Firing\x12!\n\x07running\x18\x0b \x03(\x0b\x32\x10.konik.v1.Firing\x12*\n\x06queued\x18\x0c \x03(\x0b\x32\x1a.google.protobuf.Timestamp\x12,\n\x08\x62\x61\x63kfill\x18\r \x03(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x16\n\x0e\x62\x61\x63kfill_total\x18\x0e \x01(\x05\x12\x0f\n\x06\x66\x61iled\x18\x80\n \x01(\x03\x12#\n\x08\x66\x61ilures\x18\x81\n \x03(\x0b\x32\x10.konik.v1.Firing\x12\x14\n\x0b\x62\x61\x63kfill_id\x18\xdc\x0b \x01(\tB\x10\n\x0e_major_versionB\x0b\n\t_revision\"\x8f\x01\n\x0bScheduledBy\x12/\n\x0bschedule_id\x18\x01 \x01(\x0b\x32\x1a.konik.v1.ScheduledWfRunId\x12(\n\x04time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12%\n\x05\x63\x61use\x18\x03 \x01(\x0e\x32\x16.konik.v1.Firing.Cause*V\n\x07Overlap\x12\x11\n\rOVERLAP_ALLOW\x10\x00\x12\x10\n\x0cOVERLAP_SKIP\x10\x01\x12\x11\n\rOVERLAP_QUEUE\x10\x02\x12\x13\n\x0fOVERLAP_REPLACE\x10\x03\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18konik/v1/schedules.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14konik/v1/enums.proto\x1a\x12konik/v1/ids.proto\x1a\x15konik/v1/values.proto\"O\n\x08TimeZone\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07version\x18\x02 \x01(\t\x12\x13\n\x0btransitions\x18\x03 \x03(\x03\x12\x0f\n\x07offsets\x18\x04 \x03(\x11\"\xf4\x01\n\x0fScheduleOptions\x12%\n\ttime_zone\x18\x01 \x01(\x0b\x32\x12.konik.v1.TimeZone\x12\"\n\x07overlap\x18\x02 \x01(\x0e\x32\x11.konik.v1.Overlap\x12\x1d\n\x10\x63\x61tch_up_seconds\x18\x03 \x01(\x03H\x00\x88\x01\x01\x12\x15\n\rtime_variable\x18\x04 \x01(\t\x12\x18\n\nexpires_ms\x18\xd6\r \x01(\x03H\x01\x88\x01\x01\x12\"\n\x07headers\x18\xd7\r \x03(\x0b\x32\x10.konik.v1.HeaderB\x13\n\x11_catch_up_secondsB\r\n\x0b_expires_ms\"\xbb\x03\n\x06\x46iring\x12(\n\x04time\x18\x01 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12%\n\x05\x63\x61use\x18\x02 \x01(\x0e\x32\x16.konik.v1.Firing.Cause\x12)\n\x07outcome\x18\x03 \x01(\x0e\x32\x18.konik.v1.Firing.Outcome\x12$\n\twf_run_id\x18\x04 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\"\n\x06status\x18\x05 \x01(\x0e\x32\x12.konik.v1.LHStatus\x12\x15\n\rerror_message\x18\x06 \x01(\t\x12\r\n\x05\x63ount\x18\x07 \x01(\x03\x12-\n\tlast_time\x18\x08 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\",\n\x05\x43\x61use\x12\x08\n\x04\x43RON\x10\x00\x12\x0b\n\x07TRIGGER\x10\x01\x12\x0c\n\x08\x42\x41\x43KFILL\x10\x02\"h\n\x07Outcome\x12\x0b\n\x07STARTED\x10\x00\x12\x13\n\x0fSKIPPED_OVERLAP\x10\x01\x12\x12\n\x0eSKIPPED_MISSED\x10\x02\x12\x12\n\x0eSKIPPED_PAUSED\x10\x03\x12\x13\n\x0f\x46\x41ILED_TO_START\x10\x04\"\x96\x04\n\rScheduleState\x12\x0e\n\x06paused\x18\x01 \x01(\x08\x12-\n\tnext_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x1a\n\rmajor_version\x18\x03 \x01(\x05H\x00\x88\x01\x01\x12\x15\n\x08revision\x18\x04 \x01(\x05H\x01\x88\x01\x01\x12\x0f\n\x07started\x18\x05 \x01(\x03\x12\x17\n\x0fskipped_overlap\x18\x06 \x01(\x03\x12\x16\n\x0eskipped_missed\x18\x07 \x01(\x03\x12\x16\n\x0eskipped_paused\x18\x08 \x01(\x03\x12\x17\n\x0f\x66\x61iled_to_start\x18\t \x01(\x03\x12 \n\x06recent\x18\n \x03(\x0b\x32\x10.konik.v1.Firing\x12!\n\x07running\x18\x0b \x03(\x0b\x32\x10.konik.v1.Firing\x12*\n\x06queued\x18\x0c \x03(\x0b\x32\x1a.google.protobuf.Timestamp\x12,\n\x08\x62\x61\x63kfill\x18\r \x03(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x16\n\x0e\x62\x61\x63kfill_total\x18\x0e \x01(\x05\x12\x0f\n\x06\x66\x61iled\x18\x80\n \x01(\x03\x12#\n\x08\x66\x61ilures\x18\x81\n \x03(\x0b\x32\x10.konik.v1.Firing\x12\x14\n\x0b\x62\x61\x63kfill_id\x18\xdc\x0b \x01(\tB\x10\n\x0e_major_versionB\x0b\n\t_revision\"\x8f\x01\n\x0bScheduledBy\x12/\n\x0bschedule_id\x18\x01 \x01(\x0b\x32\x1a.konik.v1.ScheduledWfRunId\x12(\n\x04time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12%\n\x05\x63\x61use\x18\x03 \x01(\x0e\x32\x16.konik.v1.Firing.Cause*V\n\x07Overlap\x12\x11\n\rOVERLAP_ALLOW\x10\x00\x12\x10\n\x0cOVERLAP_SKIP\x10\x01\x12\x11\n\rOVERLAP_QUEUE\x10\x02\x12\x13\n\x0fOVERLAP_REPLACE\x10\x03\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'konik.api.pb.schedules_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
-  _globals['_OVERLAP']._serialized_start=1493
-  _globals['_OVERLAP']._serialized_end=1579
-  _globals['_TIMEZONE']._serialized_start=113
-  _globals['_TIMEZONE']._serialized_end=192
-  _globals['_SCHEDULEOPTIONS']._serialized_start=195
-  _globals['_SCHEDULEOPTIONS']._serialized_end=362
-  _globals['_FIRING']._serialized_start=365
-  _globals['_FIRING']._serialized_end=808
-  _globals['_FIRING_CAUSE']._serialized_start=658
-  _globals['_FIRING_CAUSE']._serialized_end=702
-  _globals['_FIRING_OUTCOME']._serialized_start=704
-  _globals['_FIRING_OUTCOME']._serialized_end=808
-  _globals['_SCHEDULESTATE']._serialized_start=811
-  _globals['_SCHEDULESTATE']._serialized_end=1345
-  _globals['_SCHEDULEDBY']._serialized_start=1348
-  _globals['_SCHEDULEDBY']._serialized_end=1491
+  _globals['_OVERLAP']._serialized_start=1593
+  _globals['_OVERLAP']._serialized_end=1679
+  _globals['_TIMEZONE']._serialized_start=136
+  _globals['_TIMEZONE']._serialized_end=215
+  _globals['_SCHEDULEOPTIONS']._serialized_start=218
+  _globals['_SCHEDULEOPTIONS']._serialized_end=462
+  _globals['_FIRING']._serialized_start=465
+  _globals['_FIRING']._serialized_end=908
+  _globals['_FIRING_CAUSE']._serialized_start=758
+  _globals['_FIRING_CAUSE']._serialized_end=802
+  _globals['_FIRING_OUTCOME']._serialized_start=804
+  _globals['_FIRING_OUTCOME']._serialized_end=908
+  _globals['_SCHEDULESTATE']._serialized_start=911
+  _globals['_SCHEDULESTATE']._serialized_end=1445
+  _globals['_SCHEDULEDBY']._serialized_start=1448
+  _globals['_SCHEDULEDBY']._serialized_end=1591
 # @@protoc_insertion_point(module_scope)

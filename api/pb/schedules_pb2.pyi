@@ -3,6 +3,7 @@ import datetime
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from konik.api.pb import enums_pb2 as _enums_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
+from konik.api.pb import values_pb2 as _values_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
@@ -36,16 +37,20 @@ class TimeZone(_message.Message):
     def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ..., transitions: _Optional[_Iterable[int]] = ..., offsets: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class ScheduleOptions(_message.Message):
-    __slots__ = ("time_zone", "overlap", "catch_up_seconds", "time_variable")
+    __slots__ = ("time_zone", "overlap", "catch_up_seconds", "time_variable", "expires_ms", "headers")
     TIME_ZONE_FIELD_NUMBER: _ClassVar[int]
     OVERLAP_FIELD_NUMBER: _ClassVar[int]
     CATCH_UP_SECONDS_FIELD_NUMBER: _ClassVar[int]
     TIME_VARIABLE_FIELD_NUMBER: _ClassVar[int]
+    EXPIRES_MS_FIELD_NUMBER: _ClassVar[int]
+    HEADERS_FIELD_NUMBER: _ClassVar[int]
     time_zone: TimeZone
     overlap: Overlap
     catch_up_seconds: int
     time_variable: str
-    def __init__(self, time_zone: _Optional[_Union[TimeZone, _Mapping]] = ..., overlap: _Optional[_Union[Overlap, str]] = ..., catch_up_seconds: _Optional[int] = ..., time_variable: _Optional[str] = ...) -> None: ...
+    expires_ms: int
+    headers: _containers.RepeatedCompositeFieldContainer[_values_pb2.Header]
+    def __init__(self, time_zone: _Optional[_Union[TimeZone, _Mapping]] = ..., overlap: _Optional[_Union[Overlap, str]] = ..., catch_up_seconds: _Optional[int] = ..., time_variable: _Optional[str] = ..., expires_ms: _Optional[int] = ..., headers: _Optional[_Iterable[_Union[_values_pb2.Header, _Mapping]]] = ...) -> None: ...
 
 class Firing(_message.Message):
     __slots__ = ("time", "cause", "outcome", "wf_run_id", "status", "error_message", "count", "last_time")

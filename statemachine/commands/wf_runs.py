@@ -18,6 +18,7 @@ from konik.api.pb.run_requests_pb2 import (
     RunWfRequest,
 )
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, RUN, WRITE_METADATA
+from konik.api.pb.values_pb2 import Header
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine import limits, version
@@ -28,10 +29,21 @@ from konik.statemachine.names import is_name, is_task_name
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.registry import StoredAnswer, Traits, command
 from konik.statemachine.rejection import Rejection, already_exists, failed_precondition, invalid, not_found
-from konik.statemachine.runs import delays, deletion, ids, standalone, starts, termination, variables, wf_runs
+from konik.statemachine.runs import (
+    delays,
+    deletion,
+    expiry,
+    ids,
+    standalone,
+    starts,
+    termination,
+    twins,
+    variables,
+    wf_runs,
+)
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.events import memory, successors
-from konik.statemachine.runs.incidents import compensations
+from konik.statemachine.runs.incidents import compensations, membership
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
 from konik.statemachine.topology import routing, slots
@@ -64,9 +76,23 @@ def start_or_use(context: Context, request: RunWfRequest, *, is_id_generated: bo
         _require_reusable(request, existing)
         if _uses(context, request, existing):
             return _use(context, request, existing)
+    if request.unless_waiting:
+        if (twin := twins.waiting(context, request)) is not None:
+            return _use(context, request, twin)
+        twins.on_started(context, id.id)
     inherited = _start(context, request, plan, wf_run, existing, is_id_generated=is_id_generated and existing is None)
     answer = _started(context, request, id, is_first=not inherited)
-    return WfRun(id=id) if request.answer_with_id else answer
+    converted = _converted_inputs(context, plan, request) if plan.string_inputs else None
+    if request.answer_with_id:
+        return WfRun(id=id, converted_inputs=converted)
+    return answer._replace(additions=WfRun(converted_inputs=converted).SerializeToString()) if converted else answer
+
+
+def _converted_inputs(context: Context, plan: Plan, request: RunWfRequest) -> list[str]:
+    """LittleHorse converts a number for a STR, and Python does not. Programs may rely on it, so it is no error."""
+    given = request.variables
+    names = [x for x in plan.string_inputs if x in given and given[x].WhichOneof("value") not in ("str", None)]
+    return names if names and version.START_REMARKS.is_active(context.txn) else []
 
 
 def _generated_id(context: Context, request: RunWfRequest) -> str:
@@ -83,14 +109,19 @@ def _new_run(request: RunWfRequest, id: WfRunId | None = None) -> WfRun:
     """Returns a run with what it passes on from its caller. Raises INVALID_ARGUMENT if that is too large."""
     wf_run = WfRun(id=id, trace_parent=request.trace_parent)
     if headers := request.headers:
-        size = sum(len(each.name.encode()) + len(each.value.encode()) for each in headers)
-        if len(headers) > limits.HEADERS_MAX or size > limits.HEADERS_BYTES_MAX:
-            raise invalid(
-                f"the run has {len(headers)} headers of {size:,} bytes; "
-                f"the limits are {limits.HEADERS_MAX} headers and {limits.HEADERS_BYTES_MAX:,} bytes"
-            )
+        check_headers(headers)
         wf_run.headers.extend(headers)
     return wf_run
+
+
+def check_headers(headers: Collection[Header]) -> None:
+    """Raises INVALID_ARGUMENT if they are too large."""
+    size = sum(len(each.name.encode()) + len(each.value.encode()) for each in headers)
+    if len(headers) > limits.HEADERS_MAX or size > limits.HEADERS_BYTES_MAX:
+        raise invalid(
+            f"the run has {len(headers)} headers of {size:,} bytes; "
+            f"the limits are {limits.HEADERS_MAX} headers and {limits.HEADERS_BYTES_MAX:,} bytes"
+        )
 
 
 def _start(
@@ -116,6 +147,8 @@ def _start(
         termination.replace(wf_runs.require(context, id))
         memory.set_received(context, keys.wf_run(context.tenant, id), received)
     delays.schedule(context, request, wf_run)
+    if request.HasField("expires_ms"):
+        expiry.schedule(context, request, wf_run)
     at_task = plan.is_task and not wf_run.is_delayed
     starts.start_wf_run(context, plan, wf_run, inputs, is_id_generated=is_id_generated, origin=origin, at_task=at_task)
     if inherited:
@@ -156,6 +189,7 @@ def _use(context: Context, request: RunWfRequest, existing: WfRun) -> StoredAnsw
         run = wf_runs.require(context, existing.id)
         ignored.differing_inputs.extend(repetitions.differing_inputs(run, request.variables))
         ignored.event_content_differs = events.start_event_differs(run, request)
+        ignored.was_stopped = membership.is_stopped(existing) and version.START_REMARKS.is_active(context.txn)
     answer = _started(context, request, existing.id, is_first=False)
     if request.answer_with_id:
         ignored.id.CopyFrom(existing.id)

@@ -145,7 +145,12 @@ def wf_runs_of_parent(tenant: str, parent: WfRunId) -> bytes:
 
 def wf_runs_with_input(tenant: str, wf_spec: str, path: str, text: str) -> bytes:
     """WfRuns that were started with this value at this path of their inputs."""
-    return under(tenant, _WF_RUN_BY_INPUT, wf_spec) + bounded_text(path) + bounded_text(text)
+    return _wf_runs_with_path(tenant, wf_spec, path) + bounded_text(text)
+
+
+@keys.cached(CACHED_GROUPS)
+def _wf_runs_with_path(tenant: str, wf_spec: str, path: str) -> bytes:
+    return under(tenant, _WF_RUN_BY_INPUT, wf_spec) + bounded_text(path)
 
 
 def task_runs(tenant: str, task_def: str, status: int | None = None) -> bytes:

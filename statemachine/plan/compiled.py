@@ -147,6 +147,12 @@ class Plan:
         self.entrypoint = self.threads[spec.entrypoint_thread_name]
         self.task_node = next((x for x in self.entrypoint.nodes.values() if self.is_task and x.kind == "task"), None)
         """The step of a standalone task."""
+        declared = self.entrypoint.types if spec.module else {}
+        self.string_inputs = [name for name, each in declared.items() if each.primitive_type == STR]
+        """The variables of a WfSpec with a module for which a start's value can be converted to a STR."""
+        identifying = [name for name, each in declared.items() if self.is_task and _identifies(name, each)]
+        self.indexed_arguments = identifying[: limits.ARGUMENTS_INDEXED_MAX]
+        """The parameters by which the runs of a standalone task are indexed."""
         self.variables: dict[str, ThreadVarDef] = {}
         for thread in self.threads.values():
             self.variables.update(thread.variables)
@@ -213,6 +219,11 @@ def _thread(wf_spec_id: WfSpecId, name: str, spec: ThreadSpec) -> ThreadPlan:
     for node_plan in plan.nodes.values():
         node_plan.keeps_output = node_plan.name in used
     return plan
+
+
+def _identifies(name: str, declared: TypeDefinition) -> bool:
+    is_id = declared.primitive_type == INT and (name == "id" or name.endswith(("_id", "Id")))
+    return not declared.masked and (is_id or declared.is_any or declared.primitive_type == STR)
 
 
 def fresh_task_run(node: TaskNode, wf_spec_id: WfSpecId) -> TaskRun:

@@ -12,6 +12,7 @@ from google.protobuf.descriptor import EnumDescriptor, EnumValueDescriptor, Fiel
 from google.protobuf.message import Message
 
 from konik.api.pb.expressions_pb2 import StructBuilder, VariableDef
+from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
 from konik.api.pb.values_pb2 import InlineStructDef, TypeDefinition, VariableValue
 from konik.statemachine import limits
 from konik.statemachine.plan.places import within
@@ -44,7 +45,7 @@ def admitted(definition: M, what: str, struct_defs: StructDefs, inactive: Contai
     """
     normalised = type(definition)()
     normalised.CopyFrom(definition)
-    _Intake(struct_defs, inactive).message(normalised, (what,), 1)
+    _Intake(struct_defs, inactive, isinstance(definition, PutTaskDefRequest)).message(normalised, (what,), 1)
     return normalised
 
 
@@ -59,8 +60,9 @@ def admitted_schema(schema: InlineStructDef, what: str, struct_defs: StructDefs)
 
 
 class _Intake:
-    def __init__(self, struct_defs: StructDefs, inactive: Container[EnumValueDescriptor]) -> None:
+    def __init__(self, struct_defs: StructDefs, inactive: Container[EnumValueDescriptor], is_task_def: bool) -> None:
         self.struct_defs = struct_defs
+        self.is_task_def = is_task_def
         self.inactive = inactive
         self.seen = 0
         self.depths: dict[bytes, int] = {}
@@ -82,6 +84,8 @@ class _Intake:
     def _normalise(self, message: Message) -> None:
         match message:
             case TypeDefinition():
+                if message.is_any and not (self.is_task_def and types.is_open(message)):
+                    raise invalid("is_any is only for a type of a TaskDef that names no other type")
                 message.CopyFrom(types.normalise_type(message))
                 if message.HasField("struct_def_id"):
                     pin(message.struct_def_id, self.struct_defs)

@@ -18,10 +18,10 @@ from konik.statemachine import version
 from konik.statemachine.context import Reader
 from konik.statemachine.limits import PAGE_LOOKUPS_MIN
 from konik.statemachine.queries import calls, unserved
+from konik.statemachine.queries.shared import arguments
 from konik.statemachine.queries.shared.pagination import Pair, ShareReader, everything, fill
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import Code, Rejection, invalid
-from konik.statemachine.runs import indexed_inputs
 from konik.statemachine.runs.incidents import backfill, records
 from konik.statemachine.runs.queues import groups
 from konik.statemachine.storage import keys
@@ -88,7 +88,7 @@ def list_incident_runs(reader: Reader, request: ListIncidentRunsRequest) -> Inci
             return None
         seen.add(id)
         if (wf_run := reader.load(WF_RUNS, wf_run_key(reader.tenant, member.wf_run_id))) is not None:
-            member.inputs.extend(indexed_inputs.identifying(reader, wf_run))
+            member.inputs.extend(arguments.listed(reader, wf_run))
         return member.SerializeToString()
 
     prefix = records.wf_runs_prefix(reader.tenant, request.wf_spec_name, request.id)

@@ -24,13 +24,13 @@ from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_BYTES_MAX, RUNS_LISTED_MAX, TASK_RUNS_TIMED_MAX
 from konik.statemachine.queries import calls
 from konik.statemachine.queries.schedules import shown
+from konik.statemachine.queries.shared import arguments
 from konik.statemachine.queries.shared.lookups import get
 from konik.statemachine.queries.shared.pagination import everything, fill, in_key, limit_of
 from konik.statemachine.queries.steps import current_steps
 from konik.statemachine.queries.wf_runs import find
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid
-from konik.statemachine.runs import indexed_inputs
 from konik.statemachine.security import access
 from konik.statemachine.storage import counts, keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
@@ -60,7 +60,7 @@ def list_runs(reader: Reader, request: SearchWfRunRequest) -> RunList:
         if wf_run.thread_runs and wf_run.thread_runs[0].HasField("error_message"):
             run.error_message = wf_run.thread_runs[0].error_message
         run.steps.extend(current_steps(reader, wf_run))
-        run.inputs.extend(indexed_inputs.identifying(reader, wf_run))
+        run.inputs.extend(arguments.listed(reader, wf_run))
         run.call_state = max(calls.states_of(reader, wf_run), default=run.call_state)
         run.failure_name = wf_run.failure.failure_name
         if wf_run.is_delayed and not wf_run.HasField("end_time"):

@@ -14,6 +14,7 @@ from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_ENTRIES_MIN, PAGE_LOOKUPS_MIN, PAGE_MISSES_MAX, PAGE_SKIPPED_IDS_MAX
 from konik.statemachine.names import is_task_name
 from konik.statemachine.queries import calls, switch_previews
+from konik.statemachine.queries.shared.arguments import ArgumentFilter, argument_filters
 from konik.statemachine.queries.shared.input_filters import groups_of
 from konik.statemachine.queries.shared.intersections import Condition, intersection
 from konik.statemachine.queries.shared.joins import Entries, joined, rarest_first
@@ -99,10 +100,12 @@ def find(reader: Reader, request: SearchWfRunRequest, page: Page, show: Show | N
             raise invalid("a search with id_prefix cannot be reversed; use the default order")
         return add(*_starting_with(reader, request.id_prefix, request, filters), looks_up=True)
     if request.input_filters or request.statuses:
-        conditions = _conditions(reader, request)
+        is_by_arguments = bool(request.input_filters) and is_task_name(request.wf_spec_name)
+        arguments = argument_filters(reader, request) if is_by_arguments else []
+        conditions = _conditions(reader, request, arguments)
         if not all(conditions):
             return page
-        matching = _pick(reader, filters, WfRunId.FromString) if filters else bytes
+        matching = _pick(reader, [*filters, *arguments], WfRunId.FromString) if filters or arguments else bytes
         group = conditions[0][0]
         scan = intersection(reader, group, conditions)
         return add(created(group, request), lambda id: matching(id) if id else None, scan, looks_up=True)
@@ -193,7 +196,7 @@ def _check(request: SearchWfRunRequest) -> None:
         raise invalid("variable_filters need the wf_spec_name")
 
 
-def _conditions(reader: Reader, request: SearchWfRunRequest) -> list[Condition]:
+def _conditions(reader: Reader, request: SearchWfRunRequest, arguments: Sequence[ArgumentFilter]) -> list[Condition]:
     """Returns the index groups for a search by inputs or by several statuses. An empty condition matches nothing."""
     if request.HasField("parent_wf_run_id") and request.show_full_tree:
         raise invalid("show_full_tree cannot be combined with input_filters or statuses; search each parent's children")
@@ -203,7 +206,11 @@ def _conditions(reader: Reader, request: SearchWfRunRequest) -> list[Condition]:
         statuses = [request.status] if request.status in statuses or not request.statuses else []
     elif not request.statuses:
         statuses = [None]
-    conditions: list[Condition] = [[group] for group in groups_of(reader, request, statuses)]
+    conditions: list[Condition]
+    if arguments:  # Bookmarks have the first group, so it must not depend on whether the index serves a filter.
+        conditions = [[_index(reader, request)], *(each.groups for each in arguments if each.groups)]
+    else:
+        conditions = [[group] for group in groups_of(reader, request, statuses)]
     if statuses != [None] or request.HasField("wf_spec_major_version"):
         conditions.append([_index(reader, request, status) for status in statuses])
     if request.HasField("parent_wf_run_id"):
@@ -271,7 +278,7 @@ def _with_variable(raw: bytes) -> WfRunId | None:
 
 def _pick(
     reader: Reader,
-    filters: list[VariableFilter],
+    filters: Sequence[VariableFilter | ArgumentFilter],
     id_in: Callable[[bytes], WfRunId | None],
     request: SearchWfRunRequest | None = None,
 ) -> Pick:

@@ -14,7 +14,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.entry import KeyChanged
 from konik.statemachine.indexing import call_lists
 from konik.statemachine.rejection import failed_precondition
-from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs import twins, wf_runs
 from konik.statemachine.runs.events import correlation, guids, open_batches
 from konik.statemachine.runs.incidents import compensations, membership, records
 from konik.statemachine.runs.permits import claims
@@ -71,6 +71,8 @@ def _delete_batch(context: Context, wf_run_id: WfRunId) -> bool:
     # A finished run has already told its schedule, in `Run.end`.
     if deleted is not None and deleted.HasField("scheduled_by") and deleted.status not in TERMINAL:
         report_to_schedule(context, deleted, HALTED)
+    if deleted is not None and "_" in deleted.id.id[1:]:
+        twins.on_deleted(context, deleted.id.id)
     context.remove(WF_RUNS, wf_run)
     return True
 

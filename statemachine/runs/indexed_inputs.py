@@ -4,8 +4,11 @@ They are stored once, when the run starts, and apart from its Variables. Later s
 is found by what it was started with, even if it changes its parameters.
 """
 
+from collections.abc import Mapping
+
 from konik.api.pb.incidents_pb2 import IdentifyingInput
 from konik.api.pb.internal_pb2 import RunInputs
+from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import version
 from konik.statemachine.context import Reader
@@ -60,6 +63,18 @@ def update(run: Run) -> None:
         context.remove(RUN_INPUTS, key)
 
 
+def add_arguments(run: Run, given: Mapping[str, VariableValue]) -> None:
+    """Indexes a new standalone task. Its variables never change."""
+    plan = run.plan
+    record = RunInputs(id=run.wf_run.id, wf_spec_name=plan.name, start_time=run.wf_run.start_time)
+    for name in plan.indexed_arguments:
+        value = given[name] if name in given else plan.variables[name].var_def.default_value
+        if (text := input_texts.own_text(value)) is not None:
+            record.inputs.add(path=name, text=text)
+    if record.inputs:
+        run.context.save(RUN_INPUTS, run.prefix + keys.PART_INPUTS, record)
+
+
 def identifying(reader: Reader, wf_run: WfRun) -> list[IdentifyingInput]:
     """Returns the first indexed inputs, in the order of their declaration."""
     stored = reader.load(RUN_INPUTS, keys.wf_run(reader.tenant, wf_run.id) + keys.PART_INPUTS)
@@ -68,8 +83,9 @@ def identifying(reader: Reader, wf_run: WfRun) -> list[IdentifyingInput]:
         return []
     texts = {each.path: each.text for each in stored.inputs}
     paths = [field.path for field in plan.spec.input_index.fields if texts.get(field.path)]
-    return [IdentifyingInput(path=path, text=_without_digest(texts[path])) for path in paths[:INPUTS_SUMMARISED_MAX]]
+    return [IdentifyingInput(path=path, text=shortened(texts[path])) for path in paths[:INPUTS_SUMMARISED_MAX]]
 
 
-def _without_digest(text: str) -> str:
+def shortened(text: str) -> str:
+    """Cuts a long string for display. That also removes the digest from a string of the index."""
     return text if len(text) <= INDEX_TEXT_CHARACTERS_MAX else text[: INDEX_TEXT_CHARACTERS_MAX - 1] + "…"

@@ -71,7 +71,7 @@ def normalise_type(given: TypeDefinition) -> TypeDefinition:
     made = TypeDefinition()
     made.CopyFrom(given)
     match given.WhichOneof("defined_type"):
-        case None:
+        case None if not given.is_any:
             made.primitive_type = JSON_OBJ
         case "inline_struct_def":
             raise InvalidValue("An inline_struct_def cannot be used as a type; register a StructDef and name it")
@@ -194,7 +194,7 @@ def _parts_alike(a: InlineArrayDef | InlineMapDef, b: InlineArrayDef | InlineMap
 
 
 def is_open(of: TypeDefinition) -> bool:
-    """Returns whether this element type of an array or map is unknown."""
+    """Returns whether this element type of an array or map is unknown, or this type of a TaskDef `is_any`."""
     return of.WhichOneof("defined_type") is None
 
 
@@ -230,7 +230,7 @@ def text(of: TypeDefinition) -> str:
 def _text(of: TypeDefinition) -> str:
     match of.WhichOneof("defined_type"):
         case None:
-            return "NULL"
+            return "ANY" if of.is_any else "NULL"
         case "struct_def_id":
             return f"Struct<{of.struct_def_id.name},v{of.struct_def_id.version}>"
         case "inline_array_def":

@@ -43,7 +43,8 @@ def _has_same_types(first: TaskDefRevision, request: PutTaskDefRequest) -> bool:
     if any(each.name != name and each.name in names for each, name in zip(request.input_vars, names, strict=True)):
         return False
     return all(
-        types.alike(one, other) or one.struct_def_id.name == other.struct_def_id.name != ""
+        (types.alike(one, other) and one.is_any == other.is_any)
+        or one.struct_def_id.name == other.struct_def_id.name != ""
         for one, other in zip(_types(first).values(), _types(request).values(), strict=True)
     )
 

@@ -13,8 +13,9 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, RUN
 from konik.statemachine import limits, version
 from konik.statemachine.commands.schedules import firings, inputs, runs
 from konik.statemachine.commands.schedules.schedule import Schedule, require
-from konik.statemachine.commands.wf_runs import plan_to_start
+from konik.statemachine.commands.wf_runs import check_headers, plan_to_start
 from konik.statemachine.context import Context
+from konik.statemachine.names import is_task_name
 from konik.statemachine.queries.schedules import masked_inputs, shown, state_of
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import already_exists, invalid
@@ -124,6 +125,9 @@ def _check_options(request: ScheduleWfRequest) -> None:
         zones.check(options.time_zone)
     if options.overlap not in Overlap.values():
         raise invalid(f"{options.overlap} is not an overlap policy")
+    check_headers(options.headers)
+    if options.HasField("expires_ms") and (options.expires_ms <= 0 or not is_task_name(request.wf_spec_name)):
+        raise invalid("expires_ms must be positive, and is only for the schedule of a standalone task")
     if options.catch_up_seconds < 0:
         raise invalid("catch_up_seconds must not be negative")
     if options.time_variable in request.variables:

@@ -69,6 +69,9 @@ class Schedule:
         definition = self.definition
         request = RunWfRequest(wf_spec_name=definition.wf_spec_id.name, variables=definition.variables)
         request.task_signature = definition.task_signature
+        request.headers.extend(definition.options.headers)
+        if definition.options.HasField("expires_ms"):
+            request.expires_ms = definition.options.expires_ms
         self._pin(request)
         if definition.HasField("parent_wf_run_id"):
             request.parent_wf_run_id.CopyFrom(definition.parent_wf_run_id)

@@ -50,7 +50,8 @@ def output(node: Node, scope: ThreadScope) -> StaticType:
         return inference.UNKNOWN
     task_def = _task_def(node.task, scope)
     fitting = (each for each in _candidates(node.task, task_def) if len(each.input_vars) == len(node.task.variables))
-    return declared_output(next(fitting, task_def).return_type)
+    returned = next(fitting, task_def).return_type
+    return inference.UNKNOWN if returned.return_type.is_any else declared_output(returned)
 
 
 def _task_def(task: TaskNode, scope: ThreadScope) -> TaskDef:
@@ -101,10 +102,11 @@ def check_limits(task: TaskNode) -> None:
         _check_backoff(task.exponential_backoff)
     elif task.unlimited_retries:
         raise invalid("unlimited_retries needs exponential_backoff, or a failing task would keep its workers busy")
-    if len(task.non_retryable) > limits.NON_RETRYABLE_CLASSES_MAX:
-        raise invalid(f"non_retryable lists more than {limits.NON_RETRYABLE_CLASSES_MAX} classes")
-    if any(len(name.encode()) > limits.PROGRAM_NAME_BYTES_MAX for name in task.non_retryable):
-        raise invalid(f"a class name in non_retryable is longer than {limits.PROGRAM_NAME_BYTES_MAX} bytes")
+    for option, classes in (("non_retryable", task.non_retryable), ("retry_on", task.retry_on)):
+        if len(classes) > limits.NON_RETRYABLE_CLASSES_MAX:
+            raise invalid(f"{option} lists more than {limits.NON_RETRYABLE_CLASSES_MAX} classes")
+        if any(len(name.encode()) > limits.PROGRAM_NAME_BYTES_MAX for name in classes):
+            raise invalid(f"a class name in {option} is longer than {limits.PROGRAM_NAME_BYTES_MAX} bytes")
 
 
 def _check_backoff(policy: ExponentialBackoffRetryPolicy) -> None:

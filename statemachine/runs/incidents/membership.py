@@ -6,6 +6,7 @@ from konik.api.pb.enums_pb2 import ERROR
 from konik.api.pb.ids_pb2 import TaskRunId, WfRunId
 from konik.api.pb.incidents_pb2 import Incident, IncidentRun, Step
 from konik.api.pb.node_run_pb2 import NodeRun
+from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import messages
 from konik.statemachine.context import Context
 from konik.statemachine.runs import wf_runs
@@ -26,6 +27,11 @@ STALL: Final = b"\3"
 _INTENDED: Final = frozenset(("Aborted", "Terminated"))
 
 
+def is_stopped(wf_run: WfRun) -> bool:
+    """Returns whether an abort or a termination has ended the run."""
+    return not _INTENDED.isdisjoint(wf_run.failure.classes)
+
+
 @wf_runs.REVIEW_INCIDENT.on_receipt()
 def _on_wf_run_changed(context: Context, id: WfRunId) -> None:
     run = wf_runs.find(context, id)
@@ -34,7 +40,7 @@ def _on_wf_run_changed(context: Context, id: WfRunId) -> None:
     wf_run = run.wf_run
     records.leave(context, run.prefix, FAILURE)
     records.leave(context, run.prefix, STALL)
-    if wf_run.status not in FAILED or not _INTENDED.isdisjoint(wf_run.failure.classes):
+    if wf_run.status not in FAILED or is_stopped(wf_run):
         return
     origin = steps.failed(context, wf_run)
     assert origin is not None, "a failed WfRun has no NodeRun"

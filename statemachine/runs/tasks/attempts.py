@@ -9,8 +9,8 @@ attempt is queued at once. With one, it stays PENDING until a `task_retry` timer
 `commands/tasks.py` calls `end_backoff`.
 
 Only a failure or a timeout is retried, and only while the TaskRun has attempts left. A business error is final, and so
-is an error of a `non_retryable` class. An attempt that no worker started is replaced without using up a retry
-(`replace_lost`). A rescue gives a failed TaskRun its retries again (`reopen`).
+is an error that `non_retryable` or `retry_on` excludes. An attempt that no worker started is replaced without using up
+a retry (`replace_lost`). A rescue gives a failed TaskRun its retries again (`reopen`).
 
 An attempt of a paused thread is PENDING too, until the thread resumes (`holds.py`). So is one that waits for the
 permits of its limits (`permits/`). It holds them while it is SCHEDULED or RUNNING.
@@ -59,6 +59,10 @@ def schedule(task: Task, *, first: bool = False, pending_ms: int = 0) -> None:
 
     `pending_ms` is the backoff that the attempt has waited for. Without its permits, the attempt waits for a grant.
     """
+    if task.task_run.expiry_ms and task.task_run.expiry_ms <= meta.now_ms(task.context.txn):
+        task.set_status(TASK_PENDING)
+        task.context.send(task_runs.EXPIRE, task.task_run.id.wf_run_id)
+        return
     if task.task_run.permits and (holds.hold_for_queue(task) or not task.require_permits()):
         return
     task.set_status(TASK_SCHEDULED)
@@ -116,7 +120,7 @@ def _may_retry(task: Task) -> bool:
     task_run = task.task_run
     if not task.has_retry_left:
         return False
-    if not task_run.non_retryable:
+    if not task_run.non_retryable and not task_run.retry_on:
         return True
     error, plan = task.attempt.error, task.context.plan(wf_spec_key(task.context.tenant, task_run.source.wf_spec_id))
     classes = error.classes if plan is None else failures.reported_classes(plan, error.classes, error.origins)
@@ -126,7 +130,9 @@ def _may_retry(task: Task) -> bool:
 def is_non_retryable(task_run: TaskRun, classes: Iterable[str], error: LHTaskError) -> bool:
     """A standalone task has no table of exception classes, so it lists them by their paths."""
     paths = error.origins.paths if is_task_name(task_run.source.wf_spec_id.name) else ()
-    return not {*classes, *paths}.isdisjoint(task_run.non_retryable)
+    names = {*classes, *paths}
+    is_unlisted = bool(task_run.retry_on and error.classes) and names.isdisjoint(task_run.retry_on)
+    return is_unlisted or not names.isdisjoint(task_run.non_retryable)
 
 
 def _count(task: Task, change: str, since: Timestamp) -> None:
@@ -168,6 +174,10 @@ def reopen(task: Task) -> None:
     The numbers of the attempts continue, so a late report of an earlier one is ignored.
     """
     task_run = task.task_run
+    if task_run.expiry_ms:  # The operator wants the task to run, however late it is.
+        run, task_run.expiry_ms = wf_runs.require(task.context, task_run.id.wf_run_id), 0
+        run.wf_run.ClearField("expires_at")
+        run.save()
     allowed = task_run.total_attempts - task_run.uncounted_attempts
     task.add_attempt()
     task_run.uncounted_attempts, task_run.cancelled = task.number, False

@@ -14,7 +14,7 @@ from konik.statemachine.runs.tasks.revisions import Signatures
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import Run
-from konik.statemachine.storage.encoding import set_timestamp
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import TASK_RUNS, task_run_part
 from konik.statemachine.values.casts import to_text
 from konik.statemachine.values.conform import conform
@@ -72,6 +72,8 @@ def schedule(run: Run, task_run: TaskRun, *, may_be_held: bool = False) -> None:
         task_run.source.trace_parent = trace_parent
     if headers := run.wf_run.headers:
         task_run.source.headers.extend(headers)
+    if run.plan.is_task and run.wf_run.HasField("expires_at"):
+        task_run.expiry_ms = milliseconds(run.wf_run.expires_at)
     given = task_run.input_variables[:]  # A list is faster to iterate.
     if run.plan.semantics.follows_masks and any(each.masked for each in given):
         task_run.masked = version.MASKED_TASKS.is_active(run.context.txn)

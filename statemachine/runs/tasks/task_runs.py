@@ -26,7 +26,7 @@ from konik.api.pb.enums_pb2 import (
     TASK_TIMEOUT,
     TaskStatus,
 )
-from konik.api.pb.ids_pb2 import CheckpointId, NodeRunId, TaskRunId
+from konik.api.pb.ids_pb2 import CheckpointId, NodeRunId, TaskRunId, WfRunId
 from konik.api.pb.internal_pb2 import AttemptRef, Timer
 from konik.api.pb.task_run_pb2 import Checkpoint, TaskRun
 from konik.statemachine import limits, messages, version
@@ -292,6 +292,15 @@ def find(context: Context, id: TaskRunId) -> Task | None:
     task_run = context.load(TASK_RUNS, key)
     return None if task_run is None else Task(context, key, task_run)
 
+
+def of_standalone(run: wf_runs.Run) -> Task | None:
+    """Returns the TaskRun of an unfinished standalone task, or None before its step."""
+    step = run.node_run(run.threads[0]).task
+    return find(run.context, step.task_run_id) if step.HasField("task_run_id") else None
+
+
+EXPIRE: Final = messages.MessageKind("ExpireWfRun", WfRunId)
+"""Aborts a standalone task whose next attempt would start too late (`runs/expiry.py`)."""
 
 DROP: Final = messages.MessageKind("DropTaskRun", TaskRunId)
 """Deletes a finished TaskRun that has outlasted its NodeRun."""

@@ -6,6 +6,7 @@ from typing import Final
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import IndexedInput
+from konik.statemachine.limits import INDEX_TEXT_CHARACTERS_MAX
 from konik.statemachine.values.numbers import parse_double, parse_int
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.text.json_text import Json
@@ -57,6 +58,30 @@ def scalar(value: VariableValue) -> Scalar | None:
     case = value.WhichOneof("value")
     content: Scalar | None = getattr(value, case) if case in ("str", "int", "double", "bool") else None
     return content
+
+
+def scalar_at(value: VariableValue, keys: Iterable[str]) -> Scalar | None:
+    """Returns the scalar at a path of keys, or None. A masked field of a struct has none."""
+    found = _readable(value)
+    for key in keys:
+        found = found.get(key) if isinstance(found, dict) else None
+    found = found.get("$int") if isinstance(found, dict) else found
+    return found if isinstance(found, Scalar) else None
+
+
+def form_of(value: Scalar) -> IndexedInput.Form:
+    if isinstance(value, bool):
+        return IndexedInput.BOOLEAN
+    return IndexedInput.TEXT if isinstance(value, str) else IndexedInput.NUMBER
+
+
+def own_text(value: VariableValue) -> str | None:
+    """Returns the `text_of` a value in its own form, or None unless it is a scalar."""
+    if value.int:  # Nearly every start of a task takes one of these two shortcuts.
+        return str(value.int)
+    if 0 < len(text := value.str) <= INDEX_TEXT_CHARACTERS_MAX:
+        return text
+    return None if (found := scalar(value)) is None else text_of(form_of(found), found)
 
 
 def text_of(form: IndexedInput.Form, value: Scalar) -> str | None:

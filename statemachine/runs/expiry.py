@@ -1,0 +1,56 @@
+"""Expiry: no attempt of a standalone task starts after `WfRun.expires_at`. The run is aborted instead.
+
+The timer ends a run that waits. A running attempt may finish, and its retry is checked before it enters the queue.
+Timers can lag, and skipping expired attempts would make a poll's work unbounded. A worker therefore hands such an
+attempt back (`ScheduledTask.has_expired`).
+"""
+
+from typing import Final
+
+from konik.api.pb.enums_pb2 import TASK_PENDING, TASK_SCHEDULED
+from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.internal_pb2 import Timer
+from konik.api.pb.run_requests_pb2 import RunWfRequest
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.statemachine import limits, meta
+from konik.statemachine.context import Context
+from konik.statemachine.names import is_task_name
+from konik.statemachine.rejection import invalid
+from konik.statemachine.runs import failures, wf_runs
+from konik.statemachine.runs.engine import engine_of
+from konik.statemachine.runs.tasks import task_runs
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
+from konik.statemachine.timing import timers
+
+_TIMER: Final = b"expiry"
+
+
+def schedule(context: Context, request: RunWfRequest, wf_run: WfRun) -> None:
+    """Gives a new run the request's expiry. Raises INVALID_ARGUMENT."""
+    if not is_task_name(request.wf_spec_name):
+        raise invalid("only a standalone task can expire; give a workflow a deadline")
+    from_ms = milliseconds(request.expires_from) if request.HasField("expires_from") else context.now_ms
+    due_ms = min(max(from_ms + request.expires_ms, context.now_ms), limits.TIME_MS_MAX)
+    set_timestamp(wf_run.expires_at, due_ms)
+    timers.start(context, due_ms, keys.wf_run(context.tenant, wf_run.id) + _TIMER, Timer(wf_run_expiry=wf_run.id))
+
+
+def _expire(context: Context, id: WfRunId) -> None:
+    """The run may have been replaced or rescued since, so its own expiry decides."""
+    run = wf_runs.find(context, id)
+    if run is None or run.wf_run.status in wf_runs.TERMINAL or not run.wf_run.HasField("expires_at"):
+        return
+    task = task_runs.of_standalone(run)
+    is_waiting = task is None or task.task_run.status in (TASK_PENDING, TASK_SCHEDULED)
+    if is_waiting and milliseconds(run.wf_run.expires_at) <= meta.now_ms(context.txn):
+        run.threads[0].aborted = True
+        engine_of(run.plan).terminate(run, failures.aborted("the job has expired"))
+
+
+task_runs.EXPIRE.on_receipt()(_expire)
+
+
+@timers.on("wf_run_expiry", wf_run_of=lambda id: id)
+def _on_due(context: Context, id: WfRunId, created_ms: int) -> None:
+    _expire(context, id)
