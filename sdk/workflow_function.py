@@ -188,7 +188,12 @@ class WorkflowFunction(Callee, Generic[P, R]):
     def options(self, *, id: str | UUID | None = None, version: Literal["current"]) -> CurrentVersion[P, R]: ...
     @typing.overload
     def options(
-        self, *, id: str | UUID | None = None, if_exists: IfExists = "fail", delay: timedelta | datetime | None
+        self,
+        *,
+        id: str | UUID | None = None,
+        if_exists: IfExists = "fail",
+        delay: timedelta | datetime | None = None,
+        headers: Mapping[str, str] | None = None,
     ) -> WithOptions[P, R]: ...
     def options(
         self,
@@ -196,6 +201,7 @@ class WorkflowFunction(Callee, Generic[P, R]):
         id: str | UUID | None = None,
         if_exists: IfExists = "fail",
         delay: timedelta | datetime | None = None,
+        headers: Mapping[str, str] | None = None,
         version: str | None = None,
     ) -> WithOptions[P, R] | CurrentVersion[P, R]:
         """Chooses the id or the delay of a run: `client.start(buy.options(id="order-17", if_exists="use"), order)`.
@@ -205,16 +211,19 @@ class WorkflowFunction(Callee, Generic[P, R]):
         a live run and replaces a finished one. If a run of another workflow has the id, all raise AlreadyExists.
 
         With a `delay`, the run exists at once, and its code begins after that duration or at that time. Until then,
-        `abort` cancels it without running any code. A child workflow takes no delay.
+        `abort` cancels it without running any code. The run's tasks, and those of its children, read the `headers` from
+        their context. A child workflow takes neither option.
 
         In a workflow, `bill.options(id="may")(plan)` runs a child whose id is the parent's, `_` and that id. With
         `version="current"`, it starts the child's current version, and not the one that was deployed with the parent.
         """
-        options = start_options(id=id, if_exists=if_exists, delay=delay)
-        if delay is not None:
+        options = start_options(id=id, if_exists=if_exists, delay=delay, headers=headers)
+        if headers is not None and version is not None:
+            raise WorkflowError("version= is for a child workflow, which has its parent's headers. Leave out headers=")
+        if delay is not None or headers is not None:
             if version is not None:
                 raise WorkflowError("version= is for a child workflow, which has no delay=. Call sleep() before it")
-            return WithOptions(self, self.request, options)  # It is not callable, so no call can ignore the delay.
+            return WithOptions(self, self.request, options)  # It is not callable, so no call can ignore them.
         chosen = None if id is None else options.id
         call = cast("Callable[P, R]", functools.partial(self._call_as, chosen))
         if version is not None:

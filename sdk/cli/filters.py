@@ -10,6 +10,7 @@ from konik.api.inputs.times import parse_time
 from konik.api.pb.wf_spec_pb2 import IndexedInput, WfSpec
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import inputs_of
+from konik.sdk.cli.parameters import Parameter
 from konik.sdk.resources.input_types import input_types
 
 
@@ -63,6 +64,24 @@ def input_values(spec: WfSpec, where: Mapping[str, str]) -> tuple[dict[str, obje
         values[path], mismatches = types[name].part(fields).read(path, value) if name in types else (value, [])
         problems += mismatches
     return values, problems
+
+
+def argument_values(parameters: Mapping[str, Parameter], where: Mapping[str, str]) -> dict[str, object]:
+    """Reads the filters on a task's arguments as `konik start` would. Raises UsageError for a marked one."""
+    values = dict[str, object](where)
+    for path, text in where.items():
+        name, *fields = path.split(".")
+        if name not in parameters:
+            continue
+        if title := parameters[name].places[0].marking_on(fields):
+            raise UsageError(f"{path} is {title}, so the cluster cannot search by it. Pass a plain id as an argument")
+        for form in (IndexedInput.TEXT, IndexedInput.NUMBER, IndexedInput.BOOLEAN):
+            with suppress(ValueError):
+                value, mismatches = parameters[name].type.part(fields).read(path, _scalar(text, form))
+                if not mismatches:
+                    values[path] = value
+                    break
+    return values
 
 
 def _scalar(text: str, form: IndexedInput.Form) -> object:

@@ -51,6 +51,8 @@ async def typed(
     """Parses the value of `name`. Structs, arrays and maps are written as JSON. Raises UsageError."""
     if python_type is not None and python_type.enclosed is not None:
         return to_value(from_text(name, text, python_type.enclosed))
+    if type.is_any:
+        return _of_any_type(name, text, python_type)
     if _is_primitive(type):
         return _primitive(name, text, type.primitive_type, python_type)
     try:
@@ -61,6 +63,25 @@ async def typed(
     except ValueError as error:
         raise UsageError(f"{name}: {error}") from error
     return await _from_json(client, name, enclosed(document), type)
+
+
+def _of_any_type(name: str, text: str, python_type: InputType | None) -> VariableValue:
+    """Reads the text as JSON if that fits the type, or else as a string. A broken object or array is refused."""
+    try:
+        document = parse_with_digits(text)
+    except ValueError as error:
+        if text.lstrip().startswith(("{", "[")):
+            raise UsageError(f"{name}: {error}. To pass it as a string, put it in double quotes") from error
+        document = text
+    if python_type is not None:
+        readings = [document] if is_dict(document) or is_list(document) else [document, text]
+        document, problems = min((python_type.read(name, each) for each in readings), key=lambda read: bool(read[1]))
+        if problems:
+            raise UsageError(problems[0])
+    try:
+        return to_value(enclosed(with_floats(document)))
+    except (ValueError, ValueConversionError) as error:
+        raise UsageError(f"{name}: {error}") from error
 
 
 def _is_primitive(type: TypeDefinition) -> bool:

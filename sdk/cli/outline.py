@@ -16,7 +16,8 @@ _INDENT = "    "
 
 _FIELDS_HANDLED = (
     "task_def_id dynamic_task task_def_revision variables permits queue retries retries_from unlimited_retries "
-    "timeout_seconds timeout_from non_retryable exponential_backoff base_interval_ms max_delay_ms multiplier jitter"
+    "timeout_seconds timeout_from non_retryable retry_on exponential_backoff base_interval_ms max_delay_ms multiplier "
+    "jitter"
 ).split()
 """`policy_text` shows any other field by its name, so that a deploy lists the change of a new option."""
 
@@ -163,6 +164,7 @@ def policy_text(task: TaskNode) -> str:
         parts += [f"jitter {backoff.jitter:.0%}"] if backoff.jitter else []
     parts.append("computed timeout" if task.HasField("timeout_from") else timeout)
     parts += [f"not retried: {' or '.join(task.non_retryable)}"] if task.non_retryable else []
+    parts += [f"retried only: {' or '.join(task.retry_on)}"] if task.retry_on else []
     fields = (*task.ListFields(), *task.exponential_backoff.ListFields())
     parts += [f"{field.name} {value}" for field, value in fields if field.name not in _FIELDS_HANDLED]
     return ", ".join(parts)

@@ -36,6 +36,7 @@ from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCou
 from konik.sdk.client.marked_places import require_searchable
 from konik.sdk.client.open_forms import OpenForm
 from konik.sdk.client.queues import NamedTask, Queue
+from konik.sdk.client.task_arguments import with_stored_paths
 from konik.sdk.clock import Clock
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import AlreadyExists, ValueConversionError, WorkflowError
@@ -446,7 +447,9 @@ class Client(Connection):
         require_workflow(typed := standalone.typed(workflow))
         require_searchable(typed, filters.get("where") or ())
         if where := filters.get("where"):
-            filters["where"] = with_members(typed.function, where)
+            filters["where"] = where = with_members(typed.function, where)
+            if isinstance(typed, standalone.TaskWorkflow):
+                filters["where"] = with_stored_paths(typed.name, typed.variable_types, where)
         request = search_request(typed.name, **filters)
         returns = typed.returns
         return (Run(self, id, returns, typed) async for id in matching_ids(self, request))

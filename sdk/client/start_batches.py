@@ -96,7 +96,10 @@ def items_of(
     name = shared.workflow.name
     has_options = bool(shared._options.ByteSize() or (task and task.given_options))  # pyright: ignore[reportPrivateUsage]
     if shared.id is not None:
-        raise WorkflowError("the runs of start_many cannot share an id. Begin each item with its own options(id=…)")
+        raise WorkflowError(
+            "the runs of start_many cannot share an id, or the key of unless_waiting. "
+            "Begin each item with its own options(id=…)"
+        )
     for index, args in enumerate(cast("Iterable[tuple[Any, ...]]", items)):
         if not isinstance(cast(object, args), tuple):
             raise WorkflowError(
@@ -242,7 +245,7 @@ class _Sender:
     def _on_started(self, index: int, run: WfRun) -> None:
         self.started[index] = run.id
         self.errors.pop(index, None)
-        if run.differing_inputs or run.event_content_differs:
+        if run.differing_inputs or run.event_content_differs or run.was_stopped or run.converted_inputs:
             repetitions.on_started(RunWfRequest.FromString(self._requests[index]), run)
 
     def _on_error(self, index: int, error: RequestError) -> None:

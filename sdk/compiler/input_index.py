@@ -115,6 +115,12 @@ def input_index(request: PutWfSpecRequest, types: Mapping[str, Any], searchable:
     return InputIndex(fields=map(_indexed, chosen), unindexed=[each.path for each in leaves if each.path not in paths])
 
 
+def stored_path(workflow: str, types: Mapping[str, Any], path: str) -> str:
+    """Returns the path with the keys that its fields have in JSON. Raises WorkflowError unless it is searchable."""
+    inputs = [_Part(name, (), shape_of(kind, Dialect.VARIABLE), False) for name, kind in types.items()]
+    return ".".join((path.partition(".")[0], *_declared(workflow, inputs, path).keys))
+
+
 def _leaves(inputs: Sequence[_Part]) -> list[_Part]:
     """Returns the parts that are not opened any further, the outer ones first."""
     leaves, pending = list[_Part](), deque(inputs)

@@ -16,7 +16,8 @@ def is_final(scheduled: ScheduledTask, failure: ReportTaskRun) -> bool:
     if failure.HasField("retry_after") or not scheduled.HasField("retries_left"):
         return False
     classes = {*failure.error.classes, *failure.error.origins.paths}
-    return not scheduled.retries_left or not classes.isdisjoint(scheduled.non_retryable)
+    is_unlisted = bool(scheduled.retry_on and classes) and classes.isdisjoint(scheduled.retry_on)
+    return is_unlisted or not scheduled.retries_left or not classes.isdisjoint(scheduled.non_retryable)
 
 
 def write(task: str, scheduled: ScheduledTask, verb: str, error: BaseException, text: str, *, is_final: bool) -> str:

@@ -1,10 +1,11 @@
 """`Interceptor`, the application's own code around each start of a run, task attempt and child process."""
 
 import inspect
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, AsyncExitStack, ExitStack, nullcontext
 from typing import Any, cast
 
+from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.values_pb2 import Header
 from konik.sdk.errors import SettingError
 from konik.sdk.language.task_context import TaskContext
@@ -48,13 +49,23 @@ def checked_interceptors(interceptors: Iterable[Interceptor]) -> tuple[Intercept
     return found
 
 
-def enter_start(stack: ExitStack, interceptors: Iterable[Interceptor], workflow: str) -> list[Header]:
-    """Enters each `around_start`, and returns the headers. Raises SettingError unless they are strings."""
-    headers: dict[Any, Any] = {}
+def enter_start(stack: ExitStack, interceptors: Iterable[Interceptor], request: RunWfRequest) -> None:
+    """Enters each `around_start`, which sees and changes the request's headers. Raises SettingError."""
+    if not interceptors:
+        return
+    workflow, headers = request.wf_spec_name, {each.name: each.value for each in request.headers}
     for each in interceptors:
         if not isinstance(manager := cast(object, each.around_start(workflow, headers)), AbstractContextManager):
             raise _no_manager(manager, f"{type(each).__name__}.around_start must return a context manager")
         _enter(stack, cast(AbstractContextManager[object], manager))
+    del request.headers[:]
+    request.headers.extend(checked_headers(headers))
+
+
+def checked_headers(headers: Mapping[Any, Any]) -> list[Header]:
+    """Raises SettingError unless it maps strings to strings."""
+    if not isinstance(cast(object, headers), Mapping):
+        raise SettingError(f"headers is {type(headers).__name__}; write a dict, such as {{'origin': 'upload'}}")
     for name, value in headers.items():
         if not (isinstance(name, str) and isinstance(value, str)):
             raise SettingError(f"the header {name!r} is {type(value).__name__}; names and values must be strings")

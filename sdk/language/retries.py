@@ -12,6 +12,9 @@ from konik.sdk.errors import TaskSignatureError
 Retries = int | Literal["unlimited"]
 ExceptionClasses = type[Exception] | Iterable[type[Exception]]
 
+CLASS_LISTS = ("non_retryable", "retry_on")
+"""The options that take exception classes."""
+
 RETRIES = 3
 BACKOFF = timedelta(seconds=1)
 MAX_DELAY = timedelta(seconds=60)
@@ -64,6 +67,8 @@ class RetryPolicy:
     max_delay: timedelta | None = None
     jitter: float = 0.0
     non_retryable: tuple[type[Exception], ...] = ()
+    retry_on: tuple[type[Exception], ...] = ()
+    """Empty stands for all exceptions."""
 
     def __post_init__(self) -> None:
         if self.retries not in (None, "unlimited") and not is_within(self.retries, int, 0, _RETRIES_MAX):
@@ -86,8 +91,9 @@ class RetryPolicy:
     def changed(self, **options: Any) -> Self:
         """Returns a copy with the options that are not None."""
         given = {name: value for name, value in options.items() if value is not None}
-        if "non_retryable" in given:
-            given["non_retryable"] = _classes(given["non_retryable"])
+        given |= {name: _classes(name, given[name]) for name in CLASS_LISTS if name in given}
+        if given.get("retry_on") == ():
+            raise InvalidOption("retry_on is empty; write retries=0 to retry nothing, or retry_on=Exception for all")
         return replace(self, **given)
 
     @property
@@ -107,6 +113,7 @@ class RetryPolicy:
         else:
             node.retries = RETRIES if self.retries is None else self.retries
         node.non_retryable.extend(sorted(set(map(name_of, self.non_retryable))))
+        node.retry_on.extend(sorted(set(map(name_of, self.retry_on))))
         if self._first_delay and (self.retries != 0 or are_retries_computed):
             backoff = node.exponential_backoff
             backoff.base_interval_ms, backoff.max_delay_ms = _ms(self._first_delay), _ms(self._longest_delay)
@@ -114,7 +121,8 @@ class RetryPolicy:
 
     def allows_retry(self, failed: int, error: BaseException) -> bool:
         """Whether attempt number `failed` is retried."""
-        return not isinstance(error, self.non_retryable) and self.has_retry_left(failed)
+        is_listed = isinstance(error, self.retry_on or BaseException)
+        return is_listed and not isinstance(error, self.non_retryable) and self.has_retry_left(failed)
 
     def has_retry_left(self, failed: int) -> bool:
         return self.retries == "unlimited" or failed < (RETRIES if self.retries is None else self.retries)
@@ -137,12 +145,12 @@ def _ms(duration: timedelta) -> int:
     return -(-duration // timedelta(milliseconds=1))
 
 
-def _classes(given: object) -> tuple[type[Exception], ...]:
+def _classes(option: str, given: object) -> tuple[type[Exception], ...]:
     is_collection = isinstance(given, Iterable) and not isinstance(given, str | type)
     classes = tuple(cast(Iterable[Any], given)) if is_collection else (cast(Any, given),)
     for each in classes:
         if not (isinstance(each, type) and issubclass(each, Exception)):
-            raise InvalidOption(f"non_retryable has {each!r}; list exception classes, such as [ValueError, KeyError]")
+            raise InvalidOption(f"{option} has {each!r}; list exception classes, such as [ValueError, KeyError]")
     if len(classes) > _CLASSES_MAX:
-        raise InvalidOption(f"non_retryable has more than {_CLASSES_MAX} classes; list a common base class instead")
+        raise InvalidOption(f"{option} has more than {_CLASSES_MAX} classes; list a common base class instead")
     return classes

@@ -74,7 +74,7 @@ class TaskContext:
 
     @property
     def headers(self) -> Mapping[str, str]:
-        """The headers that interceptors have given to the run, or to the run that has started it as a child."""
+        """The headers that its start and interceptors have given to the run, or to the root of a child workflow."""
         return MappingProxyType({each.name: each.value for each in self._scheduled.source.headers})
 
     @property

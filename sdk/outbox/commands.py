@@ -36,8 +36,7 @@ from konik.sdk.resources.schedules import Repeated
 from konik.sdk.resources.starts import WithOptions
 from konik.sdk.transport.sizes import RECEIVED_BYTES_MAX, too_large
 from konik.sdk.values import losses, transfers
-from konik.sdk.values.codec.shape import IS_PROBING
-from konik.sdk.values.conversion import from_value, to_value
+from konik.sdk.values.conversion import require_readable, to_value
 from konik.sdk.values.object_names import Owner
 from konik.sdk.workflow_function import WorkflowFunction
 
@@ -129,6 +128,8 @@ class Start(Command[RunWfRequest]):
             request.id, request.if_exists = self.id, IF_EXISTS_USE
         if request.delay_ms:  # The delay counts from the application's call, not from the relay's.
             request.delay_from.GetCurrentTime()
+        if request.expires_ms:
+            request.expires_from.GetCurrentTime()
         if request.HasField("event_def_id") and not request.event_guid:
             request.event_guid = uuid4().hex
         arguments = {f"the argument {name}": value for name, value in request.variables.items()}
@@ -141,7 +142,7 @@ class Start(Command[RunWfRequest]):
     def writing(self, request: RunWfRequest) -> Generator[Columns]:
         """Headers and the trace are the application's, at the time of its call."""
         with ExitStack() as stack:
-            request.headers.extend(enter_start(stack, self._interceptors, request.wf_spec_name))
+            enter_start(stack, self._interceptors, request)
             _check_headers(request.wf_spec_name, request.headers)
             if (context := stack.enter_context(tracing.start_span(request.wf_spec_name))) is not None:
                 request.trace_parent = f"{tracing.VERSION}{context}"
@@ -193,14 +194,10 @@ class Send(Command[PutCorrelatedEventRequest]):
 
 
 def _check(what: str, value: object, declared: Any) -> None:
-    """Writing accepts any value that has a wire format. Reading it back is what compares it with its type."""
-    probing = IS_PROBING.set(True)  # Nothing is uploaded or sealed.
     try:
-        from_value(to_value(value, declared), declared)
+        require_readable(value, declared)
     except ValueConversionError as error:
         raise ValueConversionError(f"{what}: {error}") from None
-    finally:
-        IS_PROBING.reset(probing)
 
 
 def _check_event(event: Event[Any], content: object, texts: Mapping[str, str]) -> None:
@@ -243,7 +240,7 @@ def _check_headers(workflow: str, headers: Sequence[Header]) -> None:
     size = sum(names) + sum(len(each.value.encode()) for each in headers)
     if len(headers) > HEADERS_MAX or size > HEADERS_BYTES_MAX or max(names, default=0) > HEADER_NAME_BYTES_MAX:
         raise SettingError(
-            f"the interceptors give the start of {workflow} {len(headers)} headers of {size:,} bytes. Keep them within "
+            f"the start of {workflow} has {len(headers)} headers of {size:,} bytes. Keep them within "
             f"{HEADERS_MAX} headers, {HEADERS_BYTES_MAX:,} bytes in all, and {HEADER_NAME_BYTES_MAX:,} for a name"
         )
 

@@ -53,7 +53,7 @@ from konik.sdk.logs import logger
 from konik.sdk.names import TASK_PREFIX
 from konik.sdk.outbox.rows import LIMIT_PREFIX, Change, Row, Store
 from konik.sdk.resources.machine_version import HEADERS, STANDALONE_TASKS, require_version
-from konik.sdk.resources.starts import require_delays, serving_id
+from konik.sdk.resources.starts import require_timing, serving_id
 from konik.sdk.values.envelopes import objects_in
 
 log = logger("konik.sdk.outbox")
@@ -193,7 +193,7 @@ class Relay:
             return None
         start = RunWfRequest.FromString(row.request)
         self._require_own_objects(start.event_content, *start.variables.values())
-        await require_delays(self._client, start)
+        await require_timing(self._client, start)
         if start.wf_spec_name.startswith(TASK_PREFIX):
             await require_version(self._client, "starting a task without a workflow", needed=STANDALONE_TASKS)
             await self._declare_limits(start)

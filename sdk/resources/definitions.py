@@ -121,6 +121,8 @@ def _type_of(variable: VariableDef) -> TypeDefinition:
 def _text(type: TypeDefinition) -> str:
     if type.HasField("struct_def_id"):
         return f"{'masked ' if type.masked else ''}struct {type.struct_def_id.name}"  # The version is ignored.
+    if type.is_any:
+        return f"{'masked ' if type.masked else ''}ANY"
     if not type.HasField("primitive_type"):
         return MessageToString(type, as_one_line=True)
     return f"{'masked ' if type.masked else ''}{VariableType.Name(type.primitive_type)}"

@@ -1,4 +1,4 @@
-"""Warns if a call repeats an id with other values, which the cluster then ignores.
+"""Warns if a call repeats an id with other values, which the cluster then ignores, and of other surprises at a start.
 
 It is no error, because a repeated call may well carry a later timestamp. Equal `Stored` or `Sealed` values have
 different envelopes, so they give no warning.
@@ -11,6 +11,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.logs import logger
 from konik.sdk.resources.schedule_ids import is_hidden
+from konik.sdk.values import losses
 from konik.sdk.values.conversion import from_value
 from konik.sdk.values.envelopes import envelopes_in
 
@@ -19,11 +20,20 @@ log = logger(__name__)
 
 def on_started(request: RunWfRequest, run: WfRun) -> None:
     given = request.variables
+    for name in run.converted_inputs:
+        subject = f"the input {name} of {request.wf_spec_name}"
+        losses.warn(subject, "a value arrives as a string, because the deployed code declares str. Pass a str")
+    if run.was_stopped:
+        log.warning(
+            "The run %s already exists and was aborted or terminated, so nothing has started. "
+            "To start it again, use if_exists='use-running'",
+            request.id,
+        )
     if names := [name for name in run.differing_inputs if name not in given or not any(envelopes_in(given[name]))]:
         log.warning(
             "The run %s already exists with other values of %s, so the new ones are ignored. "
             "Use another id to start another run",
-            request.id,
+            run.id.id,
             ", ".join(names),
         )
     if run.event_content_differs:

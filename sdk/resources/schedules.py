@@ -24,7 +24,7 @@ from konik.sdk.errors import NotFound, PermissionDenied, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.logs import logger
 from konik.sdk.resources import owners, schedule_ids, time_zones
-from konik.sdk.resources.machine_version import STARTS, require_version
+from konik.sdk.resources.machine_version import JOB_OPTIONS, STARTS, require_version
 from konik.sdk.resources.runs import Run, TypedWorkflow
 from konik.sdk.resources.searches import every_page, pages
 from konik.sdk.values.codec.containers import INSTEAD
@@ -204,6 +204,9 @@ class Timing:
         for warning in step_warnings(cron):
             log.warning("The schedule of %s: %s", run.wf_spec_name, warning)
         options = ScheduleOptions(overlap=f"OVERLAP_{self.overlap.upper()}", time_variable=time_input)
+        options.headers.extend(run.headers)
+        if run.HasField("expires_ms"):
+            options.expires_ms = run.expires_ms
         if (zone := time_zones.official_name(self.timezone)) != "UTC":
             options.time_zone.CopyFrom(time_zones.rules(zone))
         if self.catch_up is not None:
@@ -281,6 +284,8 @@ async def put_schedule(
     client: "ApiClient", request: ScheduleWfRequest, workflow: TypedWorkflow | None
 ) -> ScheduledWfRun:
     """Creates or updates a schedule. One with a derived id is also found after a class of its inputs has changed."""
+    if request.options.headers or request.options.HasField("expires_ms"):
+        await require_version(client, "a schedule with expires= or headers=", needed=JOB_OPTIONS)
     if request.interval_seconds:
         await require_version(client, "a schedule with an interval", ", or use a cron expression", needed=STARTS)
     if workflow is not None and schedule_ids.may_change(request):

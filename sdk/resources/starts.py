@@ -1,9 +1,10 @@
 """Starts runs: their options, and the call that carries the caller's trace."""
 
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator, Callable, Mapping
 from contextlib import ExitStack, asynccontextmanager
 from datetime import UTC, datetime, timedelta
 from functools import partial
+from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final, Generic, Literal, ParamSpec, Protocol, TypeVar, cast
 from uuid import UUID
 
@@ -21,10 +22,10 @@ from konik.sdk import tracing
 from konik.sdk.arguments import require_event
 from konik.sdk.errors import WorkflowError, abridged
 from konik.sdk.ids import id_text, new_run_id
-from konik.sdk.language.interceptors import enter_start
+from konik.sdk.language.interceptors import checked_headers, enter_start
 from konik.sdk.names import is_a_name
 from konik.sdk.resources import owners, repetitions
-from konik.sdk.resources.machine_version import HEADERS, STARTS, require_version
+from konik.sdk.resources.machine_version import HEADERS, JOB_OPTIONS, STARTS, require_version
 from konik.sdk.resources.runs import Run, TypedWorkflow
 from konik.sdk.values import losses
 from konik.sdk.values.codec.times import require_aware
@@ -52,14 +53,62 @@ _EPOCH: Final = datetime.fromtimestamp(0, UTC)
 
 
 def start_options(
-    *, id: str | UUID | None = None, if_exists: IfExists = "fail", delay: timedelta | datetime | None = None
+    *,
+    id: str | UUID | None = None,
+    if_exists: IfExists = "fail",
+    delay: timedelta | datetime | None = None,
+    headers: Mapping[str, str] | None = None,
 ) -> RunWfRequest:
     """Returns the `options` of a `WithOptions`."""
     options = RunWfRequest()
     set_id(options, id, if_exists)
     if delay is not None:
         set_delay(options, delay)
+    if headers is not None:
+        options.headers.extend(checked_headers(headers))
     return options
+
+
+def job_options(
+    task: str, *, expires: timedelta | datetime | None = None, unless_waiting: str | None = None, **common: Any
+) -> RunWfRequest:
+    """Like `start_options`, for one start of a task. Raises WorkflowError."""
+    options = start_options(**common)
+    if expires is not None:
+        _set_expiry(options, expires, common.get("delay"))
+    if unless_waiting is not None:
+        _set_twin_key(options, task, unless_waiting)
+    return options
+
+
+def _set_expiry(request: RunWfRequest, expires: object, delay: object) -> None:
+    match expires:
+        case timedelta():
+            request.expires_ms = _milliseconds(expires)
+            is_futile = isinstance(delay, timedelta) and delay >= expires
+        case datetime():
+            request.expires_ms = 0
+            request.expires_from.FromMilliseconds((require_aware(expires) - _EPOCH) // timedelta(milliseconds=1))
+            is_futile = isinstance(delay, datetime) and delay >= expires
+        case _:
+            raise WorkflowError(
+                f"expires is a timedelta, or a datetime with a time zone, not {abridged(repr(expires))}"
+            )
+    if is_futile:
+        raise WorkflowError(
+            f"the job would expire ({expires}) before its delay ends ({delay}); include that in expires"
+        )
+
+
+def _set_twin_key(request: RunWfRequest, task: str, key: object) -> None:
+    """The client chooses the whole id, because `Stored` arguments and the outbox need it before the start."""
+    if not isinstance(key, str) or not key:
+        raise WorkflowError(f"unless_waiting is a key, such as 'document-7', not {abridged(repr(key))}")
+    if request.HasField("id"):
+        raise WorkflowError("unless_waiting takes no id, because a job can start while its twin runs; leave out id=")
+    group = blake2b(f"{task}/{key}".encode(errors="surrogatepass"), digest_size=12).hexdigest()
+    set_id(request, f"{group}_{new_run_id()}", "use")
+    request.unless_waiting = True
 
 
 def set_delay(request: RunWfRequest, delay: timedelta | datetime) -> None:
@@ -79,8 +128,10 @@ def _milliseconds(duration: timedelta) -> int:
     return whole + bool(rest)
 
 
-async def require_delays(client: "ApiClient", request: RunWfRequest) -> None:
-    """Raises WorkflowError if the cluster would drop the request's delay, and begin the run at once."""
+async def require_timing(client: "ApiClient", request: RunWfRequest) -> None:
+    """Raises WorkflowError if the cluster would drop an option that says when the run may start."""
+    if request.unless_waiting or request.HasField("expires_ms"):
+        await require_version(client, "expires= or unless_waiting=", needed=JOB_OPTIONS)
     if request.delay_ms or request.HasField("delay_from"):
         await require_version(client, "a delayed start", needed=STARTS)
 
@@ -133,7 +184,7 @@ async def starting(client: "ApiClient", request: RunWfRequest) -> AsyncGenerator
     """Completes a request for the block, which runs inside the client's interceptors and an OpenTelemetry span."""
     with ExitStack() as stack:
         interceptors = client._interceptors  # pyright: ignore[reportPrivateUsage]
-        request.headers.extend(enter_start(stack, interceptors, request.wf_spec_name))
+        enter_start(stack, interceptors, request)
         await _require_features(client, request)
         if not (request.HasField("id") or request.HasField("parent_wf_run_id")) and (id := await serving_id(client)):
             request.id = id
@@ -152,7 +203,7 @@ async def _require_features(client: "ApiClient", request: RunWfRequest) -> None:
         await require_version(client, "if_exists")
     if request.HasField("event_def_id"):
         await require_version(client, "a start with an event")
-    await require_delays(client, request)
+    await require_timing(client, request)
 
 
 class WithOptions(Generic[P, R]):

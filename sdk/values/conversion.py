@@ -9,7 +9,7 @@ from konik.sdk.values import transfers
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.enclosure import adopted
 from konik.sdk.values.codec.messages import document_of, message_of, rendered
-from konik.sdk.values.codec.shape import Dialect, Document
+from konik.sdk.values.codec.shape import IS_PROBING, Dialect, Document
 from konik.sdk.values.codec.tags import Tagged
 from konik.sdk.values.narrowing import class_of, is_plain_dict
 from konik.sdk.values.records import is_record
@@ -65,6 +65,18 @@ def within_struct(value: object) -> VariableValue:
 def within_json(value: object, declared: Any) -> VariableValue:
     """The VariableValue of a part of a JSON document. A struct is a JSON object there."""
     return _encode(value, declared, Dialect.JSON)
+
+
+def require_readable(value: object, declared: Any) -> None:
+    """Raises ValueConversionError unless a receiver can read the value. Nothing is uploaded or sealed.
+
+    Writing accepts any value that has a wire format. Reading it back is what compares it with its type.
+    """
+    probing = IS_PROBING.set(True)
+    try:
+        from_value(to_value(value, declared), declared)
+    finally:
+        IS_PROBING.reset(probing)
 
 
 def _encode(value: object, declared: Any, dialect: Dialect) -> VariableValue:

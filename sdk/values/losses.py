@@ -43,6 +43,11 @@ def report(value: object, declared: Any, subject: str) -> None:
             _warn_once(subject, loss)
 
 
+def warn(subject: str, loss: str) -> None:
+    """Logs a loss that the caller has found, once."""
+    _warn_once(subject, loss)
+
+
 def losses_in(value: object, declared: Any) -> Iterator[str]:
     return _losses(value, shape_of(declared, Dialect.VARIABLE), "")
 

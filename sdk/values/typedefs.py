@@ -14,7 +14,7 @@ from konik.sdk.values.annotations import Var, bare, may_be_none, remarks
 from konik.sdk.values.codec.choices import Choice, Enumeration
 from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of
-from konik.sdk.values.codec.containers import Array, Dictionary, instead_of
+from konik.sdk.values.codec.containers import Array, Dictionary, Untyped, instead_of
 from konik.sdk.values.codec.libraries import RootModelShape
 from konik.sdk.values.codec.shape import Dialect, Shape, walk
 from konik.sdk.values.codec.wrappers import Converted, unwrapped
@@ -41,6 +41,10 @@ _PRIMITIVES = {
 """The VariableType of each form of document."""
 
 
+class _SeveralTypes(TaskSignatureError):
+    """The values of an annotation do not share a VariableType."""
+
+
 def type_definition(annotation: Any) -> TypeDefinition:
     """The TypeDefinition of an annotation. A masked part masks the whole value, unless a StructDef masks that part.
 
@@ -50,6 +54,20 @@ def type_definition(annotation: Any) -> TypeDefinition:
     require_sendable(annotation)
     found.masked = masks_whole_value(annotation)
     return found
+
+
+def task_type(annotation: Any) -> TypeDefinition:
+    """Like `type_definition`, for a parameter or the result of a task, which can have several VariableTypes.
+
+    A struct still needs its own, because the cluster masks its fields by that.
+    """
+    try:
+        return type_definition(annotation)
+    except _SeveralTypes:
+        if structs_in([annotation]):
+            raise
+    require_sendable(annotation)
+    return TypeDefinition(is_any=True, masked=is_masked(annotation))
 
 
 def masks_whole_value(annotation: Any) -> bool:
@@ -95,10 +113,11 @@ def _carrier(shape: Shape, annotation: Any) -> Shape:
     if shape.form == "union":
         members = [_carrier(member, annotation) for member in shape.parts() if unwrapped(member).form != "null"]
         if not members or any(_definition(member) != _definition(members[0]) for member in members):
-            raise TaskSignatureError(f"{annotation!r} has no single VariableType; choose one of its types")
+            raise _SeveralTypes(f"{annotation!r} has no single VariableType; choose one of its types")
         return members[0]
     if shape.form not in _PRIMITIVES:
-        raise TaskSignatureError(f"no VariableType for {annotation!r}: {instead_of(shape.kind)}")
+        kind = _SeveralTypes if type(shape) is Untyped else TaskSignatureError
+        raise kind(f"no VariableType for {annotation!r}: {instead_of(shape.kind)}")
     return shape
 
 

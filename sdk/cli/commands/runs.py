@@ -17,7 +17,7 @@ from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.sdk.cli.commands.start import request_of
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
-from konik.sdk.cli.filters import equalities, input_values, period, refuse_doubled_equals
+from konik.sdk.cli.filters import argument_values, equalities, input_values, period, refuse_doubled_equals
 from konik.sdk.cli.output import (
     REFRESH_S,
     Format,
@@ -30,7 +30,7 @@ from konik.sdk.cli.output import (
     status_text,
     watch,
 )
-from konik.sdk.cli.parameters import current_spec, spec_name
+from konik.sdk.cli.parameters import current_spec, parameters_of, spec_name
 from konik.sdk.cli.values import moment, shortened, took
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.deployment.plans import stored_versions
@@ -181,7 +181,11 @@ async def _latest_where(
     """
     spec = await current_spec(client, search.wf_spec_name)
     if spec.id.name.startswith(TASK_PREFIX):
-        raise UsageError("the inputs of a task are not indexed; give its runs ids, and find them with --id")
+        arguments, search = argument_values(await parameters_of(client, spec), where), deepcopy(search)
+        search.input_filters.extend(search_request(None, where=arguments).input_filters)
+        if not (jobs := await _latest(client, search, limit)):
+            refuse_doubled_equals(f"{name}={text}" for name, text in where.items())
+        return jobs
     if (problem := unsearchable(Contract.of(spec).types, where)) is not None:
         raise UsageError(problem)
     variables = {each.var_def.name for each in spec.thread_specs[spec.entrypoint_thread_name].variable_defs}

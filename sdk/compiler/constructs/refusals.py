@@ -9,8 +9,8 @@ from typing import Any
 from konik.sdk.language.tasks import RepeatedTask, TaskStart
 
 ONLY_FOR_STARTS = (
-    "id=, if_exists=, delay= and every() are for a task that a client starts. In a workflow, leave them out, and call "
-    "sleep() to wait"
+    "id=, if_exists=, delay=, expires=, headers=, unless_waiting= and every() are for a task that a client starts. In "
+    "a workflow, call sleep() to wait, and use `with timeout(…)` to give up. Its tasks get the headers of its start"
 )
 
 _IO = "does I/O, which a workflow cannot do. Move it into a @task, and call that task here"

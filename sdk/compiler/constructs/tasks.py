@@ -28,7 +28,7 @@ from konik.sdk.language.limits import DEFAULT_QUEUE
 from konik.sdk.language.named_limits import named_limits
 from konik.sdk.language.primitives import Callee, CurrentVersion
 from konik.sdk.language.rehearsal import problem_of_child_id
-from konik.sdk.language.retries import InvalidOption
+from konik.sdk.language.retries import CLASS_LISTS, InvalidOption
 from konik.sdk.language.source_files import declares_workflow
 from konik.sdk.language.tasks import StartOptions, StepOptions, Task, write_options
 from konik.sdk.values import schema
@@ -69,9 +69,9 @@ def options(task: Task[Any], node: ast.Call, to: Translator) -> Operand:
     for name in StartOptions.__annotations__.keys() - StepOptions.__annotations__.keys():
         if not isinstance(value := given.pop(name), Known) or value.value is not None:
             raise to.refuse(node, ONLY_FOR_STARTS)
-    classes = given.get("non_retryable")
-    if isinstance(classes, Computed) and classes.code in (["list"], ["tuple"]):  # An empty literal counts as data.
-        given = {**given, "non_retryable": Known(())}
+    for name in CLASS_LISTS:
+        if isinstance(classes := given[name], Computed) and classes.code in (["list"], ["tuple"]):
+            given = {**given, name: Known(())}  # An empty literal counts as data.
     limit = given.pop("limit")
     # The limits of a step are part of its node, so only their arguments can be computed.
     if not isinstance(limit, Known) and limit.code not in (["list"], ["tuple"]):

@@ -3,6 +3,7 @@
 import collections.abc
 import enum
 import typing
+from pathlib import PurePath
 from typing import Annotated, Any, Literal, cast
 
 from konik.sdk.values.annotations import PORTABLE, Var, constraints_of, is_alias, is_union, may_be_none, resolved
@@ -18,7 +19,7 @@ from konik.sdk.values.codec.wrappers import Alias, Foreign, Remarked, Unsupporte
 from konik.sdk.values.markers import marking_in
 from konik.sdk.values.narrowing import class_of, is_subclass
 from konik.sdk.values.records import STRUCTS, library_of
-from konik.sdk.values.registry import SHAPES, converter_of
+from konik.sdk.values.registry import SHAPES, Converter, converter_of
 
 SHAPES_MAX = 10_000
 """Bounds the cache for programs that make classes all the time."""
@@ -107,6 +108,8 @@ def _class(annotation: Any, kind: type, dialect: Dialect) -> Shape | None:
     # Inside their own classes, pydantic and msgspec decide how the types that they know are written.
     converter = converter_of(kind)
     built_in = _built_in(annotation, kind, dialect) if converter is None or dialect.is_library else None
+    if converter is None and is_subclass(kind, PurePath) and dialect is not Dialect.PYDANTIC:
+        converter = Converter(str, str, kind)
     if built_in is not None or converter is None:
         return built_in
     carrier = shape_of(converter.carrier, dialect)
