@@ -2,12 +2,8 @@
 
 import asyncio
 import hashlib
-import json
 import os
-import socket
-import subprocess
 import time
-from contextlib import ExitStack
 from typing import Annotated
 
 import pytest
@@ -27,12 +23,10 @@ from konik.sdk import (
     workflow,
 )
 from konik.sdk.values import object_names
-from tests import programs
+from tests.s3_server import CREDENTIALS, s3_server, use_s3
 
 pytestmark = [pytest.mark.thorough, pytest.mark.asyncio]
 
-CREDENTIALS = {"aws_access_key_id": "konik", "aws_secret_access_key": "only-for-this-test"}
-START_S_MAX = 90
 
 Video = Annotated[bytes, Stored()]
 PrivateVideo = Annotated[bytes, Stored(), Sealed()]
@@ -54,49 +48,10 @@ async def publish(video: Video) -> tuple[PrivateVideo, str]:
     return private, checksum(private)
 
 
-def free_ports(count):
-    with ExitStack() as stack:
-        return [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(count)]
-
-
 @pytest.fixture(scope="module")
 def endpoint(tmp_path_factory):
-    """The address of a server with the bucket `values`."""
-    programs.require("weed")
-    directory = tmp_path_factory.mktemp("s3")
-    keys = dict(zip(("accessKey", "secretKey"), CREDENTIALS.values(), strict=True))
-    identity = {"name": "konik", "credentials": [keys], "actions": ["Admin", "Read", "Write", "List"]}
-    (directory / "s3.json").write_text(json.dumps({"identities": [identity]}))
-    flags = [f"{part}.port{kind}" for part in ("master", "volume", "filer", "s3") for kind in ("", ".grpc")]
-    ports = dict(zip(flags, free_ports(len(flags)), strict=True))
-    command = ["weed", "server", "-s3", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-dir=.", "-s3.config=s3.json"]
-    command += ["-s3.port.iceberg=0", "-master.telemetry=false", "-master.volumeSizeLimitMB=256", "-volume.max=20"]
-    command += ["-volume.minFreeSpace=0", "-filer.localSocket=filer.sock", "-s3.localSocket=s3.sock"]
-    command += [f"-{flag}={port}" for flag, port in ports.items()]
-    with (directory / "log").open("w") as log, subprocess.Popen(command, cwd=directory, stderr=log) as server:
-        try:
-            url = f"http://127.0.0.1:{ports['s3.port']}"
-            create_bucket(url, lambda: server.poll() is None, directory / "log")
-            yield url
-        finally:
-            server.kill()
-
-
-def create_bucket(url, is_running, log):
-    import boto3
-    from botocore.config import Config
-    from botocore.exceptions import BotoCoreError, ClientError
-
-    s3 = boto3.client(
-        "s3", endpoint_url=url, region_name="us-east-1", config=Config(retries={"max_attempts": 0}), **CREDENTIALS
-    )
-    deadline = time.monotonic() + START_S_MAX
-    while True:
-        try:
-            return s3.create_bucket(Bucket="values")
-        except (BotoCoreError, ClientError):
-            assert is_running() and time.monotonic() < deadline, log.read_text()[-2000:]
-            time.sleep(0.5)
+    with s3_server(tmp_path_factory.mktemp("s3"), "values") as url:
+        yield url
 
 
 @pytest.fixture
@@ -104,9 +59,7 @@ def bucket(endpoint, monkeypatch):
     """Configures the process through the environment, and returns the test's own view of the bucket."""
     from obstore.store import S3Store
 
-    settings = CREDENTIALS | {"aws_endpoint_url": endpoint, "aws_region": "us-east-1", "aws_allow_http": "true"}
-    for name, value in settings.items():
-        monkeypatch.setenv(name.upper(), value)
+    use_s3(endpoint, monkeypatch)
     monkeypatch.setenv("KONIK_OBJECTS", "s3://values/production")
     configure_values(keys={"one": os.urandom(32)})
     yield S3Store("values", prefix="production", endpoint=endpoint, client_options={"allow_http": True}, **CREDENTIALS)

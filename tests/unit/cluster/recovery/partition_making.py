@@ -39,6 +39,9 @@ class Replicas(list[LocalPartition]):
     def replica(self, number: int, node: str) -> LocalPartition:
         return self[number]
 
+    def nodes(self, number: int) -> list[str]:
+        return [self.config.node]
+
     async def call(self, number: int, method: str, request: Message) -> Result:
         call = Call(method, "default", "anonymous")
         serve = self[number].query if method.startswith("Get") else self[number].command

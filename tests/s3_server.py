@@ -1,0 +1,63 @@
+"""A real S3-compatible server, SeaweedFS, on the loopback interface."""
+
+import json
+import socket
+import subprocess
+import time
+from contextlib import ExitStack, contextmanager
+
+from tests import programs
+
+CREDENTIALS = {"aws_access_key_id": "konik", "aws_secret_access_key": "only-for-this-test"}
+START_S_MAX = 90
+
+
+def free_ports(count):
+    with ExitStack() as stack:
+        return [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(count)]
+
+
+@contextmanager
+def s3_server(directory, bucket):
+    """Yields the address of a server with that bucket."""
+    programs.require("weed")
+    keys = dict(zip(("accessKey", "secretKey"), CREDENTIALS.values(), strict=True))
+    identity = {"name": "konik", "credentials": [keys], "actions": ["Admin", "Read", "Write", "List"]}
+    (directory / "s3.json").write_text(json.dumps({"identities": [identity]}))
+    flags = [f"{part}.port{kind}" for part in ("master", "volume", "filer", "s3") for kind in ("", ".grpc")]
+    ports = dict(zip(flags, free_ports(len(flags)), strict=True))
+    command = ["weed", "server", "-s3", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-dir=.", "-s3.config=s3.json"]
+    command += ["-s3.port.iceberg=0", "-master.telemetry=false", "-master.volumeSizeLimitMB=256", "-volume.max=20"]
+    command += ["-volume.minFreeSpace=0", "-filer.localSocket=filer.sock", "-s3.localSocket=s3.sock"]
+    command += [f"-{flag}={port}" for flag, port in ports.items()]
+    with (directory / "log").open("w") as log, subprocess.Popen(command, cwd=directory, stderr=log) as server:
+        try:
+            url = f"http://127.0.0.1:{ports['s3.port']}"
+            create_bucket(url, bucket, lambda: server.poll() is None, directory / "log")
+            yield url
+        finally:
+            server.kill()
+
+
+def create_bucket(url, bucket, is_running, log):
+    import boto3
+    from botocore.config import Config
+    from botocore.exceptions import BotoCoreError, ClientError
+
+    s3 = boto3.client(
+        "s3", endpoint_url=url, region_name="us-east-1", config=Config(retries={"max_attempts": 0}), **CREDENTIALS
+    )
+    deadline = time.monotonic() + START_S_MAX
+    while True:
+        try:
+            return s3.create_bucket(Bucket=bucket)
+        except (BotoCoreError, ClientError):
+            assert is_running() and time.monotonic() < deadline, log.read_text()[-2000:]
+            time.sleep(0.5)
+
+
+def use_s3(endpoint, monkeypatch):
+    """Sets the endpoint and the credentials, so that no library looks for them elsewhere."""
+    settings = CREDENTIALS | {"aws_endpoint_url": endpoint, "aws_region": "us-east-1", "aws_allow_http": "true"}
+    for name, value in settings.items():
+        monkeypatch.setenv(name.upper(), value)

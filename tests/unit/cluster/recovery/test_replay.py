@@ -1,0 +1,217 @@
+"""A continuous backup of three real partitions in this process, and its restores. Only gRPC is left out."""
+
+import asyncio
+import gzip
+import shutil
+from contextlib import asynccontextmanager, closing, suppress
+from pathlib import Path
+from types import SimpleNamespace
+
+import grpc
+import pytest
+
+from konik.api.cli.restores import restore_node
+from konik.api.pb.continuous_backup_pb2 import ForgetContinuousBackupRequest, ReadSegmentRequest, ResumeClusterRequest
+from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.run_requests_pb2 import RunWfRequest
+from konik.cluster.data_directory import has_data_directory
+from konik.cluster.operations.administration import Administration
+from konik.cluster.recovery import backup_file, replay
+from konik.sdk import Workflow
+from konik.sdk.admin.backup_locations import Directory
+from konik.sdk.admin.continuous_backup import archiver
+from konik.sdk.admin.continuous_backup.catalogue import NAMES, Catalogue, NotRestorable, base_name, shown
+from konik.sdk.admin.continuous_backup.segment_file import SegmentFile, SegmentWriter
+from konik.sdk.cli.errors import UsageError
+from konik.sdk.transport.failover import Servers
+from konik.sdk.transport.statuses import from_status
+from konik.statemachine.partitions import backups, restores
+from konik.statemachine.rejection import Code, Rejection
+from tests.unit.cluster.recovery.backup_making import OLD, configuration
+from tests.unit.cluster.recovery.partition_making import running
+from tests.unit.cluster.recovery.test_partitions import RUNS, member_of
+
+
+def catalogue(folder: Path) -> Catalogue:
+    return Catalogue.of(Directory(folder).names(NAMES))
+
+
+async def until(holds) -> None:
+    while not holds():
+        await asyncio.sleep(0.01)
+
+
+async def next_cut(folder: Path, replicas) -> int:
+    """Waits until the backup has everything that was acknowledged, and returns that cut's time."""
+    now_ms = max(each.replica.services.machine.time_ms for each in replicas)
+    await until(lambda: catalogue(folder).end_ms > now_ms)
+    first_ms = catalogue(folder).end_ms  # This cut may have begun earlier.
+    await until(lambda: catalogue(folder).end_ms > first_ms)
+    return catalogue(folder).end_ms
+
+
+async def segment(replicas, request: ReadSegmentRequest):
+    return [part async for part in Administration(replicas, replicas.config).read_segment(request)]
+
+
+@asynccontextmanager
+async def following(replicas, folder: Path, before_base=lambda: asyncio.sleep(0), keep_s=60, base_every_s=60):
+    """Runs an archiver, and yields its notes."""
+
+    async def read_segment(client, address, request, file, silence_s):
+        try:
+            parts = await segment(replicas, request)
+        except Rejection as refusal:
+            raise from_status("ReadSegment", grpc.StatusCode[refusal.code.name], refusal.message) from None
+        with closing(SegmentWriter(file)) as writer:
+            for part in parts:
+                writer.add(part)
+        return parts[0].cut
+
+    async def write_backup(client, file, *_, **__):
+        await before_base()
+        file.write((await replicas.back_up(folder.parent / "base")).read_bytes())
+        file.seek(0)
+        return backup_file.read_head(file)
+
+    notes, client = [], SimpleNamespace(servers=Servers(["unused:1"]))
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(archiver, "read_segment", read_segment)
+        patch.setattr(archiver, "_from_any", write_backup)
+        patch.setattr(archiver, "reachable_servers", lambda client: asyncio.sleep(0, []))
+        for name in ("CUT_EVERY_S", "IDLE_CUT_EVERY_S", "RETRY_S", "BASE_PAUSE_S"):
+            patch.setattr(archiver, name, 0)
+        options = {"keep_s": keep_s, "base_every_s": base_every_s, "on_stored": notes.append, "note": notes.append}
+        task = asyncio.create_task(archiver.Archiver(client, Directory(folder), **options).run())
+        try:
+            yield notes
+        finally:
+            task.cancel()
+            with suppress(asyncio.CancelledError):
+                await task
+
+
+@pytest.fixture(scope="module")
+def recorded(tmp_path_factory):
+    """A stopped node, its backup, and the time after each of RUNS. The runs started while no archiver ran."""
+    directory, times = tmp_path_factory.mktemp("old"), []
+    folder = directory / "backup"
+
+    async def record() -> None:
+        async with running(configuration(directory / "data", cluster_id=OLD)) as replicas:
+            await replicas.call(0, "PutWfSpec", Workflow("nap", lambda wf: wf.sleep(3600)).compile())
+            async with following(replicas, folder):
+                await until(lambda: catalogue(folder).bases)
+            for number, run in enumerate(RUNS):
+                assert (await replicas.call(number, "RunWf", RunWfRequest(wf_spec_name="nap", id=run))).code is Code.OK
+                async with following(replicas, folder):
+                    times.append(await next_cut(folder, replicas))
+
+    asyncio.run(record())
+    assert len(catalogue(folder).bases) == 1, "a restart of the archiver needs no base"
+    return SimpleNamespace(directory=directory, times=times)
+
+
+@pytest.fixture
+def folder(recorded, tmp_path) -> Path:
+    return shutil.copytree(recorded.directory / "backup", tmp_path / "backup")
+
+
+@pytest.fixture
+def old(recorded, tmp_path):
+    return configuration(shutil.copytree(recorded.directory / "data", tmp_path / "old"), cluster_id=OLD)
+
+
+@pytest.fixture
+def new(tmp_path):
+    return configuration(tmp_path / "new")
+
+
+@pytest.mark.asyncio
+async def test_a_paused_restore_has_the_runs_up_to_its_time(recorded, folder, new, monkeypatch):
+    monkeypatch.setattr(replay, "CHANGED_KEYS_MAX", 5)
+    time = shown(recorded.times[1])
+    assert f"as of {time}" in restore_node(new, str(folder), time, paused=True)
+    async with running(new) as replicas:
+        found = [(await replicas.call(number, "GetWfRun", WfRunId(id=run))).code for number, run in enumerate(RUNS)]
+        assert found == [Code.OK, Code.OK, Code.NOT_FOUND]
+        stores = [each.replica.store for each in replicas]
+        assert all(map(restores.is_paused, stores)) and not backups.restorable_ms(stores[0])
+        await Administration(replicas, new).resume(ResumeClusterRequest())
+        assert not any(map(restores.is_paused, stores))
+
+
+def test_a_replay_that_gives_another_state_is_refused(recorded, folder, new):
+    previous, last = catalogue(folder).segments[-2:]
+    path = folder / last.name
+    checksum = SegmentFile(path).cut.partitions[2].state_checksum
+    path.write_bytes(gzip.compress(gzip.decompress(path.read_bytes()).replace(checksum, bytes(16))))
+    with pytest.raises(NotRestorable, match=f"{last.name} .* partition 2 differs .* --to {shown(previous.end_ms)}"):
+        restore_node(new, str(folder), None, paused=False)
+    assert not has_data_directory(new.data_dir)
+    restore_node(new, str(folder), shown(previous.end_ms), paused=False)
+
+
+def test_a_damaged_base_is_named_with_the_time_before_it(recorded, folder, new):
+    (folder / (name := base_name(recorded.times[1] + 1))).write_bytes(b"damaged")
+    with pytest.raises(NotRestorable, match=f"{name}.* --to {shown(recorded.times[1])}"):
+        restore_node(new, str(folder), None, paused=False)
+    assert not new.data_dir.exists()
+
+
+def test_times_that_cannot_mean_one_state_are_refused(folder, new, tmp_path):
+    with pytest.raises(UsageError, match="another time on each node"):
+        restore_node(member_of(3, "m0", tmp_path), str(folder), "1h ago", paused=False)
+    with pytest.raises(UsageError, match="single backup"):
+        restore_node(new, str(next(folder.glob("base-*"))), "now", paused=False)
+
+
+@pytest.mark.asyncio
+async def test_only_the_same_log_continues_a_cut(old):
+    async with running(old) as replicas:
+        (first,) = await segment(replicas, ReadSegmentRequest())
+        for field, value in (("entry_digest", b"another"), ("generation", 1), ("index", 10**6)):
+            request = ReadSegmentRequest(after=first.cut, even_if_idle=True)
+            setattr(request.after.partitions[1], field, value)
+            with pytest.raises(Rejection) as refused:
+                await segment(replicas, request)
+            assert refused.value.code is Code.NOT_FOUND, field
+        request.after.cluster_id = "another"
+        with pytest.raises(Rejection, match="its own destination"):
+            await segment(replicas, request)
+
+
+@pytest.mark.asyncio
+async def test_an_idle_cluster_gets_no_cut_and_a_backup_can_be_forgotten(old):
+    async with running(old) as replicas:
+        request, administration = ReadSegmentRequest(), Administration(replicas, old)
+        while parts := await segment(replicas, request):
+            request.after.CopyFrom(parts[0].cut)
+        assert (await administration.status()).restorable_ms
+        await administration.forget_continuous_backup(ForgetContinuousBackupRequest())
+        assert not (await administration.status()).restorable_ms
+
+
+@pytest.mark.asyncio
+async def test_the_log_continues_during_a_base_and_the_old_base_expires(old, folder, new):
+    (first,), may_continue = catalogue(folder).bases, asyncio.Event()
+    async with running(old) as replicas, following(replicas, folder, may_continue.wait, 0, 0) as notes:
+        await until(lambda: any("taking a base" in each for each in notes))
+        time_ms = await next_cut(folder, replicas)
+        assert catalogue(folder).chain(time_ms).end_ms == time_ms
+        may_continue.set()
+        await until(lambda: first not in catalogue(folder).bases)
+
+
+@pytest.mark.asyncio
+@pytest.mark.parametrize("cause", ["another log", "a lost segment"])
+async def test_a_gap_starts_a_new_base(old, folder, new, cause):
+    if cause == "another log":
+        shutil.rmtree(old.data_dir)
+    else:
+        (folder / catalogue(folder).segments[-2].name).unlink()
+    async with running(old) as replicas, following(replicas, folder):
+        await until(lambda: len(catalogue(folder).bases) == 2)
+        await next_cut(folder, replicas)
+    assert len(catalogue(folder).periods()) == 2
+    restore_node(new, str(folder), None, paused=False)
