@@ -565,8 +565,8 @@ def test_any_other_error_of_the_disk_is_fatal_and_nothing_is_called_synced(
         journal.write(1, NO_HARD_STATE, entries(1, 1))
         assert "Input/output error" in str(loop.errors.get(timeout=WAIT_SECONDS_MAX))
         while not loop.posted.empty():
-        loop.posted.get()()
-    assert loop.synced == [] and loop.troubles == []
+            loop.posted.get()()
+        assert loop.synced == [] and loop.troubles == []
 
 
 def test_a_gap_between_entries_is_fatal(path: Path) -> None:
