@@ -1,5 +1,6 @@
 """The parts of an index entry's key. Each has a bounded length."""
 
+from collections.abc import Callable
 from hashlib import sha256
 from typing import Final
 
@@ -17,13 +18,13 @@ def letter(key: bytes) -> bytes:
     return key[offset : offset + 1]
 
 
-def bounded_text(text: str) -> bytes:
+def bounded_text(text: str, encode: Callable[[str], bytes] = keys.text) -> bytes:
     """Encodes a string with a bounded length. A truncated one gets a digest, so exact matches still work."""
     raw = text.encode()
     if len(raw) > INDEX_TEXT_BYTES_MAX:
         digest = sha256(raw).hexdigest()[:INDEX_DIGEST_CHARACTERS]
         text = raw[: INDEX_TEXT_BYTES_MAX - INDEX_DIGEST_CHARACTERS].decode(errors="ignore") + digest
-    return keys.text(text)
+    return encode(text)
 
 
 ANY: Final = b"\0"

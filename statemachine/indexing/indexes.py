@@ -28,7 +28,7 @@ from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine.indexing.index_keys import ANY, bounded_text, optional, under, version
-from konik.statemachine.names import is_task_name
+from konik.statemachine.names import TASK_PREFIX, is_task_name
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.security.access import is_admin
 from konik.statemachine.storage import keys
@@ -145,7 +145,7 @@ def wf_runs_of_parent(tenant: str, parent: WfRunId) -> bytes:
 
 def wf_runs_with_input(tenant: str, wf_spec: str, path: str, text: str) -> bytes:
     """WfRuns that were started with this value at this path of their inputs."""
-    return _wf_runs_with_path(tenant, wf_spec, path) + bounded_text(text)
+    return _wf_runs_with_path(tenant, wf_spec, path) + bounded_text(text, keys.rare_text)
 
 
 @keys.cached(CACHED_GROUPS)
@@ -310,6 +310,8 @@ def _variable_facts(context: IndexedContext, variable: Variable) -> Facts | None
     if variable.masked:
         return None  # Otherwise a search would reveal the value.
     spec = variable.wf_spec_id
+    if spec.name.startswith(TASK_PREFIX):
+        return None  # A standalone task has no searchable variable, so its plan need not be looked up.
     plan = context.plan(wf_spec_key(context.tenant, spec))
     declared = None if plan is None else plan.variables.get(variable.id.name)
     if declared is None or not (declared.searchable or declared.json_indexes):
@@ -430,9 +432,9 @@ INDEXED: Final[dict[Table[Any], Indexed[Any]]] = {
         status=attrgetter("status"),
     ),
     RUN_INPUTS: Indexed(
-        facts=lambda context, run: tuple((run.wf_spec_name, each.path, each.text) for each in run.inputs),
-        groups=lambda tenant, facts: tuple(wf_runs_with_input(tenant, *each) for each in facts),
-        created=lambda run: run.start_time,
+        facts=lambda context, run: (run.wf_spec_name, run.inputs[:]),  # A list is faster to iterate.
+        groups=lambda tenant, facts: tuple([wf_runs_with_input(tenant, facts[0], x.path, x.text) for x in facts[1]]),
+        created=attrgetter("start_time"),
         id_text=lambda run: keys.wf_run_text(run.id),
     ),
     TASK_RUNS: Indexed(

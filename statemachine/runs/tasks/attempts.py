@@ -34,7 +34,7 @@ from konik.api.pb.enums_pb2 import (
 from konik.api.pb.expressions_pb2 import ExponentialBackoffRetryPolicy
 from konik.api.pb.internal_pb2 import Timer
 from konik.api.pb.task_run_pb2 import LHTaskError, TaskRun
-from konik.statemachine import limits, version
+from konik.statemachine import limits, meta, version
 from konik.statemachine.entry import Cancellation
 from konik.statemachine.metrics import counters
 from konik.statemachine.names import is_task_name
