@@ -194,7 +194,10 @@ class Cluster:
 
         def restart_workers() -> None:
             for task in (task for each in workflows for task in each.tasks):
+                before = self._worker.tasks.get(task.name, task)
                 self._worker.serve(task)
+                if _options(before) != _options(task):  # Jobs take their options from the worker.
+                    run_blocking(register_served(self._client, [task.declared]))
             self._work()
 
         run_blocking(register_served(self._client, list(self._worker.tasks.values())))
@@ -320,6 +323,7 @@ class Cluster:
             if (served := self._worker.tasks.get(task.name)) is None or is_stub(served):
                 self._worker.serve(task.declared)
             finish(standalone.prepare(self._client, started))
+            self._worker.withdraw()
 
     @overload
     def run(self, workflow: async_client.Runnable[Coroutine[Any, Any, R]], id: str | UUID) -> "Run[R]": ...
@@ -473,6 +477,11 @@ class Cluster:
     def skip(self, time: timedelta) -> None:
         """Advances the clock. Timers that become due fire in order, each at its own time."""
         self._clock.skip(time)
+
+
+def _options(task: Task[Any]) -> tuple[object, ...]:
+    declared = task.declared
+    return declared.retry_policy, declared.timeout, declared.queue, declared.permits
 
 
 def _by_name(definitions: Iterable[Named]) -> list[Named]:

@@ -28,7 +28,7 @@ from konik.statemachine.limits import TASK_DEF_REVISIONS_MAX
 from konik.statemachine.runs.tasks import queue_pauses
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import TASK_QUEUE, TASK_RUNS, task_run_key
-from konik.testing import django_connections
+from konik.testing import django_connections, signatures
 from konik.testing.attempts import Attempt, in_thread
 from konik.testing.engine import Endless, Engine, Refused
 from konik.testing.releases import Releases
@@ -104,11 +104,21 @@ class InProcessWorker:
             with self._engine.lock:
                 self._working -= 1
 
+    def withdraw(self) -> None:
+        """Keeps no ticket waiting for a task that may have jobs which its function must not get."""
+        with self._engine.lock:
+            for name in sorted(self._polled):
+                if signatures.has_incompatible_jobs(self._engine, name):
+                    signatures.withdraw_tickets(self._engine, name)
+                    self._polled.remove(name)
+
     def _work(self) -> bool:
         engine = self._engine
         with engine.lock:
-            engine.offer(*sorted(self.tasks.keys() - self._polled), revision=TASK_DEF_REVISIONS_MAX)
-            self._polled |= self.tasks.keys()
+            self.withdraw()
+            new = {x for x in self.tasks.keys() - self._polled if not signatures.has_incompatible_jobs(engine, x)}
+            engine.offer(*sorted(new), revision=TASK_DEF_REVISIONS_MAX)
+            self._polled |= new
             is_settled = self._settle()
             for attempt in self._running.copy():
                 attempt.beat()
@@ -134,7 +144,7 @@ class InProcessWorker:
         attempt = self.on_delivery(scheduled)
         is_slow = attempt is not None and not self._watch(attempt)
         with self._engine.lock:
-            if not queue:
+            if not queue and scheduled.task_def_id.name in self._polled:
                 self._engine.offer(scheduled.task_def_id.name, revision=TASK_DEF_REVISIONS_MAX)
         return attempt if is_slow else None
 
@@ -190,9 +200,11 @@ class InProcessWorker:
             key = task_run_key(engine.tenant, TASK_QUEUE.parse(raw).task_run_id)
             task_run = TASK_RUNS.parse(engine.view.pairs[key])
             name, queue = task_run.task_def_id.name, task_run.queue
-            if queue and name in self.tasks and not queue_pauses.covers(paused, name, queue):
-                engine.offer(name, revision=TASK_DEF_REVISIONS_MAX, queue=queue)
-                return
+            lacks_ticket = name in self.tasks and (queue or name not in self._polled)
+            if lacks_ticket and not queue_pauses.covers(paused, name, queue):
+                if revision := signatures.revision_for(engine, self.tasks[name], task_run):
+                    engine.offer(name, revision=revision, queue=queue)
+                    return
 
     def _settle(self) -> bool:
         """Continues the computations that the engine has deferred, without advancing the clock."""

@@ -4,13 +4,21 @@ import copy
 import difflib
 import json
 import re
-from collections.abc import Iterator, Sequence
-from typing import NamedTuple
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import Any, NamedTuple
 
+from konik.api.pb.expressions_pb2 import TaskNode
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
+from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import Node, SourceText, WfSpec
 from konik.sdk.cli.outline import policy_text
+from konik.sdk.language.limits import DEFAULT_QUEUE
+from konik.sdk.language.retries import InvalidOption
+from konik.sdk.language.tasks import Task
 from konik.sdk.registration.specs import ANNOTATIONS, nodes_of, task_calls
+from konik.sdk.registration.standalone import public_default
+from konik.sdk.values.conversion import from_value
 from konik.sdk.values.type_json import ModuleTypes
 from konik.sdk.values.type_tree import type_text
 
@@ -23,6 +31,27 @@ def changed_lines(old: Sequence[str], new: Sequence[str]) -> list[str]:
     """A unified diff without its headers. `…` separates the parts."""
     _, _, _, *lines = [*difflib.unified_diff(old, new, lineterm="")] or [""] * 3
     return ["…" if line.startswith("@@") else line for line in lines]
+
+
+def job_difference(current: WfSpec, task: Task[Any]) -> list[str]:
+    """Compares the options and the public defaults."""
+    (call,) = (call for node in nodes_of(current) for call in task_calls(node))
+    inputs = (each.var_def for each in current.thread_specs[current.entrypoint_thread_name].variable_defs)
+    old = {each.name: each.default_value for each in inputs if each.HasField("default_value")}
+    parameters = (each for each in task.parameters if not each.is_context)
+    new = {each.name: value for each in parameters if (value := public_default(each)) is not None}
+    with suppress(InvalidOption):  # The registration reports it.
+        return changed_lines(_job_lines(call, old), _job_lines(task.node(), new))
+    return []
+
+
+def _job_lines(call: TaskNode, defaults: Mapping[str, VariableValue]) -> list[str]:
+    return [
+        policy_text(call),
+        f"queue {call.queue.literal_value.str or DEFAULT_QUEUE}",
+        *(f"limit {each.limit}" for each in call.permits),
+        *(f"{name} = {from_value(value)!r}" for name, value in defaults.items()),
+    ]
 
 
 def workflow_difference(old: Version, new: Version) -> list[str]:

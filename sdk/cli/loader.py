@@ -16,6 +16,7 @@ from konik.sdk.cli import django_project, sources
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.language.source_files import is_stub
 from konik.sdk.language.tasks import Task
+from konik.sdk.registration import tasks as task_registration
 from konik.sdk.workflow_function import WorkflowFunction
 
 
@@ -54,7 +55,17 @@ class Loaded:
 
 def workflows_in(where: str) -> list[WorkflowFunction[..., object]]:
     """Returns the workflow functions that a module or a folder defines, or the one that is named. Raises UsageError."""
+    return _workflows(load(where))
+
+
+def deployed_in(where: str) -> tuple[list[WorkflowFunction[..., object]], list[Task[Any]]]:
+    """Like `workflows_in`, and also returns the tasks that have a body. One of the two lists may be empty."""
     loaded = load(where)
+    tasks = {each.name: each.declared for each in loaded.own(Task) if not task_registration.is_stub(each)}
+    return _workflows(loaded) if loaded.own(WorkflowFunction) or not tasks else [], list(tasks.values())
+
+
+def _workflows(loaded: Loaded) -> list[WorkflowFunction[..., object]]:
     if not (own := loaded.own(WorkflowFunction)):
         advice = "write @workflow above a function"
         if any(hasattr(module, "__path__") for module in loaded.modules) and not _is_folder(loaded.location):

@@ -54,8 +54,12 @@ class TaskWorkflow:
         own = (each for each in inputs if each.has_default and standalone.public_default(each) is None)
         self._sent_defaults = {each.name: each.default for each in own if each.default is not ...}
 
-    def request(self, options: bytes, /, *args: Any, **kwargs: Any) -> RunWfRequest:
-        given = self._sent_defaults | self._signature.bind(*args, **kwargs).arguments
+    def request(self, options: bytes, marks_defaults: bool, /, *args: Any, **kwargs: Any) -> RunWfRequest:
+        given = self._signature.bind(*args, **kwargs).arguments
+        if omitted := self._sent_defaults.keys() - given.keys():
+            given = self._sent_defaults | given
+            positions = [at for at, name in enumerate(self.variable_types) if marks_defaults and name in omitted]
+            options += TaskOptions(defaulted=positions).SerializeToString()
         variables = {
             name: losses.sent(value, self.variable_types[name], f"the input {name} of {self.name}")
             for name, value in given.items()
@@ -95,7 +99,9 @@ def startable(given: Any) -> Any:
     if (task := task_in(given)) is None:
         return given
     workflow = _workflow_of(task.plain)
-    request = partial(workflow.request, _options_of(task, workflow.masked))
+    # The id of a schedule that has none derives from its request, which must therefore be that of earlier releases.
+    marks_defaults = not isinstance(given, RepeatedTask) or given.id is not None
+    request = partial(workflow.request, _options_of(task, workflow.masked), marks_defaults)
     if isinstance(given, RepeatedTask):
         timing = Timing(given.when, str(given.timezone), given.overlap, given.catch_up)
         return Repeated[..., Any](request, timing, given.id, workflow)
@@ -131,7 +137,7 @@ async def prepare(client: "MetadataClient", given: object) -> None:
     if task.plain not in prepared:
         await require_version(client, f"starting the task {task.name} without a workflow", needed=STANDALONE_TASKS)
         with suppress(PermissionDenied):
-            await _register(client, task.declared)
+            await register(client, task.declared)
         if _workflow_of(task.plain).fingerprint:  # The test kit serves it, unless it has another function.
             client._on_tasks_registered([task.declared], by_worker=True)  # pyright: ignore[reportPrivateUsage]
         prepared.add(task.plain)
@@ -146,7 +152,8 @@ async def prepare(client: "MetadataClient", given: object) -> None:
         prepared.add(limit.name)
 
 
-async def _register(client: "MetadataClient", task: Task[Any]) -> None:
+async def register(client: "MetadataClient", task: Task[Any], *, force: bool = False) -> None:
+    """Makes the task's signature known, so that its jobs are accepted before its first worker runs."""
     workflow, latest = _workflow_of(task.plain), None
     with suppress(PermissionDenied):
         latest = await latest_version(client, workflow.name, workflow.fingerprint)
@@ -154,7 +161,7 @@ async def _register(client: "MetadataClient", task: Task[Any]) -> None:
     if latest is not None and (latest.id.major_version or not workflow.fingerprint):
         return
     await _register_structs(client, structs_in(task.types), unless_known=True)
-    revision = await register_call(client, task, force=False, replaced=())
+    revision = await register_call(client, task, force=force, replaced=(), for_jobs=True)
     await standalone.put(client, task, revision, is_of_caller=True)
     if not workflow.fingerprint and latest is None:
         log.warning("Until a Python worker registers the task %s, its starts have the declaration's options", task.name)

@@ -45,11 +45,11 @@ def class_path(kind: type[BaseException]) -> str:
         return STANDARD + name
     if package in sys.stdlib_module_names:  # Its inner modules differ between versions of Python.
         return f"{STANDARD}{package.lstrip('_')}.{name}"
-    path = ".".join((_module_name(module), *_scope(kind), name))
+    path = ".".join((module_name(module), *_scope(kind), name))
     return path if len(path.encode()) <= _PATH_BYTES_MAX else f"….{name}"
 
 
-def _module_name(module: str) -> str:
+def module_name(module: str) -> str:
     """Gives a script the name under which other processes import it."""
     if module not in ("__main__", "__mp_main__"):
         return module

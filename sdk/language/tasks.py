@@ -17,9 +17,10 @@ from zoneinfo import ZoneInfo
 from konik.api.pb.expressions_pb2 import TaskNode, VariableDef
 from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
 from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
+from konik.api.pb.task_run_pb2 import VarNameAndVal
 from konik.api.pb.values_pb2 import ReturnType
 from konik.sdk.deprecation import warn_deprecated
-from konik.sdk.errors import TaskSignatureError, ValueConversionError
+from konik.sdk.errors import KonikError, TaskSignatureError, ValueConversionError
 from konik.sdk.language import rehearsal, source_files
 from konik.sdk.language.class_paths import class_path
 from konik.sdk.language.limits import Limits, Permit, checked_queue, permits_of, terms_of
@@ -27,8 +28,14 @@ from konik.sdk.language.retries import ExceptionClasses, InvalidOption, Retries,
 from konik.sdk.language.task_context import TaskContext
 from konik.sdk.names import is_a_name, prefixed
 from konik.sdk.options import takes_options
-from konik.sdk.values.conversion import from_value
-from konik.sdk.values.schema import UnresolvedAnnotation, is_masked, warn_of_problem, warn_of_unset_fields
+from konik.sdk.values.conversion import from_value, to_value
+from konik.sdk.values.schema import (
+    UnresolvedAnnotation,
+    holds_envelope,
+    is_masked,
+    warn_of_problem,
+    warn_of_unset_fields,
+)
 from konik.sdk.values.typedefs import remarks, type_definition
 
 if typing.TYPE_CHECKING:
@@ -280,9 +287,7 @@ class Task(Generic[Function]):
                 f"{self.name} takes {len(inputs)} variables, but the TaskDef has {count}; "
                 "register the task under another name, or change the function to match the TaskDef"
             )
-        given = [
-            self._argument(variable.value, each) for variable, each in zip(scheduled.variables, inputs, strict=False)
-        ]
+        given = [self._argument(variable, each) for variable, each in zip(scheduled.variables, inputs, strict=False)]
         values = iter([*given, *(each.default for each in inputs[count:])])
         return [context if each.is_context else next(values) for each in self.parameters]
 
@@ -292,9 +297,15 @@ class Task(Generic[Function]):
         keywords = {parameter.name: value for parameter, value in pairs if parameter.is_keyword_only}
         return self.function(*arguments[: len(pairs) - len(keywords)], **keywords)
 
-    def _argument(self, value: Any, parameter: Parameter) -> Any:
+    def _argument(self, variable: VarNameAndVal, parameter: Parameter) -> Any:
+        if variable.is_default and parameter.has_default and parameter.default is not ...:
+            if holds_envelope(parameter.annotation):
+                return copy.copy(parameter.default)
+            with suppress(KonikError):  # The conversion gives each job its own copy, of the declared type.
+                return from_value(to_value(parameter.default, parameter.annotation), parameter.annotation)
+            return parameter.default
         try:
-            return from_value(value, parameter.annotation)
+            return from_value(variable.value, parameter.annotation)
         except ValueConversionError as error:
             raise ValueConversionError(f"{self.name}({parameter.name}): {error}") from error
 

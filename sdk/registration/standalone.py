@@ -4,7 +4,7 @@ Every worker does so for the tasks that it serves, so that a caller needs neithe
 comes first does it in the worker's place.
 """
 
-from collections.abc import Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -20,13 +20,15 @@ from konik.sdk.errors import (
     ResourceExhausted,
     Unimplemented,
 )
+from konik.sdk.language.class_paths import module_name
 from konik.sdk.language.limits import Limit
 from konik.sdk.language.retries import InvalidOption
 from konik.sdk.language.tasks import Parameter, Task, needed_versions
 from konik.sdk.logs import logger
 from konik.sdk.registration.added_limits import job_warnings
 from konik.sdk.registration.limit_settings import put_for_tasks
-from konik.sdk.registration.signatures import Signature
+from konik.sdk.registration.signatures import Signature, digest
+from konik.sdk.registration.specs import latest_version
 from konik.sdk.registration.tasks import register_task
 from konik.sdk.resources.machine_version import STANDALONE_TASKS, has_version, require_version
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
@@ -36,6 +38,8 @@ from konik.sdk.values.schema import holds_envelope, is_masked
 log = logger(__name__)
 
 _FIRST_PAUSE_S, _PAUSE_S_MAX = 0.05, 30.0
+
+LIMITS_CHECK_S = 15.0
 
 
 async def is_possible(client: ApiClient) -> bool:
@@ -56,7 +60,8 @@ async def register_after_upgrade(client: MetadataClient, tasks: Sequence[Task[An
             if await has_version(client, STANDALONE_TASKS):
                 for task in tasks:  # Before the upgrade, the cluster could not mark their forced revisions.
                     await register_task(client, task)
-                return await register_for_worker(client, tasks, revisions)
+                await register_for_worker(client, tasks, revisions)
+                return
         except Unimplemented:
             return
         except RequestError as error:
@@ -65,22 +70,92 @@ async def register_after_upgrade(client: MetadataClient, tasks: Sequence[Task[An
         pause_s = min(2 * pause_s, _PAUSE_S_MAX)
 
 
-async def register_for_worker(client: ApiClient, tasks: Sequence[Task[Any]], revisions: Sequence[int]) -> None:
-    """Does nothing on a cluster that is too old, whose workflows the worker must still serve."""
+async def register_for_worker(
+    client: ApiClient, tasks: Sequence[Task[Any]], revisions: Sequence[int], *, is_named: bool = True
+) -> dict[str, WfSpec]:
+    """Returns each task's version. `is_named` says whether the worker will name these in its polls.
+
+    Does nothing on a cluster that is too old, whose workflows the worker must still serve.
+    """
+    versions = dict[str, WfSpec]()
     if not await is_possible(client):
-        return
-    for limit in dict.fromkeys(permit.limit for task in tasks for permit in task.permits):
-        with suppress(PermissionDenied):  # A start that lacks its limit is refused, and gives the reason.
-            if (stored := await declare(client, limit)) != (wanted := limit.definition()).settings:
-                users = [task.name for task in tasks if wanted in (each.limit.definition() for each in task.permits)]
-                await put_for_tasks(client, wanted, stored, users)
+        return versions
+    await declare_limits(client, tasks)
     for task, revision in zip(tasks, revisions, strict=True):
         for warning in await job_warnings(client, task):
             log.warning("%s", warning)
         try:
-            await put(client, task, revision, is_of_caller=False)
+            versions[task.name] = await put(client, task, revision, is_of_caller=False, is_named=is_named)
         except (InvalidArgument, InvalidOption, ResourceExhausted) as error:  # Workflows may still be able to call it.
             log.warning("The task %s cannot be started without a workflow: %s", task.name, error)
+        else:
+            _warn_of_namesake(task, versions[task.name])
+    await _update_limits(client, tasks, {name for name, each in versions.items() if each.job.is_superseded})
+    return versions
+
+
+def _warn_of_namesake(task: Task[Any], version: WfSpec) -> None:
+    """A function that was moved, or whose parameters were renamed, looks like another service's function."""
+    module, names = _module_of(task), [each.name for each in task.parameters if not each.is_context]
+    for other in version.job.others:
+        if other.module not in ("", module) or any(a != b for a, b in zip(names, other.parameters, strict=False)):
+            log.warning(
+                "The task %s is defined in %s with the parameters (%s), but other workers have it%s with (%s). Unless "
+                "that is an edit of one function, they can run each other's calls. Give one another name with "
+                "@task(name='…'), or give each service a KONIK_PREFIX",
+                *(task.name, module, ", ".join(names)),
+                *(other.module and f" in {other.module}", ", ".join(other.parameters)),
+            )
+            return
+
+
+def _module_of(task: Task[Any]) -> str:
+    return module_name(getattr(task.function, "__module__", None) or "")
+
+
+async def follow_rollbacks(client: MetadataClient, tasks: Sequence[Task[Any]], versions: Mapping[str, WfSpec]) -> None:
+    """Restores the settings of a worker's limits whenever the workers with newer code have gone.
+
+    The cluster does that for all other options. It cannot for these, because they need another permission.
+    """
+    limited = {each.name: versions[each.name] for each in tasks if each.permits and each.name in versions}
+    superseded = {name for name, each in limited.items() if each.job.is_superseded}
+    while limited:
+        await client.clock.sleep(LIMITS_CHECK_S)
+        try:
+            now = {name for name, own in limited.items() if await _has_other_limits(client, own)}
+            if superseded - now:
+                await _update_limits(client, tasks, now)
+            superseded = now
+        except PermissionDenied:
+            return
+        except RequestError as error:
+            log.debug("The limits of the tasks could not be checked: %s", error)
+
+
+async def _has_other_limits(client: ApiClient, own: WfSpec) -> bool:
+    current = await latest_version(client, own.id.name)
+    return current is not None and current.job.limits_digest != own.job.limits_digest
+
+
+async def _update_limits(client: ApiClient, tasks: Sequence[Task[Any]], superseded: Collection[str]) -> None:
+    """Leaves out the limits of the `superseded` tasks, for which a live worker has newer code."""
+    for limit in _limits_of(tasks):
+        wanted = limit.definition()
+        users = [task.name for task in tasks if wanted in (each.limit.definition() for each in task.permits)]
+        with suppress(PermissionDenied):
+            if set(users).isdisjoint(superseded) and (stored := await declare(client, limit)) != wanted.settings:
+                await put_for_tasks(client, wanted, stored, users)
+
+
+async def declare_limits(client: ApiClient, tasks: Sequence[Task[Any]]) -> None:
+    for limit in _limits_of(tasks):
+        with suppress(PermissionDenied):  # A start that lacks its limit is refused, and gives the reason.
+            await declare(client, limit)
+
+
+def _limits_of(tasks: Sequence[Task[Any]]) -> list[Limit]:
+    return list(dict.fromkeys(permit.limit for task in tasks for permit in task.permits))
 
 
 async def declare(client: ApiClient, limit: Limit) -> LimitSettings:
@@ -89,9 +164,14 @@ async def declare(client: ApiClient, limit: Limit) -> LimitSettings:
     return (await client.call("PutLimit", request, LimitDef)).declared
 
 
-async def put(client: ApiClient, task: Task[Any], revision: int, *, is_of_caller: bool) -> WfSpec:
+async def put(
+    client: ApiClient, task: Task[Any], revision: int, *, is_of_caller: bool, is_named: bool = False
+) -> WfSpec:
     """Registers a task whose TaskDef has its signature as that revision."""
     request = PutStandaloneTaskRequest(task=task.node(), fingerprint=fingerprint(task), is_of_caller=is_of_caller)
+    request.module, request.is_named = _module_of(task), is_named
+    if task.permits:
+        request.limits_digest = digest(*(each.limit.definition().SerializeToString() for each in task.permits))
     for option, needed in needed_versions(request.task).items():
         await require_version(client, f"{option} in the task {task.name}", needed=needed)
     request.task.task_def_id.name, request.task.task_def_revision = task.name, revision

@@ -13,8 +13,10 @@ import grpc
 from konik.api.pb.enums_pb2 import DOUBLE, INT
 from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
+from konik.api.pb.queries_pb2 import SearchWfSpecRequest, WfSpecIdList
 from konik.api.pb.task_def_pb2 import TaskDef, TaskDefRevision
 from konik.api.pb.values_pb2 import TypeDefinition
+from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.errors import AlreadyExists, NotFound, PermissionDenied
 from konik.sdk.language import source_files
@@ -26,9 +28,11 @@ from konik.sdk.registration.compatibility import Problem
 from konik.sdk.registration.contracts import called_signatures
 from konik.sdk.registration.descriptions import DetailedDescriber
 from konik.sdk.registration.signatures import Signature, comparable
-from konik.sdk.registration.specs import has_runs, in_use, latest_version, nodes_of, task_calls
+from konik.sdk.registration.specs import has_runs, in_use, latest_version, live_runs, nodes_of, task_calls
 from konik.sdk.resources.definitions import task_def_differences
+from konik.sdk.resources.machine_version import JOB_DEPLOYS, has_version
 from konik.sdk.resources.schedules import list_schedules
+from konik.sdk.resources.searches import every_page
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 
 log = logger(__name__)
@@ -74,12 +78,18 @@ class TaskChange:
 
 
 async def register_task(
-    client: MetadataClient, task: Task[Any], *, force: bool = False, replaced: Collection[str] = ()
+    client: MetadataClient,
+    task: Task[Any],
+    *,
+    force: bool = False,
+    replaced: Collection[str] = (),
+    for_jobs: bool = False,
 ) -> int:
     """Returns the revision of the TaskDef that has this signature, or 0 on a cluster without revisions.
 
     Unless `force`, it raises AlreadyExists if the signature does not fit, or would misread the values of live or
     scheduled runs. Any other incompatible change causes a warning. `replaced` are the workflows that get new versions.
+    A worker and a job's caller pass `for_jobs`, which allows any change of a task that `has_only_jobs`.
     """
     signature, request = Signature.of(task), task.definition()
     request.fingerprint, request.signature = signature.fingerprint, signature.text()
@@ -87,7 +97,7 @@ async def register_task(
         with suppress(AlreadyExists):
             stored = await client.call("PutTaskDef", request, TaskDef)
             await _mark_forced(client, request, stored)
-            if (revision := _revision_of(stored, signature)) or not stored.revisions:
+            if (revision := revision_of(stored, signature)) or not stored.revisions:
                 return revision
             request.fingerprint = signature.detailed_fingerprint  # Only its details differ from a stored signature.
             continue
@@ -97,7 +107,13 @@ async def register_task(
             await client.put_task_def(task.definition())
             return 0
         change = await _change(client, task, signature, stored)
-        if change.problems and not force:
+        if change.problems and not force and for_jobs and await has_only_jobs(client, task):
+            log.warning(
+                "The task %s has changed incompatibly: %s. Jobs with the earlier signature wait for a worker that has "
+                "it. If these are two different tasks, give one another name: @task(name='…')",
+                *(task.name, "; ".join(change.problems)),
+            )
+        elif change.problems and not force:
             if not change.fits or (change.is_silent and await _has_callers(client, task.name, replaced)):
                 raise AlreadyExists("PutTaskDef", grpc.StatusCode.ALREADY_EXISTS, change.refusal)
             log.warning("`konik deploy` would refuse this code: %s", change.refusal)
@@ -109,13 +125,29 @@ async def register_unless_stored(client: MetadataClient, task: Task[Any]) -> int
     """Like `register_task`, but reads first, so that a fleet's restart does not write each unchanged task again."""
     with suppress(NotFound, PermissionDenied):
         stored = await client.call("GetTaskDef", TaskDefId(name=task.name), TaskDef)
-        if number := _revision_of(stored, Signature.of(task)):
+        if number := revision_of(stored, Signature.of(task)):
             request, revision = task.definition(), stored.revisions[number - 1]
             # A fingerprint leaves out the masks.
             if (revision.input_vars, revision.return_type) == (request.input_vars, request.return_type):
                 await _mark_forced(client, request, stored)
                 return number
-    return await register_task(client, task)
+    return await register_task(client, task, for_jobs=True)
+
+
+async def has_only_jobs(client: ApiClient, task: Task[Any]) -> bool:
+    """Whether all calls of the task are known to be jobs that the cluster keeps from incompatible workers."""
+    with suppress(PermissionDenied):
+        if is_stub(task) or not await has_version(client, JOB_DEPLOYS):
+            return False
+        if await every_page(client, "SearchWfSpec", SearchWfSpecRequest(task_def_name=task.name), WfSpecIdList):
+            return False
+        if await latest_version(client, name := TASK_PREFIX + task.name) is None:
+            return False
+        for oldest in (await live_runs(client, name))[:1]:  # An earlier release has queued its jobs like other calls.
+            with suppress(NotFound):
+                return (await client.call("GetWfRun", oldest, WfRun)).machine_version >= JOB_DEPLOYS
+        return True
+    return False
 
 
 async def _mark_forced(client: ApiClient, accepted: PutTaskDefRequest, stored: TaskDef) -> None:
@@ -137,14 +169,16 @@ async def _has_callers(client: ApiClient, name: str, replaced: Collection[str]) 
     return any(call.task_def_id.name == name for spec in specs for node in nodes_of(spec) for call in task_calls(node))
 
 
-async def register_call(client: MetadataClient, task: Task[Any], *, force: bool, replaced: Collection[str]) -> int:
+async def register_call(
+    client: MetadataClient, task: Task[Any], *, force: bool, replaced: Collection[str], for_jobs: bool = False
+) -> int:
     """Registers a task that a workflow calls. Returns the revision to call, or 0 for the first that fits.
 
     A stub declares a task that another program serves, perhaps with other classes or in another language. It calls a
     revision that fits. If none does, it is registered like any task, for a Python worker that is to follow.
     """
     if not is_stub(task):
-        return await register_task(client, task, force=force, replaced=replaced)
+        return await register_task(client, task, force=force, replaced=replaced, for_jobs=for_jobs)
     stored = await _stored(client, task)
     if stored is None or not stored.revisions and not task_def_differences(task.definition(), stored):
         await client.put_task_def(task.definition())  # It also adds masks.
@@ -165,15 +199,15 @@ async def task_change(client: ApiClient, task: Task[Any], replaced: Iterable[WfS
     stored, signature = await _stored(client, task), Signature.of(task)
     calls = (call for spec in replaced for node in nodes_of(spec) for call in task_calls(node))
     called = min((call.task_def_revision for call in calls if call.task_def_id.name == task.name), default=0)
-    if stored is not None and is_stub(task) and not _revision_of(stored, signature):
+    if stored is not None and is_stub(task) and not revision_of(stored, signature):
         if _served_revision(task, stored) is not None:
             return None
         if not _has_python_worker(stored) and not (await _change(client, task, signature, stored)).fits:
             return _unserved(task, stored)
-    if stored is not None and 0 < called < _revision_of(stored, signature):
+    if stored is not None and 0 < called < revision_of(stored, signature):
         earlier = TaskDef(revisions=stored.revisions[:called])
         return replace(await _change(client, task, signature, earlier), is_registered=True)
-    if stored is None or _revision_of(stored, signature):
+    if stored is None or revision_of(stored, signature):
         return None
     first = _revisions(stored)[0]
     if not first.fingerprint and not _type_differences(task.definition(), first):
@@ -184,7 +218,7 @@ async def task_change(client: ApiClient, task: Task[Any], replaced: Iterable[WfS
 async def stored_revision(client: ApiClient, task: Task[Any]) -> int:
     """Returns the revision that already has the task's signature, or 0."""
     stored = await _stored(client, task)
-    return 0 if stored is None else _revision_of(stored, Signature.of(task))
+    return 0 if stored is None else revision_of(stored, Signature.of(task))
 
 
 async def _stored(client: ApiClient, task: Task[Any]) -> TaskDef | None:
@@ -194,7 +228,7 @@ async def _stored(client: ApiClient, task: Task[Any]) -> TaskDef | None:
     return None
 
 
-def _revision_of(stored: TaskDef, signature: Signature) -> int:
+def revision_of(stored: TaskDef, signature: Signature) -> int:
     for number, revision in enumerate(stored.revisions, start=1):
         if revision.fingerprint == signature.detailed_fingerprint:
             return number
@@ -267,7 +301,7 @@ def _has_python_worker(stored: TaskDef) -> bool:
 def _served_revision(task: Task[Any], stored: TaskDef) -> int | None:
     """Returns the revision for a stub's calls, as `register_call` does, or None if none fits."""
     fitting = [number for number, each in enumerate(_revisions(stored), start=1) if not _misfits(task, each)]
-    exact = _revision_of(stored, Signature.of(task))
+    exact = revision_of(stored, Signature.of(task))
     # Release 0.3.0 gave a stub a revision beside that of a worker in another language, which serves only the first.
     if exact > 1 and 1 in fitting and not stored.revisions[0].fingerprint:
         return exact if Signature.parse(stored.revisions[exact - 1].signature).is_forced else 1

@@ -340,6 +340,13 @@ async def for_cluster(client: ApiClient, workflows: Sequence[CompiledWorkflow]) 
 
 async def register_served(client: MetadataClient, tasks: Sequence[Task[Any]]) -> list[int]:
     """Registers a worker's tasks, without reverting a later deploy. Returns the revision of each."""
+    return (await register_worker(client, tasks))[0]
+
+
+async def register_worker(
+    client: MetadataClient, tasks: Sequence[Task[Any]], *, is_named: bool = True
+) -> tuple[list[int], dict[str, WfSpec]]:
+    """Like `register_served`. It also returns the result of `standalone.register_for_worker`."""
     await _register_structs(client, structs_in(each for task in tasks for each in task.types), unless_known=True)
     revisions = [await register_unless_stored(client, task) for task in tasks]
     for limit in dict.fromkeys(each for task in tasks for each in named_limits(task.function)):
@@ -347,9 +354,9 @@ async def register_served(client: MetadataClient, tasks: Sequence[Task[Any]]) ->
         with suppress(PermissionDenied, WorkflowError):  # A block that lacks its limit fails, and gives the reason.
             await require_version(client, "a Limit in the body of a task", needed=TASK_PERMITS)
             await client.call("PutLimit", request, LimitDef)
-    await standalone.register_for_worker(client, tasks, revisions)
+    versions = await standalone.register_for_worker(client, tasks, revisions, is_named=is_named)
     client._on_tasks_registered(tasks, by_worker=True)  # pyright: ignore[reportPrivateUsage]
-    return revisions
+    return revisions, versions
 
 
 async def _register_structs(client: MetadataClient, kinds: Sequence[type], *, unless_known: bool) -> None:

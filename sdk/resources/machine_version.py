@@ -72,6 +72,9 @@ CALL_STATES: Final = 5
 SHARED_POLLS: Final = 5
 """The first version of the state machine in which one poll asks for several tasks."""
 
+JOB_DEPLOYS: Final = 5
+"""The first version of the state machine that keeps a job from workers with an incompatible signature."""
+
 LANGUAGE: Final = 4
 """The newest language version. A language version has the number of the state machine that introduced it."""
 

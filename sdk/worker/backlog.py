@@ -6,9 +6,11 @@ from contextlib import suppress
 
 from konik.api.pb.enums_pb2 import TASK_PENDING, TASK_SCHEDULED, TaskStatus
 from konik.api.pb.queries_pb2 import SearchTaskRunRequest, TaskRunIdList
+from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import DeadlineExceeded, NotFound, Throttled, Unavailable
+from konik.sdk.names import TASK_PREFIX
 from konik.sdk.worker.runner import Runner
 
 CHECK_S = 1.0
@@ -46,8 +48,16 @@ async def _has_call(client: Client, runner: Runner, status: TaskStatus) -> bool:
         for id in page.results:
             call = await client.call("GetTaskRun", id, TaskRun)
             is_served = call.is_queue_masked or call.queue in runner.queues
-            if is_served and call.task_def_revision <= runner.revision and not call.attempts[-1].paused:
+            if is_served and not call.attempts[-1].paused and await _can_read(client, runner, call):
                 return True
         if not page.HasField("bookmark"):
             return False
         request.bookmark = page.bookmark
+
+
+async def _can_read(client: Client, runner: Runner, call: TaskRun) -> bool:
+    called = max(1, call.task_def_revision)
+    if called >= runner.revision or not call.source.wf_spec_id.name.startswith(TASK_PREFIX):
+        return call.task_def_revision <= runner.revision
+    task_def = await client.call("GetTaskDef", call.task_def_id, TaskDef)
+    return not any(each.is_forced for each in task_def.revisions[called : runner.revision])

@@ -73,7 +73,8 @@ def fitting(members: list[Task[Any]], tasks: TaskSet | None, queues_max: int, by
     """Returns the first members for which a stream has capacity beside these tasks."""
     count, size = (queues_max, bytes_max) if tasks is None else (len(tasks.queues), tasks.ByteSize())
     for number, member in enumerate(members):
-        size += TaskSet(queues=[{"task_def": member.name, "queue": member.queue, "revision": 1}]).ByteSize()
+        queue = TaskSet.Queue(task_def=member.name, queue=member.queue, revision=1, job_version=0)
+        size += TaskSet(queues=[queue]).ByteSize()
         if count + number >= queues_max or size > bytes_max:
             log.warning(
                 "The worker has too many tasks, and leaves out the names from %s on. Calls that already have those "

@@ -67,6 +67,8 @@ class Runner:
         self._blocked = 0
         self.revision = 0
         """The revision of the TaskDef. The worker gets only the calls of this one and of earlier ones."""
+        self.job_version: int | None = None
+        """The revision of the WfSpec `task:NAME`."""
         self.metrics: TaskMetrics | None = None
         self.running: dict[Attempt, asyncio.Future[None]] = {}
         """Each future completes when its attempt has a report."""

@@ -34,7 +34,9 @@ def task_set(runners: Sequence[Runner]) -> TaskSet | None:
     tasks = TaskSet()
     for runner in runners:
         for queue in runner.queues:
-            tasks.queues.add(task_def=runner.task.name, queue=queue, revision=runner.revision)
+            tasks.queues.add(
+                task_def=runner.task.name, queue=queue, revision=runner.revision, job_version=runner.job_version
+            )
     return tasks if len(tasks.queues) <= QUEUES_MAX and tasks.ByteSize() <= TASK_SET_BYTES_MAX else None
 
 

@@ -20,6 +20,7 @@ from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.api.pb.version_pb2 import LittleHorseVersion
+from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client.async_client import Client
 from konik.sdk.clock import seconds
 from konik.sdk.errors import DeadlineExceeded, Unavailable, Unimplemented, WorkerError
@@ -30,7 +31,7 @@ from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
 from konik.sdk.registration import standalone
 from konik.sdk.registration.tasks import is_stub
-from konik.sdk.registration.workflows import register_served
+from konik.sdk.registration.workflows import register_worker
 from konik.sdk.resources.machine_version import PERMITS, SHARED_POLLS, await_version, has_version, require_version
 from konik.sdk.resources.owners import tenant_of
 from konik.sdk.worker import backlog
@@ -139,7 +140,7 @@ class Worker:
         self._loop: asyncio.AbstractEventLoop | None = None
         self._stopping = asyncio.Event()
         self._is_registered = self._awaits_upgrade = self._can_share = False
-        self._revisions: list[int] = []
+        self._job_versions: dict[str, WfSpec] = {}
         self._in_background: asyncio.Task[None] | None = None
         self._tasks, self._port, self._until_empty = tasks, port, until_empty
         self._pollers: list[Poller] = []
@@ -217,7 +218,7 @@ class Worker:
         """Registers the TaskDefs, and waits for a server if necessary.
 
         `run` calls this too. Call it earlier if a workflow that needs the TaskDefs is registered before the worker
-        runs. Raises AlreadyExists, with the reason, if a task has changed incompatibly.
+        runs. Raises AlreadyExists, with the reason, if a task that workflows call has changed incompatibly.
         """
         servers = self._client.servers.addresses
         registering = f"registering at {', '.join(servers)}"
@@ -230,16 +231,23 @@ class Worker:
                 self._awaits_upgrade = not await standalone.is_possible(self._client)
                 with suppress(Unimplemented):
                     self._can_share = await has_version(self._client, SHARED_POLLS)
-                self._revisions = await register_served(self._client, self._tasks)
+                await self._register(self._runners[: len(self._tasks)])
                 if self._can_share:
                     await self._add_members()
             except (Unavailable, DeadlineExceeded) as error:
                 await self._outages.failed(registering, servers, error)
             else:
-                for runner, revision in zip(self._runners, self._revisions, strict=False):
-                    runner.revision = revision
                 self._outages.worked(registering)
                 self._is_registered = True
+
+    async def _register(self, runners: Sequence[Runner]) -> None:
+        tasks, is_named = [each.task for each in runners], task_set(self._runners) is not None
+        revisions, versions = await register_worker(self._client, tasks, is_named=is_named)
+        self._job_versions |= versions
+        for runner, revision in zip(runners, revisions, strict=True):
+            runner.revision = revision
+            if (version := versions.get(runner.task.name)) is not None:
+                runner.job_version = version.id.revision
 
     async def _add_members(self) -> None:
         """Serves the members of its carriers. Without shared polls, each would need streams of its own."""
@@ -249,9 +257,9 @@ class Worker:
                 carriers |= dict.fromkeys(await runner.task.members(self._client), runner)
         if members := fitting(list(carriers), task_set(self._runners), QUEUES_MAX, TASK_SET_BYTES_MAX):
             numbers = count(sum(len(runner.queues) for runner in self._runners))
-            for member, revision in zip(members, await register_served(self._client, members), strict=True):
-                self._runners.append(runner := self._runner(member, None, numbers, 0, carriers[member]))
-                runner.revision = revision
+            runners = [self._runner(member, None, numbers, 0, carriers[member]) for member in members]
+            await self._register(runners)
+            self._runners += runners
 
     async def run(self) -> None:
         """Runs tasks until the worker is stopped or this call is cancelled. Returns when all attempts are reported."""
@@ -330,7 +338,8 @@ class Worker:
             if any(task.is_async for task in self._tasks):
                 group.create_task(self._watch_event_loop())
             if self._awaits_upgrade:
-                group.create_task(standalone.register_after_upgrade(self._client, self._tasks, self._revisions))
+                revisions = [each.revision for each in self._runners[: len(self._tasks)]]
+                group.create_task(standalone.register_after_upgrade(self._client, self._tasks, revisions))
             if self._until_empty:
                 group.create_task(self._stop_when_empty())
             await self._start_pollers(group)
@@ -344,10 +353,10 @@ class Worker:
                 group.create_task(poller.heartbeats())
             if tasks is None or not await await_version(self._client, SHARED_POLLS):
                 return
-            if any(isinstance(task, Carrier) for task in self._tasks):
-                self._is_registered = False
-                await self.register()
-                tasks = task_set(self._runners) or tasks
+            self._is_registered = False
+            await self.register()
+            tasks = task_set(self._runners) or tasks
+        group.create_task(standalone.follow_rollbacks(self._client, self._tasks, self._job_versions))
         self._retired, self._pollers = self._pollers, [SharedPoller(self._parts, self._runners, tasks)]
         group.create_task(self._pollers[0].heartbeats())
         for poller in self._retired:

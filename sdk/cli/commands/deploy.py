@@ -24,14 +24,15 @@ from konik.sdk.cli.commands.migrate import (
     with_progress,
 )
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
-from konik.sdk.cli.differences import changed_lines, workflow_difference
+from konik.sdk.cli.differences import changed_lines, job_difference, workflow_difference
 from konik.sdk.cli.errors import UsageError
-from konik.sdk.cli.loader import workflows_in
+from konik.sdk.cli.loader import deployed_in, workflows_in
 from konik.sdk.cli.outline import outline
 from konik.sdk.cli.output import Format, Output, printable
 from konik.sdk.cli.previews import CountOnly, approved, counted, spinner
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.deployment import plans, rollouts
+from konik.sdk.client.deployment import jobs, plans, rollouts
+from konik.sdk.client.deployment.jobs import JobChange
 from konik.sdk.client.deployment.plans import DeployPlan, WorkflowChange
 from konik.sdk.drawing import drawing
 from konik.sdk.errors import InvalidArgument, PermissionDenied, abridged
@@ -41,7 +42,7 @@ from konik.sdk.registration.specs import nodes_of, task_calls, version_text
 from konik.sdk.registration.tasks import TaskChange
 from konik.sdk.registration.zone_rules import changed_zones
 from konik.sdk.resources import migrations
-from konik.sdk.resources.machine_version import language_of, require_version
+from konik.sdk.resources.machine_version import STANDALONE_TASKS, language_of, require_version
 from konik.sdk.resources.migration_reports import MigrationReport
 from konik.sdk.resources.migrations import Destination
 from konik.sdk.resources.searches import count_runs
@@ -88,7 +89,7 @@ def deploy(
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
-    """Show what changes in workflows, and make the new code current.
+    """Show what changes in workflows and tasks, and make the new code current.
 
     Live runs keep their versions, unless you add --migrate or --from-now-on, or their workflow has `from_now_on=True`.
     The exit code is then 3 if a run stays. With --migrate, each workflow has a job, parents first. After Ctrl-C, the
@@ -98,16 +99,18 @@ def deploy(
         raise UsageError("give either --migrate, if the old code was wrong, or --from-now-on")
     consents = checked(accept)
     move = partial(_move, server, certificates, consents, from_now_on=not migrate)
-    found = workflows_in(where)
+    found, tasks = deployed_in(where)
     for workflow in found:
         workflow.compile()  # A compile error needs no cluster.
     if not (reached := rollouts.reached(found, is_asked=migrate or from_now_on)):
         _refuse_report_options(accept, output, "--migrate or --from-now-on")
 
-    async def show(client: Client) -> DeployPlan:
+    async def show(client: Client) -> tuple[DeployPlan, list[JobChange]]:
+        if not found:
+            await require_version(client, "deploying a task without a workflow", needed=STANDALONE_TASKS)
         if reached:
             await migrations.require_migrations(client, from_now_on=not migrate)
-        plan = await plans.plan_deploy(client, found)
+        plan = await plans.plan_deploy(client, found) if found else DeployPlan([], [], [], [], {})
         for name, spec in plan.declared.items():
             typer.echo(f"{name} is only a declaration, so {version_text(spec.id)} stays current")
         for task in plan.tasks:
@@ -116,12 +119,16 @@ def deploy(
             await _show_workflow(client, change, plan, migrates=change.name in reached)
         await _show_callers(client, plan.changes, "deploy")
         await _show_warnings(client, rollouts.without_rule(plan, () if migrate else reached), migrates=migrate)
-        return plan
+        called = {task.name for each in plan.workflows for task in each.compiled.tasks}
+        for job in (of_jobs := await jobs.plan(client, tasks, called)):
+            _show_job(job)
+        return plan, of_jobs
 
     with redirect_stdout(sys.stdout if output is Format.TABLE else sys.stderr):
-        plan = ask_cluster(server, certificates, show)
-        plans.refuse(plan.refusals, force)
-        changed = ", ".join(each.name for each in plan.changes if each.is_changed)
+        plan, of_jobs = ask_cluster(server, certificates, show)
+        plans.refuse(list(dict.fromkeys(text for each in (plan, *of_jobs) for text in each.refusals)), force)
+        names = [each.name for each in plan.changes if each.is_changed]
+        changed = ", ".join(names + [f"the task {each.task.name}" for each in of_jobs if each.signature])
         to, shown = plans.destinations(plan, reached), None
         if not dry_run:
             actions = [f"register {changed}"] if changed else []
@@ -136,6 +143,8 @@ def deploy(
                 return
             registered = ask_cluster(server, certificates, partial(plans.deploy, plan=plan, force=force))
             _show_registered(plan, registered)
+            if of_jobs:
+                _deploy_jobs(server, certificates, of_jobs, is_required=not found)
             to = plans.destinations(plan, reached, registered)
     if reached:
         report = move(to, dry_run=dry_run)
@@ -176,6 +185,17 @@ def _move(
         if left and not dry_run:
             typer.echo(f"konik: {migrations.advice_to_finish(left, consents, from_now_on)}", err=True)
         raise
+
+
+def _deploy_jobs(
+    server: Server, certificates: Certificates, changes: Sequence[JobChange], *, is_required: bool
+) -> None:
+    """A deploy of workflows succeeds without the other tasks of their file, for which it may lack the permission."""
+    for each in (registered := ask_cluster(server, certificates, partial(jobs.deploy, changes=changes))):
+        if each.current is None or each.signature is not None:
+            typer.echo(f"task {each.task.name} is registered")
+    if is_required and len(registered) < len(changes):
+        raise typer.Exit(1)
 
 
 def _show_registered(plan: DeployPlan, registered: Sequence[WfSpec]) -> None:
@@ -294,6 +314,25 @@ def _show_task(task: TaskChange) -> None:
         _show_notes(f"Older runs may fail: {problem}." for problem in task.problems)
     else:
         _show_notes(["Calls of new runs wait for a worker with the new code. Any worker serves those of older runs."])
+
+
+def _show_job(job: JobChange) -> None:
+    name, signature = job.task.name, job.signature
+    options = [] if job.current is None else job_difference(job.current, job.task)
+    if signature is None and not options:
+        typer.echo(f"task {name} is {'new' if job.current is None else 'unchanged'}")
+        return
+    problems = [] if signature is None else signature.problems
+    typer.secho(f"task {name} changes{' incompatibly' if problems else ''} for jobs", bold=True)
+    _show_lines(([] if signature is None else changed_lines(signature.old, signature.new)) + options)
+    notes = [f"Only old workers serve the jobs of old callers: {problem}." for problem in problems]
+    if signature is not None:
+        notes.append("Jobs of new callers wait for a worker with the new code.")
+    if options:
+        notes.append("Options and defaults change when workers run this code.")
+    if options and job.live:
+        notes.append("Jobs that are already queued keep their queue and their other options.")
+    _show_notes(notes)
 
 
 async def _show_workflow(

@@ -140,7 +140,7 @@ def _advice(page: Page) -> list[str]:
     run, id = page.run, shlex.quote(wf_run_id_text(page.run.id))
     main = run.thread_runs[0]
     if run.status in FAILED:
-        return [escape(_after_failure(page, id))]
+        return list(map(escape, [_after_failure(page, id), *_after_timeout(page)]))
     if run.status == COMPLETED:
         return [escape(f"It has returned {shown(main.output)}")] if main.HasField("output") else []
     if run.is_delayed:
@@ -166,6 +166,20 @@ def _while_held(page: Page, step: NodeRun, id: str) -> list[str]:
         f"  `konik rescue {id}` {rescue}.",
         *["  `konik deploy FILE --migrate` moves it to fixed code."] * is_code,
         f"  `konik fail {id}` lets it fail now, with its `finally` blocks and compensations.",
+        *_after_timeout(page),
+    ]
+
+
+def _after_timeout(page: Page) -> list[str]:
+    step = NodeRun() if page.origin is None else page.origin.step
+    has_timed_out = step.HasField("task") and any(each.failure_name == "TIMEOUT" for each in step.failures[-1:])
+    if not has_timed_out or not page.run.machine_version or not (page.rescues or page.run.threads_held):
+        return []
+    if page.run.wf_spec_id.name.startswith(TASK_PREFIX):
+        return ["A rescue uses the timeout of the newest worker, unless the job was started with its own."]
+    owner = shlex.quote(wf_run_id_text(step.id.wf_run_id))
+    return [
+        f"A rescue keeps the timeout of the run's version. Deploy a longer one and run `konik migrate {owner}` first."
     ]
 
 

@@ -13,12 +13,14 @@ import pytest
 from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.internal_pb2 import RaiseVersion
 from konik.api.pb.task_def_pb2 import TaskDef
+from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.sdk import AlreadyExists, InvalidArgument, NotFound, task
 from konik.sdk.registration.signatures import Signature
 from konik.sdk.registration.standalone import register_after_upgrade
 from konik.sdk.registration.tasks import register_task
 from konik.sdk.registration.workflows import register_served
 from konik.statemachine import version
+from konik.statemachine.runs.tasks.revisions import Lane, can_serve
 from konik.testing import Cluster
 from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Engine
@@ -87,7 +89,8 @@ def check_start(site, caller, workers, chance):
     except (AlreadyExists, InvalidArgument, NotFound):
         assert caller not in workers
         return
-    for worker in (each for each, own in workers.items() if own >= revision):
+    task_def, lane = site.engine.get("GetTaskDef", TaskDefId(name="send"), TaskDef), Lane(revision, is_job=True)
+    for worker in (each for each, own in workers.items() if can_serve(task_def, own, lane)):
         assert len(values) <= len(worker.inputs)
         received = dict(zip((each.meaning for each in worker.inputs), values, strict=False))
         assert all(value.startswith(str(meaning)) for meaning, value in received.items()), (caller, worker, values)
@@ -95,7 +98,8 @@ def check_start(site, caller, workers, chance):
     last = list(workers)[-1]
     if caller in workers and workers[caller] <= workers[last]:
         assert seconds == last.seconds
-        for each, value in zip(last.inputs, values, strict=False):
+        received = last.task.arguments(ScheduledTask(variables=site.last_call.input_variables), None)
+        for each, value in zip(last.inputs, received, strict=True):
             assert each.meaning in given or each.default in (value, None)
 
 
@@ -113,7 +117,7 @@ def test_a_job_gets_the_arguments_that_its_caller_meant_or_is_refused(seed, capl
         caplog.clear()
         try:
             serve(edition)
-            if "would refuse this code" not in caplog.text:
+            if "changed incompatibly" not in caplog.text:
                 return
         except AlreadyExists:
             if chance.random() < 0.5:
@@ -159,7 +163,7 @@ def test_an_old_caller_is_refused_if_a_worker_has_changed_a_meaning_before_the_u
 
 
 @pytest.mark.parametrize("is_by_earlier_release", [False, True])
-def test_an_old_caller_is_refused_if_a_worker_has_changed_a_meaning_before_the_first_job(is_by_earlier_release):
+def test_an_old_job_waits_if_a_worker_has_changed_a_meaning_before_the_first_job(is_by_earlier_release):
     site, before, after = Site(), IntEnum("Color", "RED GREEN"), IntEnum("Color", "GREEN RED")
     site.serve(served(before))
     if is_by_earlier_release:
@@ -168,10 +172,10 @@ def test_an_old_caller_is_refused_if_a_worker_has_changed_a_meaning_before_the_f
         request.follows_revision = 1
         site.engine.call("PutTaskDef", request)
     site.serve(served(after), by="anonymous")
-    with pytest.raises(NotFound, match="changed incompatibly since this caller's signature"):
-        site.start(served(before), before.RED)
-    site.serve(served(before))  # A rollback
-    assert site.start(served(before), before.RED)[0] == 1
+    site.start(served(before), before.RED)
+    site.engine.offer("send", revision=2)
+    assert not site.engine.deliveries
+    assert site.engine.poll("send") is not None
 
 
 def test_an_input_may_be_named_self():

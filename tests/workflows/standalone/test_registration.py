@@ -36,7 +36,7 @@ from konik.sdk import (
     workflow,
 )
 from konik.sdk.client.standalone import startable
-from konik.sdk.registration.workflows import register_served
+from konik.sdk.registration.workflows import register_served, register_worker
 from konik.statemachine import version
 from konik.statemachine.rejection import Code
 from konik.testing.client import EngineClient, finish
@@ -59,8 +59,8 @@ ACLS = {
 class Site:
     """A cluster whose tasks stay queued. Each call is that of a new process."""
 
-    def __init__(self):
-        self.engine = Engine()
+    def __init__(self, **options):
+        self.engine = Engine(**options)
         for name, acls in ACLS.items():
             self.engine.call("PutPrincipal", PutPrincipalRequest(id=name, per_tenant_acls={"default": {"acls": acls}}))
 
@@ -71,8 +71,8 @@ class Site:
         finally:
             self.engine.principal = "anonymous"
 
-    def serve(self, served, by="worker"):
-        self._as(by, lambda client: register_served(client, [served]))
+    def serve(self, served, by="worker", is_released=False):
+        self._as(by, lambda client: register_worker(client, [served], is_named=not is_released))
 
     def start(self, started, *args, by="caller", **kwargs):
         """Returns the revision, the timeout and the arguments of the call."""
@@ -80,6 +80,7 @@ class Site:
 
     def call_of(self, id):
         (call,) = self.engine.get("ListTaskRuns", ListTaskRunsRequest(wf_run_id=WfRunId(id=id)), TaskRunList).results
+        self.last_call = call
         return call.task_def_revision or 1, call.timeout_seconds, [from_value(x.value) for x in call.input_variables]
 
     def listed(self, last_first=False, **search):
@@ -173,12 +174,12 @@ def test_a_start_before_any_worker_queues_and_the_worker_then_sets_the_options(c
     assert site.start(old(30), "ada", by="anonymous") == site.start(send, "ada") == (1, 10, ["ada"])
 
 
-def test_options_follow_the_last_worker_so_a_rollback_restores_them():
+def test_a_rollback_restores_the_options_without_a_new_version():
     site = Site()
     for seconds in (10, 10, 20, 10):
         site.serve(old(seconds))
         assert site.start(send, "ada")[1] == seconds
-    assert site.listed(prefix="task:") == ["task:send 1.0", "task:send 1.1", "task:send 1.2"]
+    assert site.listed(prefix="task:") == ["task:send 1.0", "task:send 1.1"]
 
 
 def test_during_a_rolling_deploy_each_call_goes_to_workers_that_can_read_it():
@@ -195,7 +196,7 @@ def test_during_a_rolling_deploy_each_call_goes_to_workers_that_can_read_it():
     assert site.start(new(), "ada", 2) == (2, 10, ["ada", 2])
     assert site.start(send, "ada") == (1, 10, ["ada"])
     site.serve(new(20))
-    assert site.start(old(), "ada") == (2, 20, ["ada", 1])
+    assert site.start(old(), "ada") == (1, 20, ["ada"])
 
 
 def test_a_declaration_gets_the_latest_version_that_takes_its_arguments():
@@ -252,7 +253,7 @@ def test_a_start_is_refused_if_the_worker_lacks_a_mask_of_the_caller():
     assert site.start(of_input, "ada")[2] == site.start(send, "ada")[2] == ["*****"]
 
 
-def test_a_worker_that_would_misread_queued_starts_is_refused():
+def test_an_incompatible_worker_is_refused_only_if_it_cannot_see_that_no_workflow_calls_its_task(caplog):
     def served(kind):
         @task
         def send(color: kind) -> None:
@@ -260,12 +261,17 @@ def test_a_worker_that_would_misread_queued_starts_is_refused():
 
         return send
 
+    def other(color: str, shade: int) -> None:
+        print(color)
+
     before, after = IntEnum("Color", "RED GREEN"), IntEnum("Color", "GREEN RED")
     site = Site()
     site.serve(served(before))
     site.start(served(before), before.RED)
     with pytest.raises(AlreadyExists, match="changed incompatibly"):
-        site.serve(served(after), by="anonymous")
+        site.serve(task(name="send")(other))
+    site.serve(served(after), by="anonymous")
+    assert "Jobs with the earlier signature wait" in caplog.text
 
 
 def test_a_limit_follows_the_workers_code_unless_a_workflow_has_it():
@@ -381,21 +387,21 @@ def test_a_caller_with_a_parameters_earlier_name_gets_the_latest_options():
     site, client = Site(), lambda: EngineClient(site.engine)
     site.serve(before)
     schedule = asyncio.run(client().start(before.every(timedelta(hours=1), id="hourly"), "ada"))
-    site.serve(after)
+    site.serve(after, is_released=True)
     latest = (2, 20, ["*****", 2, "new"])
     assert site.start(before, "ada") == site.start(declared, "ada") == latest
     assert site.call_of(finish(schedule.trigger()).id) == latest
     assert site.start(before.options(retries=1), "ada", subject="own") == (2, 20, ["*****", 2, "own"])
 
 
-def test_an_old_caller_gets_a_changed_default():
+def test_a_released_worker_gets_its_changed_default_for_an_old_caller():
     @task(timeout=timedelta(seconds=10))
     def send(to: str, copies: int = 5, subject: str = "") -> None:
         print(to)
 
     site = Site()
     site.serve(new())
-    site.serve(send)
+    site.serve(send, is_released=True)
     assert site.start(new(), "ada") == (2, 10, ["ada", 5, ""])
     assert site.start(new(), "ada", 3) == (1, 10, ["ada", 3])
 
@@ -437,7 +443,7 @@ def test_different_declarations_of_a_limit_cause_a_warning(caplog):
     assert serve(limited("step", 8)) == ""  # The deploy of its workflow follows.
 
 
-def test_a_worker_that_would_misread_the_callers_of_earlier_jobs_is_refused():
+def test_a_worker_that_would_misread_the_callers_of_earlier_jobs_is_refused_by_an_older_cluster():
     def served(kind):
         @task
         def send(color: kind) -> None:
@@ -446,7 +452,7 @@ def test_a_worker_that_would_misread_the_callers_of_earlier_jobs_is_refused():
         return send
 
     before, after = IntEnum("Color", "RED GREEN"), IntEnum("Color", "GREEN RED")
-    site = Site()
+    site = Site(active_version=version.JOB_DEPLOYS.version - 1)
     site.serve(served(before))
     site.start(served(before).options(id="job"), before.RED)
     site.engine.call("TerminateWfRun", TerminateWfRunRequest(wf_run_id={"id": "job"}))

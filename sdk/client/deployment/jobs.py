@@ -1,0 +1,77 @@
+"""The part of a deploy that concerns jobs. It registers signatures. Options and defaults come with the workers."""
+
+from collections.abc import Collection, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any
+
+from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.sdk.client.standalone import register
+from konik.sdk.errors import InvalidArgument, PermissionDenied, ResourceExhausted
+from konik.sdk.language.retries import InvalidOption
+from konik.sdk.language.tasks import Task
+from konik.sdk.logs import logger
+from konik.sdk.names import TASK_PREFIX
+from konik.sdk.registration import specs, standalone
+from konik.sdk.registration.tasks import TaskChange, has_only_jobs, task_change
+from konik.sdk.resources.schedules import list_schedules
+from konik.sdk.transport.interfaces import ApiClient, MetadataClient
+
+log = logger(__name__)
+
+
+@dataclass(frozen=True)
+class JobChange:
+    """A task, and what the cluster has for its jobs."""
+
+    task: Task[Any]
+    current: WfSpec | None
+    signature: TaskChange | None
+    """None if the task is new, or the cluster has its signature."""
+    has_only_jobs: bool
+    """Only known if the signature is incompatible."""
+    live: int
+    schedules: list[str]
+
+    @property
+    def refusals(self) -> list[str]:
+        if self.signature is None or not self.signature.is_refused:
+            return []
+        if not self.has_only_jobs:
+            return [self.signature.refusal]
+        left = ["live jobs"] * bool(self.live) + [f"the schedule {id}" for id in self.schedules]
+        refusal = (
+            f"the task {self.task.name} has changed incompatibly, so new workers would not serve {', '.join(left)}. "
+            "Keep an old worker until those jobs have finished and the schedules are replaced, and deploy with --force"
+        )
+        return [refusal] if left else []
+
+
+async def plan(client: ApiClient, tasks: Sequence[Task[Any]], called: Collection[str]) -> list[JobChange]:
+    """Changes nothing. It leaves out the tasks that are `called` by the deployed workflows and have no jobs."""
+    changes = list[JobChange]()
+    for task in tasks if tasks and await standalone.is_possible(client) else ():
+        name, current, has_jobs, live, schedules = TASK_PREFIX + task.name, None, False, 0, list[str]()
+        with suppress(PermissionDenied):
+            if (current := await specs.latest_version(client, name)) is not None:
+                has_jobs, live = await specs.has_runs(client, name), len(await specs.live_runs(client, name))
+                schedules = [each.id.id for each in await list_schedules(client, name)]
+        if has_jobs or schedules or task.name not in called:
+            signature = await task_change(client, task)
+            only_jobs = signature is not None and signature.is_refused and await has_only_jobs(client, task)
+            changes.append(JobChange(task, current, signature, only_jobs, live, schedules))
+    return changes
+
+
+async def deploy(client: MetadataClient, changes: Sequence[JobChange]) -> list[JobChange]:
+    """Returns the changes that were registered. The caller has dealt with their refusals."""
+    registered = list[JobChange]()
+    for change in changes:
+        try:
+            await register(client, change.task, force=change.signature is not None)
+        except (InvalidArgument, InvalidOption, PermissionDenied, ResourceExhausted) as error:
+            log.warning("The task %s was not registered for jobs: %s", change.task.name, error)
+        else:
+            registered.append(change)
+    await standalone.declare_limits(client, [each.task for each in registered])
+    return registered
