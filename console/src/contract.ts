@@ -20,6 +20,7 @@ export type LHStatus = "STARTING" | "RUNNING" | "COMPLETED" | "HALTING" | "HALTE
 export type MetadataStatus = "ACTIVE" | "ARCHIVED" | "TERMINATING";
 export type MetricWindowType = "WORKFLOW_METRIC" | "TASK_METRIC" | "USER_TASK_METRIC" | "NODE_METRIC" | "QUOTA_USAGE_METRIC";
 export type MetricsWindowLength = "MINUTES_5" | "HOURS_2" | "DAYS_1";
+export type OpenCall_State = "NONE" | "DELAYED" | "RETRYING" | "PAUSED" | "LIMITED" | "QUEUED" | "RUNNING";
 export type OutputTopicConfig_OutputTopicRecordingLevel = "ALL_ENTITY_EVENTS" | "NO_ENTITY_EVENTS";
 export type Overlap = "OVERLAP_ALLOW" | "OVERLAP_SKIP" | "OVERLAP_QUEUE" | "OVERLAP_REPLACE";
 export type Problem_Severity = "WARNING" | "CRITICAL";
@@ -27,7 +28,7 @@ export type PutCheckpointResponse_FlowControlContinue = "CONTINUE_TASK" | "STOP_
 export type RebalanceRequest_Action = "SHOW" | "START" | "STOP" | "SET_REPLICAS";
 export type Repair_Kind = "RESCUE" | "SKIP" | "MIGRATION" | "RELEASE" | "ASSIGNMENT" | "REWIND";
 export type ReplicaMove_Phase = "PLANNED" | "COPYING" | "LEAVING";
-export type ResolveIncidentRequest_Action = "UNSPECIFIED" | "RESCUE" | "SKIP" | "ABORT" | "FAIL" | "REPAIR";
+export type ResolveIncidentRequest_Action = "UNSPECIFIED" | "RESCUE" | "SKIP" | "ABORT" | "FAIL" | "REPAIR" | "MOVE";
 export type Role = "FOLLOWER" | "CANDIDATE" | "LEADER";
 export type SaveUserTaskRunProgressRequest_SaveUserTaskRunAssignmentPolicy = "FAIL_IF_CLAIMED_BY_OTHER" | "IGNORE_CLAIM";
 export type Split_Phase = "PREPARING" | "STARTING" | "CLEANING" | "DONE" | "ROLLED_BACK";
@@ -181,15 +182,22 @@ export interface BackupDescription {
   partitions?: BackupDescription[];
   backupNumber?: string;
   routingVersion?: string;
+  isCompressed?: boolean;
 }
 
 export interface BackupPart {
   description?: BackupDescription;
   data?: string;
+  progress?: StateTransfer;
+  resumeId?: string;
 }
 
 export interface BackupRequest {
   acceptsPartitions?: boolean;
+  acceptsCompression?: boolean;
+  resumeId?: string;
+  offset?: string;
+  release?: boolean;
 }
 
 export interface BulkDeleteWfRun {
@@ -294,6 +302,7 @@ export interface ClassOrigins {
 export interface CompactRequest {
   partition?: number;
   start?: boolean;
+  cancel?: boolean;
 }
 
 export interface Compaction {
@@ -408,6 +417,12 @@ export interface CurrentStep {
   retriedError?: string;
   failure?: string;
   heldUntil?: string;
+}
+
+export interface Cut {
+  clusterId?: string;
+  partitions?: PartitionCut[];
+  timeMs?: string;
 }
 
 export interface DeleteBulkJobRequest {
@@ -673,6 +688,14 @@ export interface Firing {
   lastTime?: string;
 }
 
+export interface ForgetContinuousBackupRequest {
+}
+
+export interface ForkPoint {
+  parent?: number;
+  index?: string;
+}
+
 export interface GetBulkJobRequest {
   id?: BulkJobId;
 }
@@ -769,6 +792,7 @@ export interface Incident {
   latest?: IncidentRun;
   isBusinessError?: boolean;
   heldUntil?: string;
+  unserved?: QueueSelection;
 }
 
 export interface IncidentList {
@@ -813,6 +837,7 @@ export interface IncidentTotals {
   rescuable?: string;
   isFailedCompensation?: boolean;
   lastJoinedMs?: string;
+  unserved?: QueueSelection;
 }
 
 export interface IndexedInput {
@@ -868,6 +893,19 @@ export interface InterruptDef {
 
 export interface Interrupted {
   interruptThreadId?: number;
+}
+
+export interface JobVersion {
+  module?: string;
+  limitsDigest?: string;
+  firstRevision?: number;
+  isSuperseded?: boolean;
+  others?: JobVersion_Function[];
+}
+
+export interface JobVersion_Function {
+  module?: string;
+  parameters?: string[];
 }
 
 export interface JointRequest {
@@ -997,6 +1035,14 @@ export interface LimitSummary {
   waitingSince?: string;
 }
 
+export interface ListCallsRequest {
+  bookmark?: string;
+  limit?: number;
+  state?: OpenCall_State;
+  queues?: QueueSelection;
+  workerId?: string;
+}
+
 export interface ListClaimsRequest {
   bookmark?: string;
   limit?: number;
@@ -1062,6 +1108,7 @@ export interface ListTaskMetricsRequest {
 export interface ListTaskQueuesRequest {
   bookmark?: string;
   limit?: number;
+  task?: string;
 }
 
 export interface ListTaskRunsRequest {
@@ -1107,6 +1154,13 @@ export interface LittleHorseVersion {
   minorVersion?: number;
   patchVersion?: number;
   preReleaseIdentifier?: string;
+}
+
+export interface LogEntries {
+  partition?: number;
+  firstIndex?: string;
+  terms?: string[];
+  data?: string[];
 }
 
 export interface LogLine {
@@ -1362,12 +1416,30 @@ export interface NodeStatus {
   recentSyncMs?: number;
   timeOffsetMs?: string;
   hasSuspendedKeys?: boolean;
+  restorableMs?: string;
+  isPaused?: boolean;
+  transfers?: StateTransfer[];
 }
 
 export interface NopNode {
   program?: string;
   source?: string;
   masked?: boolean;
+}
+
+export interface OpenCall {
+  id?: TaskRunId;
+  wfSpecName?: string;
+  task?: string;
+  queue?: string;
+  state?: OpenCall_State;
+  since?: string;
+  workerId?: string;
+}
+
+export interface OpenCallList {
+  results?: OpenCall[];
+  bookmark?: string;
 }
 
 export interface OutputTopicConfig {
@@ -1398,12 +1470,30 @@ export interface ParentHalted {
   parentThreadId?: number;
 }
 
+export interface PartitionCut {
+  index?: string;
+  term?: string;
+  timeMs?: string;
+  entryDigest?: string;
+  stateChecksum?: string;
+  computedBy?: string;
+  routingVersion?: string;
+  generation?: string;
+  internalErrorIndex?: string;
+  fork?: ForkPoint;
+}
+
 export interface PartitionStatus {
   partition?: number;
   slots?: number;
   nodes?: string[];
   replica?: NodeStatus;
   firstSlot?: number;
+}
+
+export interface PauseQueuesRequest {
+  queues?: QueueSelection;
+  resume?: boolean;
 }
 
 export interface PendingFailureHandler {
@@ -1583,6 +1673,9 @@ export interface PutStandaloneTaskRequest {
   inputs?: VariableDef[];
   fingerprint?: string;
   isOfCaller?: boolean;
+  module?: string;
+  limitsDigest?: string;
+  isNamed?: boolean;
 }
 
 export interface PutStructDefRequest {
@@ -1659,6 +1752,31 @@ export interface PutWorkflowMigrationPlanRequest {
   threadMigrations?: Record<string, ThreadMigrationPlanRequest>;
 }
 
+export interface QueuePauses {
+  paused?: QueueSelection[];
+}
+
+export interface QueueSelection {
+  task?: string;
+  queue?: string;
+}
+
+export interface QueueSummary {
+  name?: string;
+  delayed?: string;
+  retrying?: string;
+  paused?: string;
+  limited?: string;
+  queued?: string;
+  running?: string;
+  waitingJobs?: string;
+  waitingSince?: string;
+  workers?: string[];
+  isPaused?: boolean;
+  growthPerMinute?: number;
+  emptyInSeconds?: string;
+}
+
 export interface QueuedThreadRunInfo {
   inputVars?: Record<string, VariableValue>;
 }
@@ -1689,6 +1807,12 @@ export interface RateWindow {
   timesMs?: string[];
   costs?: string[];
   keptMs?: string;
+}
+
+export interface ReadSegmentRequest {
+  after?: Cut;
+  restorableMs?: string;
+  evenIfIdle?: boolean;
 }
 
 export interface ReadStreamRequest {
@@ -1851,10 +1975,19 @@ export interface ResolveIncidentRequest {
   reason?: string;
   totals?: IncidentTotals;
   repair?: RepairAction;
+  queues?: QueueSelection;
+  toQueue?: string;
 }
 
 export interface Restart {
   inputs?: Record<string, VariableAssignment>;
+}
+
+export interface ResumeClusterRequest {
+}
+
+export interface ResumeClusterResponse {
+  wasPaused?: boolean;
 }
 
 export interface ResumeWfRunRequest {
@@ -1910,6 +2043,7 @@ export interface RunSummary {
   inputs?: IdentifyingInput[];
   failureName?: string;
   delayedUntil?: string;
+  callState?: OpenCall_State;
 }
 
 export interface RunWfRequest {
@@ -1929,6 +2063,9 @@ export interface RunWfRequest {
   delayMs?: string;
   delayFrom?: string;
   answerWithId?: boolean;
+  expiresMs?: string;
+  expiresFrom?: string;
+  unlessWaiting?: boolean;
 }
 
 export interface RunWfsRequest {
@@ -1968,6 +2105,8 @@ export interface ScheduleOptions {
   overlap?: Overlap;
   catchUpSeconds?: string;
   timeVariable?: string;
+  expiresMs?: string;
+  headers?: Header[];
 }
 
 export interface ScheduleState {
@@ -1987,6 +2126,7 @@ export interface ScheduleState {
   backfillTotal?: number;
   failed?: string;
   failures?: Firing[];
+  backfillId?: string;
 }
 
 export interface ScheduleWfRequest {
@@ -2171,6 +2311,7 @@ export interface SearchWfRunRequest {
   rootsOnly?: boolean;
   inputFilters?: InputMatch[];
   statuses?: LHStatus[];
+  callState?: OpenCall_State;
 }
 
 export interface SearchWfSpecRequest {
@@ -2200,6 +2341,11 @@ export interface SearchWorkflowMigrationPlanRequest {
   limit?: number;
   wfSpecName?: string;
   prefix?: string;
+}
+
+export interface SegmentPart {
+  cut?: Cut;
+  entries?: LogEntries;
 }
 
 export interface SendEventNode {
@@ -2282,6 +2428,14 @@ export interface StartThreadNode {
 export interface StartThreadRun {
   childThreadId?: number;
   threadSpecName?: string;
+}
+
+export interface StateTransfer {
+  purpose?: string;
+  phase?: string;
+  peer?: string;
+  doneBytes?: string;
+  totalBytes?: string;
 }
 
 export interface StatusRequest {
@@ -2553,6 +2707,7 @@ export interface TaskNode {
   timeoutFrom?: VariableAssignment;
   unlimitedRetries?: boolean;
   nonRetryable?: string[];
+  retryOn?: string[];
   taskDefRevision?: number;
   permits?: PermitRequest[];
   queue?: VariableAssignment;
@@ -2570,11 +2725,15 @@ export interface TaskQueue {
   name?: string;
   waiting?: string;
   workers?: TaskWorkerMetadata[];
+  queues?: QueueSummary[];
+  workersOfAllQueues?: string[];
 }
 
 export interface TaskQueueList {
   results?: TaskQueue[];
   bookmark?: string;
+  paused?: QueueSelection[];
+  incomplete?: boolean;
 }
 
 export interface TaskRun {
@@ -2593,6 +2752,8 @@ export interface TaskRun {
   cancelled?: boolean;
   unlimitedRetries?: boolean;
   nonRetryable?: string[];
+  retryOn?: string[];
+  expiryMs?: string;
   isFailedCompensation?: boolean;
   taskDefRevision?: number;
   masked?: boolean;
@@ -2602,6 +2763,7 @@ export interface TaskRun {
   nextAttempt?: TaskRun;
   locks?: Permit[];
   lateFailure?: LateFailure;
+  isMoved?: boolean;
 }
 
 export interface TaskRunId {
@@ -2797,6 +2959,7 @@ export interface TypeDefinition {
   inlineStructDef?: InlineStructDef;
   inlineMapDef?: InlineMapDef;
   masked?: boolean;
+  isAny?: boolean;
 }
 
 export interface UTActionTrigger {
@@ -2961,6 +3124,7 @@ export interface VarNameAndVal {
   varName?: string;
   value?: VariableValue;
   masked?: boolean;
+  isDefault?: boolean;
 }
 
 export interface Variable {
@@ -3210,6 +3374,9 @@ export interface WfRun {
   hasBeenIdle?: boolean;
   differingInputs?: string[];
   eventContentDiffers?: boolean;
+  wasStopped?: boolean;
+  convertedInputs?: string[];
+  expiresAt?: string;
 }
 
 export interface WfRunId {
@@ -3242,6 +3409,7 @@ export interface WfSpec {
   inputIndex?: InputIndex;
   sources?: SourceText[];
   fingerprint?: string;
+  job?: JobVersion;
 }
 
 export interface WfSpecId {
@@ -3489,6 +3657,7 @@ export interface Methods {
   "konik.v1.Overview/ListSchedules": [ListSchedulesRequest, ScheduleList];
   "konik.v1.Overview/CountRecentRuns": [CountRecentRunsRequest, RecentRuns];
   "konik.v1.Overview/ListTaskQueues": [ListTaskQueuesRequest, TaskQueueList];
+  "konik.v1.Overview/ListCalls": [ListCallsRequest, OpenCallList];
   "konik.v1.Overview/GetTaskTimes": [TaskDefId, TaskTimes];
   "konik.v1.Overview/GetMachineVersion": [Record<string, never>, MachineVersion];
   "konik.v1.Runs/AbortWfRun": [AbortWfRunRequest, Record<string, never>];
@@ -3501,6 +3670,7 @@ export interface Methods {
   "konik.v1.Runs/MigrateWfRuns": [MigrateWfRunsRequest, BulkJob];
   "konik.v1.Runs/PutSwitchRule": [SwitchRule, SwitchRule];
   "konik.v1.Runs/PutStandaloneTask": [PutStandaloneTaskRequest, WfSpec];
+  "konik.v1.Runs/PauseQueues": [PauseQueuesRequest, QueuePauses];
   "konik.v1.Runs/CancelBulkJob": [BulkJobId, BulkJob];
   "konik.v1.Runs/PreviewMigration": [PreviewMigrationRequest, MigrationPreview];
   "konik.v1.Runs/ListThreadRuns": [ListThreadRunsRequest, ThreadRunList];
@@ -3526,6 +3696,9 @@ export interface Methods {
   "konik.v1.Cluster/RecoverPartition": [RecoverPartitionRequest, RecoveryPlan];
   "konik.v1.Cluster/Compact": [CompactRequest, Compaction];
   "konik.v1.Cluster/Backup": [BackupRequest, BackupPart];
+  "konik.v1.Cluster/ReadSegment": [ReadSegmentRequest, SegmentPart];
+  "konik.v1.Cluster/ForgetContinuousBackup": [ForgetContinuousBackupRequest, Record<string, never>];
+  "konik.v1.Cluster/ResumeCluster": [ResumeClusterRequest, ResumeClusterResponse];
   "konik.v1.Cluster/Audit": [AuditRequest, AuditPart];
   "konik.v1.Splits/SplitPartition": [SplitPartitionRequest, Split];
   "konik.v1.Splits/GetSplit": [GetSplitRequest, Split];

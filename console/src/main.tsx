@@ -11,12 +11,13 @@ import { Cluster } from "./pages/cluster";
 import { Events } from "./pages/events";
 import { IncidentPage, Incidents } from "./pages/incidents/page";
 import { Limit, Limits } from "./pages/limits";
+import { QueuePage, Queues } from "./pages/queues/page";
 import { Run } from "./pages/run/page";
 import { Runs } from "./pages/runs/list";
 import { Schedules } from "./pages/schedules";
 import { Schedule } from "./pages/schedules/page";
 import { People, Task } from "./pages/user_tasks";
-import { Workers } from "./pages/workers";
+import { WorkerPage, Workers } from "./pages/workers";
 import { Workflows } from "./pages/workflows/list";
 import { Workflow } from "./pages/workflows/page";
 import { useRoute } from "./routes";
@@ -27,6 +28,7 @@ const PAGES: Entry[][] = [
   [
     { path: "runs", title: "Runs", icon: "runs" },
     { path: "incidents", title: "Incidents", icon: "incidents" },
+    { path: "queues", title: "Queues", icon: "queues" },
     { path: "people", title: "Forms", icon: "person" },
   ],
   [
@@ -71,7 +73,9 @@ function Page({ name, rest }: { name: string; rest: string[] }) {
   if (name === "events") return <Events />;
   if (name === "schedules") return first ? <Schedule key={first} id={first} /> : <Schedules />;
   if (name === "access") return <Access />;
-  if (name === "workers") return <Workers />;
+  if (name === "workers") return first ? <WorkerPage key={first} id={first} /> : <Workers />;
+  if (name === "queues")
+    return first && second ? <QueuePage key={rest.join("/")} task={first} name={second} /> : <Queues />;
   if (name === "limits") return first ? <Limit key={rest.join("/")} name={first} keyName={second} /> : <Limits />;
   if (name === "cluster") return <Cluster />;
   return (

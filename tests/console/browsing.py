@@ -13,6 +13,7 @@ SERIOUS = ("serious", "critical")
 PATHS = (
     "runs",
     "incidents",
+    "queues",
     "workers",
     "limits",
     "workflows",

@@ -151,9 +151,9 @@ def test_workers_show_their_process_and_queues_stay_current(page):
     cells = page.get_by_role("region", name="Processes").get_by_role("cell")
     expect(cells).to_contain_text([socket.gethostname(), str(os.getpid())])
     queue = page.get_by_role("region", name="Task queues").get_by_role("row").filter(has_text="archive")
-    expect(queue.get_by_role("cell")).to_have_text(["archive", "none", "0"])
+    expect(queue.get_by_role("cell")).to_have_text(["archive", "default", *"00000", "–", "none", "empty"])
     begin(page, "store-all", count={"int": 30})
-    expect(queue.get_by_role("cell")).to_have_text(["archive", "none", "30"], timeout=15_000)
+    expect(queue.get_by_role("cell")).to_contain_text(["archive", "30", "none", "no worker"], timeout=15_000)
 
 
 def test_child_runs_are_hidden_until_they_are_asked_for(page):

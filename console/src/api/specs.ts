@@ -4,7 +4,7 @@ import type { WfSpec, WfSpecIdList } from "../contract";
 import { call } from "./calls";
 import { type Known, useCurrent } from "./hooks";
 
-const TASK_PREFIX = "task:";
+export const TASK_PREFIX = "task:";
 const VERSIONS_MAX = 1000;
 
 /** The variable with the options of one start of a task. */

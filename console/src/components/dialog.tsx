@@ -91,15 +91,19 @@ export function Action(props: {
   );
 }
 
+/** ANY is for a parameter without a type. It takes JSON, and other text as a string. */
+export type AskedType = VariableType | "ANY";
+
 export interface Asked {
   name: string;
   label: string;
-  type: VariableType;
+  type: AskedType;
   isRequired?: boolean;
   hint?: string;
 }
 
-const EXAMPLES: Partial<Record<VariableType, string>> = {
+const EXAMPLES: Partial<Record<AskedType, string>> = {
+  ANY: "JSON or text",
   JSON_OBJ: '{"id": 1}',
   JSON_ARR: "[1, 2]",
   TIMESTAMP: "2026-12-31T18:00:00Z",
@@ -175,7 +179,23 @@ export function valuesOf(asked: Asked[], texts: Record<string, string>): Record<
   return Object.fromEntries(given.map((each) => [each.name, valueOf(each.type, texts[each.name]!)]));
 }
 
-export function valueOf(type: VariableType, typed: string): VariableValue {
+function untypedValue(typed: string): VariableValue {
+  let value: unknown;
+  try {
+    value = JSON.parse(typed);
+  } catch {
+    if (/^\s*[[{]/.test(typed)) throw Error(`${typed} is not valid JSON. If it is a string, put it in double quotes.`);
+    return { str: typed };
+  }
+  if (value === null) return {};
+  if (typeof value === "string") return { str: value };
+  if (typeof value === "boolean") return { bool: value };
+  if (typeof value === "number") return valueOf(/[.e]/i.test(typed) ? "DOUBLE" : "INT", typed.trim());
+  return Array.isArray(value) ? { jsonArr: typed } : { jsonObj: typed };
+}
+
+export function valueOf(type: AskedType, typed: string): VariableValue {
+  if (type === "ANY") return untypedValue(typed);
   if (type === "INT" && !/^\s*[+-]?\d+\s*$/.test(typed)) throw Error(`${typed} is not a whole number.`);
   // JSON has no NaN, so it would be sent as None.
   if (type === "DOUBLE" && !Number.isFinite(Number(typed))) throw Error(`${typed} is not a number.`);

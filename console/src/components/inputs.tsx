@@ -1,11 +1,12 @@
 /** The form for a workflow's inputs. */
 
 import { TASK_OPTIONS } from "../api/specs";
-import type { ThreadVarDef, VariableType, WfSpec } from "../contract";
-import { type Asked, Fields } from "./dialog";
+import type { ThreadVarDef, WfSpec } from "../contract";
+import { type Asked, type AskedType, Fields } from "./dialog";
 import { plain, text } from "./values";
 
-function typeOf(variable: ThreadVarDef): VariableType {
+function typeOf(variable: ThreadVarDef): AskedType {
+  if (variable.varDef?.typeDef?.isAny) return "ANY";
   return variable.varDef?.typeDef?.primitiveType ?? variable.varDef?.type ?? "JSON_OBJ";
 }
 

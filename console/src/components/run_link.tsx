@@ -35,6 +35,10 @@ export function RunLinkById({ id, workflow }: { id?: WfRunId; workflow?: string 
   return <RunLink id={id} inputs={answer?.results?.find((run) => idText(run.id) === request.idPrefix)?.inputs} />;
 }
 
+export function counted(count: number | string, noun: string): string {
+  return `${Number(count).toLocaleString()} ${noun}${Number(count) === 1 ? "" : "s"}`;
+}
+
 export function runsText(count: number | string = 0): string {
-  return `${Number(count).toLocaleString()} ${Number(count) === 1 ? "run" : "runs"}`;
+  return counted(count, "run");
 }

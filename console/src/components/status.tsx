@@ -18,6 +18,13 @@ const MOODS: Record<string, string> = {
   HALTED: "still",
   HALTING: "still",
   RETRYING: "still",
+  LIVE: "good",
+  GONE: "neutral",
+  PAUSED: "still",
+  GROWING: "still",
+  BEHIND: "still",
+  QUEUED: "neutral",
+  LIMITED: "neutral",
   DELAYED: "neutral",
   POSTPONED: "neutral",
   CANCELLED: "neutral",
@@ -52,12 +59,14 @@ export function runStatus(run: WfRun): string {
 
 export function summaryStatus(run: RunSummary): string {
   if (run.delayedUntil && run.status === "RUNNING") return "DELAYED";
-  return run.steps?.some((step) => step.heldUntil) ? "HELD" : outcome(run.status, run.failureName);
+  if (run.steps?.some((step) => step.heldUntil)) return "HELD";
+  return (run.status === "RUNNING" && run.callState) || outcome(run.status, run.failureName);
 }
 
 export function statusText(status: string): string {
   return status
     .replace(/^HALT/, "PAUS")
+    .replace(/^LIMITED$/, "waiting for a limit")
     .replace(/^TASK_/, "")
     .replaceAll("_", " ")
     .toLowerCase();

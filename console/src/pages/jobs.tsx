@@ -1,4 +1,4 @@
-/** Shows and cancels bulk jobs: actions on incidents, migrations and deletions. */
+/** Shows and cancels bulk jobs: actions on incidents and queues, migrations and deletions. */
 
 import { useEffect, useState } from "preact/hooks";
 import { call } from "../api/calls";
@@ -6,9 +6,10 @@ import { useCurrent } from "../api/hooks";
 import { idText } from "../api/ids";
 import { Action } from "../components/dialog";
 import { Panel, Trouble } from "../components/layout";
-import { runsText } from "../components/run_link";
-import type { BulkJob, Incident, RepairAction, ResolveIncidentRequest } from "../contract";
+import { counted, runsText } from "../components/run_link";
+import type { BulkJob, Incident_State, ResolveIncidentRequest } from "../contract";
 import { link } from "../routes";
+import { selectionText } from "./queues/summaries";
 import { Report, runsIn } from "./repairs/report";
 import { versionOf } from "./workflows/versions";
 
@@ -19,7 +20,7 @@ const STOPPED_SHOWN_MS = 24 * 3_600_000;
 const PROGRESS_MS = 400;
 
 /** The name of each action and its past participle. The same action means something else for failed runs. */
-const WORDS: Record<NonNullable<Incident["state"]>, Partial<Record<Verb, [string, string]>>> = {
+const WORDS: Record<Incident_State, Partial<Record<Verb, [string, string]>>> = {
   FAILED: { RESCUE: ["Rescue", "rescued"], SKIP: ["Skip the step", "continued"], ABORT: ["Dismiss", "dismissed"] },
   RETRYING: { RESCUE: ["Rescue", "rescued"], ABORT: ["Abort", "aborted"] },
   STUCK: { RESCUE: ["Rescue", "rescued"], ABORT: ["Abort", "aborted"] },
@@ -31,7 +32,11 @@ const WORDS: Record<NonNullable<Incident["state"]>, Partial<Record<Verb, [string
   },
 };
 
-function wordsOf({ migrate, assign }: RepairAction): [string, string] {
+function wordsOf({ action, repair, queues, toQueue }: ResolveIncidentRequest, state: Incident_State): [string, string] {
+  if (action === "MOVE") return ["Move", `moved to ${toQueue ?? "default"}`];
+  if (queues) return ["Abort", "aborted"];
+  if (!repair) return WORDS[state][action!]!;
+  const { migrate, assign } = repair;
   if (migrate) return [`Migrate to ${versionOf(migrate.wfSpecId)}`, "moved"];
   return assign ? [`Set ${Object.keys(assign.variables ?? {}).join(", ")}`, "changed"] : ["Rewind", "rewound"];
 }
@@ -141,17 +146,19 @@ function Resolution({ of }: { of: BulkJob }) {
   const succeeded = Number(counts.succeeded ?? 0);
   const refused = Number(counts.refused ?? 0);
   const left = of.status === "BULK_JOB_COMPLETED" ? total - succeeded - refused : 0;
-  const [name, done] = request!.repair ? wordsOf(request!.repair) : WORDS[state][request!.action!]!;
-  const title = `${name} in ${request!.wfSpecName}`;
+  const [name, done] = wordsOf(request!, state);
+  const { queues, wfSpecName, action } = request!;
+  const title = `${name} in ${queues ? selectionText(queues) : wfSpecName}`;
+  const noun = action === "MOVE" ? "call" : queues ? "job" : "run";
   return (
     <>
       <p>
         <b>{title}</b>
         <span role="status">
           {isRunning(of) ? "" : `${endOf(of)}: `}
-          {succeeded.toLocaleString()} of {runsText(total)} {done}
+          {succeeded.toLocaleString()} of {counted(total, noun)} {done}
           {refused > 0 && <span class="trouble">, {refused.toLocaleString()} refused</span>}
-          {left > 0 && `, ${left.toLocaleString()} no longer in the incident`}
+          {left > 0 && `, ${left.toLocaleString()} no longer ${queues ? "waiting" : "in the incident"}`}
         </span>
       </p>
       <progress aria-label={title} max={total} value={succeeded + refused + left} />

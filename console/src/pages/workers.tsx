@@ -1,25 +1,18 @@
-/** The workers with their hosts and processes, and the queue of each task. */
+/** The live workers, their queues, and the calls that each is running. */
 
-import { call } from "../api/calls";
-import { useCurrent } from "../api/hooks";
 import { Empty, Fact, Facts, Header, Panel, Trouble } from "../components/layout";
+import { Status } from "../components/status";
 import { Relative } from "../components/time";
-import type { TaskQueue, TaskQueueList } from "../contract";
+import type { TaskQueue } from "../contract";
+import { link } from "../routes";
+import { Calls, WorkerLink } from "./queues/calls";
+import { type Queue, total, useQueues } from "./queues/summaries";
+import { QueueTable, UnservedTile } from "./queues/table";
 
 interface Worker {
   id: string;
   tasks: string[];
   heartbeat: string;
-}
-
-async function allQueues(): Promise<TaskQueue[]> {
-  const queues: TaskQueue[] = [];
-  let page: TaskQueueList = {};
-  do {
-    page = await call("konik.v1.Overview/ListTaskQueues", { bookmark: page.bookmark });
-    queues.push(...(page.results ?? []));
-  } while (page.bookmark);
-  return queues;
 }
 
 function workersOf(queues: TaskQueue[]): Worker[] {
@@ -39,35 +32,39 @@ function processOf(id: string): { host?: string; pid?: string } {
 }
 
 export function Workers() {
-  const { answer: queues, trouble } = useCurrent(allQueues, []);
-  const workers = workersOf(queues ?? []);
-  const waiting = (queues ?? []).reduce((total, queue) => total + Number(queue.waiting ?? 0), 0);
-  const unserved = (queues ?? []).filter((queue) => queue.waiting && !queue.workers).length;
+  const { answer, queues, trouble } = useQueues();
+  const workers = workersOf(answer?.tasks ?? []);
   return (
     <main>
-      <Header title="Workers" description="A worker is listed until 90 seconds after its last heartbeat." />
+      <Header
+        title="Workers"
+        description="Konik's workers are listed while they are connected. LittleHorse's, and those before 0.5.0, stay for 90 seconds after their last heartbeat."
+      />
       <Trouble of={trouble} />
-      {queues && (
+      {answer && (
         <Facts areTiles>
           <Fact name="Workers">{workers.length.toLocaleString()}</Fact>
-          <Fact name="Waiting tasks">{waiting.toLocaleString()}</Fact>
-          <Fact name="Queues that wait for a worker" mood={unserved ? "bad" : undefined}>
-            {unserved}
-          </Fact>
+          <Fact name="Running calls">{total(queues, "running").toLocaleString()}</Fact>
+          <Fact name="Queued calls">{total(queues, "queued").toLocaleString()}</Fact>
+          <UnservedTile of={queues} />
         </Facts>
       )}
-      {queues && workers.length === 0 && (
+      {answer && workers.length === 0 && (
         <Empty icon="workers" title="No worker is running.">
           A program with a <code>Worker</code> appears here when it starts.
         </Empty>
       )}
-      {workers.length > 0 && <Processes of={workers} />}
-      {!!queues?.length && <Queues of={queues} />}
+      {workers.length > 0 && <Processes of={workers} queues={queues} />}
+      {queues.length > 0 && (
+        <Panel title="Task queues">
+          <QueueTable of={queues} />
+        </Panel>
+      )}
     </main>
   );
 }
 
-function Processes({ of }: { of: Worker[] }) {
+function Processes({ of, queues }: { of: Worker[]; queues: Queue[] }) {
   return (
     <Panel title="Processes">
       <table>
@@ -76,8 +73,9 @@ function Processes({ of }: { of: Worker[] }) {
             <th>Host</th>
             <th class="number">Process</th>
             <th>Worker id</th>
+            <th>Queues</th>
             <th class="cause">Tasks</th>
-            <th>Last heartbeat</th>
+            <th>Last seen</th>
           </tr>
         </thead>
         <tbody>
@@ -85,7 +83,10 @@ function Processes({ of }: { of: Worker[] }) {
             <tr key={id}>
               <td>{processOf(id).host ?? "–"}</td>
               <td class="number">{processOf(id).pid ?? "–"}</td>
-              <td class="id">{id}</td>
+              <td>
+                <WorkerLink id={id} />
+              </td>
+              <td>{[...new Set(servedBy(id, queues).map((each) => each.name))].toSorted().join(", ")}</td>
               <td>
                 <span class="tags">
                   {tasks.map((task) => (
@@ -104,29 +105,45 @@ function Processes({ of }: { of: Worker[] }) {
   );
 }
 
-function Queues({ of }: { of: TaskQueue[] }) {
+function servedBy(id: string, queues: Queue[]): Queue[] {
+  return queues.filter((each) => each.workers?.includes(id));
+}
+
+export function WorkerPage({ id }: { id: string }) {
+  const { answer, queues, trouble } = useQueues();
+  const worker = workersOf(answer?.tasks ?? []).find((each) => each.id === id);
+  const isGone = answer && !worker;
   return (
-    <Panel title="Task queues">
-      <table>
-        <thead>
-          <tr>
-            <th>Task</th>
-            <th class="number">Workers</th>
-            <th class="number">Waiting</th>
-          </tr>
-        </thead>
-        <tbody>
-          {of
-            .toSorted((one, two) => Number(two.waiting ?? 0) - Number(one.waiting ?? 0))
-            .map(({ name, workers, waiting }) => (
-              <tr key={name}>
-                <td>{name}</td>
-                <td class="number">{workers?.length ?? <span class={waiting ? "trouble" : "faint"}>none</span>}</td>
-                <td class="number">{Number(waiting ?? 0).toLocaleString()}</td>
-              </tr>
-            ))}
-        </tbody>
-      </table>
-    </Panel>
+    <main>
+      <Header
+        title={id}
+        badge={answer && <Status of={worker ? "LIVE" : "GONE"} />}
+        path={<a href={link("workers")}>Workers</a>}
+      />
+      <Trouble of={trouble} />
+      {isGone && (
+        <p class="notice neutral">
+          No worker with this id is connected. Any attempt that it has left unfinished waits for its timeout or a
+          rescue.
+        </p>
+      )}
+      <Facts>
+        <Fact name="Host">{processOf(id).host ?? "–"}</Fact>
+        <Fact name="Process">{processOf(id).pid ?? "–"}</Fact>
+        {worker && (
+          <Fact name="Last seen">
+            <Relative of={worker.heartbeat} />
+          </Fact>
+        )}
+      </Facts>
+      <Panel title={isGone ? "Unfinished attempts" : "Running now"}>
+        <Calls of={{ state: "RUNNING", workerId: id }} />
+      </Panel>
+      {worker && (
+        <Panel title="Its queues" note="The counts include all workers.">
+          <QueueTable of={servedBy(id, queues)} />
+        </Panel>
+      )}
+    </main>
   );
 }

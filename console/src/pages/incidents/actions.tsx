@@ -7,6 +7,7 @@ import { Action } from "../../components/dialog";
 import { runsText } from "../../components/run_link";
 import type { BulkJob, Incident } from "../../contract";
 import type { Verb } from "../jobs";
+import { Move } from "../queues/actions";
 
 interface Props {
   of: Incident;
@@ -32,6 +33,15 @@ export function Actions({ of: incident, started, isComplete }: Props & { isCompl
   if (state === "STUCK")
     return (
       <>
+        {incident.unserved && (
+          <Move
+            from={incident.unserved}
+            request={{ id, wfSpecName }}
+            subject={() => `The queued calls of ${runs}`}
+            obstacle={denial}
+            started={started}
+          />
+        )}
         {Number(incident.rescuable ?? 0) > 0 && (
           <Action
             name="Rescue"

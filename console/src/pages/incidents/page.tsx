@@ -29,12 +29,13 @@ export function Incidents({ workflow = "" }: { workflow?: string }) {
   const incidents = answer?.results?.filter((each) => !each.isBusinessError) ?? [];
   const expected = answer?.results?.filter((each) => each.isBusinessError) ?? [];
   const [failed, held, retrying] = [runsIn(answer, "FAILED"), runsIn(answer, "HELD"), runsIn(answer, "RETRYING")];
+  const stuck = runsIn(answer, "STUCK");
   const rescuable = incidents.reduce((total, each) => total + Number(each.rescuable ?? 0), 0);
   return (
     <main>
       <Header
         title="Incidents"
-        description="Failed, held, retrying and stuck runs, grouped by workflow, step and error."
+        description="Failed, held, retrying and stuck runs, and those without a worker, grouped by workflow, step and error."
       >
         <Choice
           name="Workflow"
@@ -55,6 +56,11 @@ export function Incidents({ workflow = "" }: { workflow?: string }) {
           {held > 0 && (
             <Fact name="Held runs" mood="bad">
               {held.toLocaleString()}
+            </Fact>
+          )}
+          {stuck > 0 && (
+            <Fact name="Stuck, or without a worker" mood="bad">
+              {stuck.toLocaleString()}
             </Fact>
           )}
           <Fact name="Can be rescued">{rescuable.toLocaleString()}</Fact>
@@ -136,6 +142,7 @@ function Row({ of, started }: { of: Incident; started: (job: BulkJob) => void })
 }
 
 function stateOf(incident: Incident): string {
+  if (incident.unserved) return "NO_WORKER";
   return incident.isBusinessError ? "BUSINESS_ERROR" : (incident.state ?? "FAILED");
 }
 
@@ -144,6 +151,7 @@ export function IncidentPage({ workflow, id }: { workflow: string; id: string })
   const jobs = useJobs((job) => job.incidentResolution);
   const found = useIncidents(workflow, jobs.answer);
   const incident = found.answer?.results?.find((each) => each.id === id);
+  const unserved = incident?.unserved;
   return (
     <main>
       <Header
@@ -157,7 +165,14 @@ export function IncidentPage({ workflow, id }: { workflow: string; id: string })
       <Jobs {...jobs} />
       {found.answer && !incident && <Empty icon="check" title="This incident has no runs left." />}
       {incident && (
-        <Panel title="Error" note="Ids and numbers are shown as #.">
+        <Panel
+          title="Error"
+          note={
+            unserved
+              ? "The incident ends by itself when a worker can serve the calls."
+              : "Ids and numbers are shown as #."
+          }
+        >
           <p class={`notice ${mood(stateOf(incident))}`}>{incident.pattern}</p>
           <Facts>
             <Fact name="Workflow">
@@ -166,6 +181,11 @@ export function IncidentPage({ workflow, id }: { workflow: string; id: string })
             <Fact name="Step">
               <StepName of={incident.step} /> <span class="faint">{incident.step?.place}</span>
             </Fact>
+            {unserved && (
+              <Fact name="Queue">
+                <a href={link("queues", unserved.task!, unserved.queue!)}>{unserved.queue}</a>
+              </Fact>
+            )}
             <Fact name="Oldest run">
               <Time of={incident.firstTime} />
             </Fact>
@@ -177,7 +197,9 @@ export function IncidentPage({ workflow, id }: { workflow: string; id: string })
                 <Deadline of={incident.heldUntil} />
               </Fact>
             )}
-            {incident.state !== "RETRYING" && <Fact name="Can be rescued">{runsText(incident.rescuable)}</Fact>}
+            {incident.state !== "RETRYING" && !unserved && (
+              <Fact name="Can be rescued">{runsText(incident.rescuable)}</Fact>
+            )}
             <Fact name="Id">
               <span class="id">{id}</span>
             </Fact>

@@ -1,15 +1,15 @@
 /** The dialog that sets a variable. */
 
 import { useState } from "preact/hooks";
-import { Action, Fields, valueOf } from "../../components/dialog";
+import { Action, type AskedType, Fields, valueOf } from "../../components/dialog";
 import { askedFor } from "../../components/inputs";
 import { editable } from "../../components/values";
-import type { Variable, VariableType, VariableValue, WfSpec } from "../../contract";
+import type { Variable, VariableValue, WfSpec } from "../../contract";
 import { isGenerated, variableName } from "../../graph/labels";
 import { Retracing, type Target } from "./target";
 import { unknownFields } from "./unknown_fields";
 
-const HINTS: Partial<Record<VariableType, string>> = {
+const HINTS: Partial<Record<AskedType, string>> = {
   INT: "A whole number.",
   DOUBLE: "A number. A timedelta is in seconds.",
   STR: "Without quotes. A Decimal, a date or an enum member keeps its type.",
@@ -18,7 +18,7 @@ const HINTS: Partial<Record<VariableType, string>> = {
 };
 
 /** The compiler declares a variable whose type it does not know as a JSON object, so any JSON is accepted for one. */
-function parsed(type: VariableType, text: string): VariableValue {
+function parsed(type: AskedType, text: string): VariableValue {
   if (!type.startsWith("JSON")) return valueOf(type, text);
   let value: unknown;
   try {

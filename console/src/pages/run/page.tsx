@@ -3,7 +3,7 @@
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { call, Refusal } from "../../api/calls";
 import { failedThread } from "../../api/control";
-import { useFollowed, useLoaded } from "../../api/hooks";
+import { useCalled, useFollowed, useLoaded } from "../../api/hooks";
 import { idOf, idText } from "../../api/ids";
 import { isTask } from "../../api/specs";
 import { Empty, Fact, Facts, Header, Trouble } from "../../components/layout";
@@ -59,7 +59,17 @@ export function Run({ id }: { id: string }) {
   );
   return (
     <main class={isTask(name) ? "run of-task" : "run"}>
-      <Header title={id} badge={<Status of={runStatus(run)} />} path={path}>
+      <Header
+        title={id}
+        badge={
+          isTask(name) && runStatus(run) === "RUNNING" ? (
+            <JobState id={id} name={name} />
+          ) : (
+            <Status of={runStatus(run)} />
+          )
+        }
+        path={path}
+      >
         <Actions run={run} spec={spec.answer} />
       </Header>
       <Summary run={run} />
@@ -68,6 +78,12 @@ export function Run({ id }: { id: string }) {
       <AuditTrail of={id} />
     </main>
   );
+}
+
+/** An unfinished job has the state of its call, which only its summary has. */
+function JobState({ id, name }: { id: string; name: string }) {
+  const { answer, trouble } = useCalled("konik.v1.Overview/ListRuns", { wfSpecName: name, idPrefix: id, limit: 1 });
+  return answer || trouble ? <Status of={answer?.results?.[0]?.callState ?? "RUNNING"} /> : null;
 }
 
 function Summary({ run }: { run: WfRun }) {

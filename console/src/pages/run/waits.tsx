@@ -150,6 +150,7 @@ function TaskWait({ name, task, end }: { name: string; task?: TaskRun; end?: str
   const { status, dueTime, startTime, scheduleTime, completionDeadline } = task.attempts?.at(-1) ?? {};
   const limit =
     completionDeadline ?? (startTime && new Date(Date.parse(startTime) + (task.timeoutSeconds ?? 0) * 1000).toJSON());
+  const queue = task.queue ?? "default";
   const doing = completionDeadline
     ? "waits to be completed from outside"
     : isRetrying(task)
@@ -180,7 +181,8 @@ function TaskWait({ name, task, end }: { name: string; task?: TaskRun; end?: str
         ) : (
           <>
             has been queued for <Elapsed from={scheduleTime} />
-            {task.queue && ` in the queue ${task.queue}`}
+            {" in the queue "}
+            <a href={link("queues", name, queue)}>{queue}</a>
             {!!task.taskDefRevision && `, and needs a worker with revision ${task.taskDefRevision} of the task`}
           </>
         )}

@@ -1,7 +1,7 @@
 /** The fields that filter the list of runs. */
 
 import { useId } from "preact/hooks";
-import { isTask, useStartable } from "../../api/specs";
+import { useStartable } from "../../api/specs";
 import type { WfSpec } from "../../contract";
 import { type Filters, searchableNames, STATES } from "./search";
 
@@ -48,7 +48,7 @@ export function FilterFields(props: {
         <Choice name="Version" of={versions} value={filters.version} changed={(version) => change({ version })} />
       )}
       <Choice name="State" of={Object.keys(STATES)} value={filters.state} changed={(state) => change({ state })} />
-      {filters.workflow && !isTask(filters.workflow) && (
+      {filters.workflow && (
         <Where
           key={filters.workflow}
           names={searchableNames(props.spec)}

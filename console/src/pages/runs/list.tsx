@@ -9,8 +9,9 @@ import { RunLink } from "../../components/run_link";
 import { Status, summaryStatus } from "../../components/status";
 import { StepName } from "../../components/step";
 import { Deadline, Elapsed, Time } from "../../components/time";
-import type { CurrentStep, RunSummary } from "../../contract";
+import type { RunSummary } from "../../contract";
 import { link } from "../../routes";
+import { Backlogs } from "../queues/table";
 import { ForMany } from "./bulk_actions";
 import { LastHour } from "./chart";
 import { FilterFields } from "./filters";
@@ -74,6 +75,7 @@ export function Runs({ workflow }: { workflow?: string }) {
   return (
     <main>
       <Header title="Runs" />
+      <Backlogs />
       {content}
     </main>
   );
@@ -102,11 +104,7 @@ function Chosen({ chosen, choose, search, canBeMore }: Choice & { search: Search
     <div class="chosen" role="group" aria-label="Selected runs">
       <span>{isEvery ? "All that match" : `${chosen.size} selected`}</span>
       {canBeMore && !isEvery && <button onClick={() => takeEvery(true)}>Select all matching runs, on all pages</button>}
-      <ForMany
-        count={isEvery ? undefined : chosen.size}
-        runs={() => (isEvery ? everyRun(search) : [...chosen].map(idOf))}
-        done={() => choose([])}
-      />
+      <ForMany pages={() => (isEvery ? everyRun(search) : [[...chosen].map(idOf)])} done={() => choose([])} />
     </div>
   );
 }
@@ -165,7 +163,7 @@ function Table({ runs, chosen, choose }: Choice & { runs: RunSummary[] }) {
                     Begins at <Deadline of={run.delayedUntil} />
                   </>
                 ) : (
-                  <Steps of={run.steps ?? []} />
+                  <Steps of={run} />
                 )}
               </td>
               <td>
@@ -183,16 +181,16 @@ function Table({ runs, chosen, choose }: Choice & { runs: RunSummary[] }) {
 }
 
 /** Retried tasks come first, so the first step has the error if there is one. */
-function Steps({ of }: { of: CurrentStep[] }) {
-  const { failure, retriedError } = of[0] ?? {};
+function Steps({ of: { steps = [], callState } }: { of: RunSummary }) {
+  const { failure, retriedError } = steps[0] ?? {};
   const error = failure ?? retriedError;
   return (
     <>
       <span class="steps">
-        {of.map((each) => (
+        {steps.map((each) => (
           <StepName of={each.step} />
         ))}
-        {retriedError && <span class="status still">retrying</span>}
+        {retriedError && callState !== "RETRYING" && <span class="status still">retrying</span>}
       </span>
       {error && (
         <span class="detail clamp" title={error}>

@@ -3,8 +3,10 @@
 import { useEffect, useState } from "preact/hooks";
 import { call, follow, NEWEST, type Order, Refusal, type Request } from "../../api/calls";
 import { type Known, useCurrent } from "../../api/hooks";
+import { idText } from "../../api/ids";
+import { isTask, TASK_OPTIONS } from "../../api/specs";
 import { valueOf } from "../../components/dialog";
-import type { LHStatus, RunList, VariableType, WfRunId, WfSpec } from "../../contract";
+import type { RunList, VariableType, WfRunId, WfSpec } from "../../contract";
 
 export type Search = Request<"konik.v1.Overview/ListRuns">;
 
@@ -31,17 +33,22 @@ export const NO_FILTERS: Filters = {
   withChildren: false,
 };
 
-export const STATES: Record<string, LHStatus> = {
-  running: "RUNNING",
-  completed: "COMPLETED",
-  failed: "ERROR",
-  "business error or aborted": "EXCEPTION",
-  paused: "HALTED",
+export const STATES: Record<string, Search> = {
+  "in progress": { status: "RUNNING" },
+  delayed: { callState: "DELAYED" },
+  "waiting for a limit": { callState: "LIMITED" },
+  queued: { callState: "QUEUED" },
+  "running a task": { callState: "RUNNING" },
+  retrying: { callState: "RETRYING" },
+  paused: { status: "HALTED" },
+  completed: { status: "COMPLETED" },
+  failed: { status: "ERROR" },
+  "business error or aborted": { status: "EXCEPTION" },
 };
 
 const PAGE_RUNS = 25;
 const PAGE_CALLS_MAX = 20;
-const IDS_PER_CALL = 100;
+const IDS_PER_CALL = 1000;
 
 const FORMS: Partial<Record<VariableType, [RegExp, string]>> = {
   INT: [/^[+-]?\d+$/, "a whole number"],
@@ -64,7 +71,7 @@ export function searchFor(filters: Filters, spec: Known<WfSpec | undefined>): Se
   const [wfSpecMajorVersion, wfSpecRevision] = version ? version.split(".").map(Number) : [];
   return {
     ...byValue,
-    status: STATES[filters.state],
+    ...STATES[filters.state],
     wfSpecName: workflow,
     wfSpecMajorVersion,
     wfSpecRevision,
@@ -81,6 +88,10 @@ export function searchableNames(spec?: WfSpec): string[] {
 }
 
 function inputPaths(spec?: WfSpec): string[] {
+  if (isTask(spec?.id?.name))
+    return (spec?.threadSpecs?.[spec.entrypointThreadName ?? ""]?.variableDefs ?? [])
+      .filter(({ varDef }) => varDef?.name !== TASK_OPTIONS && !varDef?.typeDef?.masked)
+      .map(({ varDef }) => varDef!.name!);
   return (spec?.inputIndex?.fields ?? []).map((field) => field.path!);
 }
 
@@ -90,7 +101,7 @@ function scalarVariables(spec?: WfSpec): Map<string, VariableType> {
   for (const { varDef } of thread?.variableDefs ?? []) {
     const [name, type] = [varDef?.name, varDef?.typeDef?.primitiveType];
     // A hyphen cannot be in a Python name, so it marks the compiler's own variables.
-    const isHidden = varDef?.typeDef?.masked || (spec?.module && name?.includes("-"));
+    const isHidden = name === TASK_OPTIONS || varDef?.typeDef?.masked || (spec?.module && name?.includes("-"));
     if (name && type && !type.startsWith("JSON") && !isHidden) found.set(name, type);
   }
   return found;
@@ -109,7 +120,7 @@ function valueFilter(spec: WfSpec, where: string): Search | Error {
     };
   }
   // The cluster explains why an input cannot be searched.
-  if (spec.module) return { inputFilters: [{ path: name, value: { str: value } }] };
+  if (spec.module || isTask(spec.id?.name)) return { inputFilters: [{ path: name, value: { str: value } }] };
   return Error(`Runs of ${spec.id?.name} cannot be found by ${name}. Its variables: ${names.join(", ") || "none"}.`);
 }
 
@@ -147,15 +158,16 @@ async function filled(request: Search, start: RunList): Promise<RunList> {
     const next = await call("konik.v1.Overview/ListRuns", rest, orderOf(request));
     [results, bookmark] = [[...results, ...(next.results ?? [])], next.bookmark];
   }
-  return { results, bookmark };
+  return { results: [...new Map(results.map((run) => [idText(run.id), run])).values()], bookmark };
 }
 
-/** The ids of all runs that match, as they are found. */
-export async function* everyRun(search: Search): AsyncGenerator<WfRunId> {
+/** The ids of all runs that match, page by page. The search repeats a run that has several calls in one state. */
+export async function* everyRun(search: Search): AsyncGenerator<WfRunId[]> {
+  const seen = new Set<string>();
   let bookmark: string | undefined;
   do {
     const page = await call("littlehorse.LittleHorse/SearchWfRun", { ...search, limit: IDS_PER_CALL, bookmark });
-    yield* page.results ?? [];
+    yield (page.results ?? []).filter((id) => !seen.has(idText(id)) && seen.add(idText(id)));
     bookmark = page.bookmark;
   } while (bookmark);
 }

@@ -61,6 +61,7 @@ async def test_status_asks_every_member_for_itself(nodes: Any, run: Any) -> None
         "split": None,
         "failures_survived": 0,
         "problems": [],
+        "unserved": [],
         "ignored": [],
         "members": [
             {
