@@ -51,7 +51,7 @@ from konik.sdk.resources import deletions, dropped_events, jobs, limits, migrati
 from konik.sdk.resources.definitions import missing_masks, task_def_differences, workflow_event_def_differences
 from konik.sdk.resources.jobs import BulkJob
 from konik.sdk.resources.limits import LimitKeyStatus, LimitStatus
-from konik.sdk.resources.machine_version import require_version
+from konik.sdk.resources.machine_version import require_types, require_version
 from konik.sdk.resources.migration_reports import MigrationReport
 from konik.sdk.resources.repairs import Step
 from konik.sdk.resources.runs import Run
@@ -122,6 +122,7 @@ class Client(Connection):
         This method adds no revision. A different description or different input names are ignored, and the registered
         ones stay. Any other difference raises AlreadyExists, with a message that lists the differences.
         """
+        await require_types(self, request)
         try:
             return await self.call("PutTaskDef", request, TaskDef)
         except AlreadyExists as refusal:

@@ -13,6 +13,7 @@ from weakref import WeakKeyDictionary
 
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.standalone_pb2 import TaskOptions
+from konik.sdk.client.task_arguments import ArgumentType
 from konik.sdk.errors import PermissionDenied
 from konik.sdk.language.tasks import OPTION_FIELDS, RepeatedTask, StepOptions, Task, TaskStart
 from konik.sdk.logs import logger
@@ -23,8 +24,7 @@ from konik.sdk.registration.tasks import is_stub, register_call
 from konik.sdk.registration.workflows import _register_structs  # pyright: ignore[reportPrivateUsage]
 from konik.sdk.resources.machine_version import STANDALONE_TASKS, require_version
 from konik.sdk.resources.schedules import Repeated, Timing
-from konik.sdk.resources.starts import WithOptions, start_options
-from konik.sdk.values import losses
+from konik.sdk.resources.starts import WithOptions, job_options
 from konik.sdk.values.typedefs import masks_whole_value, structs_in
 
 if TYPE_CHECKING:
@@ -49,6 +49,10 @@ class TaskWorkflow:
         self.function = _declaration(task, self._signature, hints)
         self.fingerprint = "" if is_stub(task) else standalone.fingerprint(task)
         """Empty for a declaration, whose classes need not be the worker's."""
+        self._types = {
+            name: ArgumentType(each, f"the input {name} of {self.name}", is_declared_only=not self.fingerprint)
+            for name, each in self.variable_types.items()
+        }
         self.masked = [each.name for each in inputs if masks_whole_value(each.annotation)]
         self.masked += ["return"] * task.definition().return_type.return_type.masked
         own = (each for each in inputs if each.has_default and standalone.public_default(each) is None)
@@ -60,10 +64,7 @@ class TaskWorkflow:
             given = self._sent_defaults | given
             positions = [at for at, name in enumerate(self.variable_types) if marks_defaults and name in omitted]
             options += TaskOptions(defaulted=positions).SerializeToString()
-        variables = {
-            name: losses.sent(value, self.variable_types[name], f"the input {name} of {self.name}")
-            for name, value in given.items()
-        }
+        variables = {name: self._types[name].sent(value, is_default=name in omitted) for name, value in given.items()}
         request = RunWfRequest(wf_spec_name=self.name, variables=variables, task_signature=self.fingerprint)
         request.answer_with_id = True
         if options:
@@ -102,10 +103,11 @@ def startable(given: Any) -> Any:
     # The id of a schedule that has none derives from its request, which must therefore be that of earlier releases.
     marks_defaults = not isinstance(given, RepeatedTask) or given.id is not None
     request = partial(workflow.request, _options_of(task, workflow.masked), marks_defaults)
+    started = WithOptions[..., Any](workflow, request, job_options(task.name, **getattr(given, "start_options", {})))
     if isinstance(given, RepeatedTask):
         timing = Timing(given.when, str(given.timezone), given.overlap, given.catch_up)
-        return Repeated[..., Any](request, timing, given.id, workflow)
-    return WithOptions[..., Any](workflow, request, start_options(**getattr(given, "start_options", {})))
+        return Repeated[..., Any](started.request, timing, given.id, workflow)
+    return started
 
 
 def _only_given(task: Task[Any]) -> Task[Any]:

@@ -29,12 +29,14 @@ class ArgumentType:
             None if wire.is_any else "struct" if wire.HasField("struct_def_id") else _CASES[wire.primitive_type]
         )
 
-    def sent(self, value: object) -> VariableValue:
+    def sent(self, value: object, *, is_default: bool) -> VariableValue:
         """Converts an argument. Raises ValueConversionError if the worker could not read it.
 
         A declaration only warns, because its worker may accept more. The cluster itself refuses or reports a value of
         another VariableType.
         """
+        if is_default:  # Python does not check a default, and the function fills in its own.
+            return losses.sent(value, self._annotation, self._subject)
         if self._is_untyped and not self._holds_envelope and type(value) not in losses.NATIVE:
             to_value(value)  # It refuses a value that contains itself.
             for loss in losses.losses_in(value, Any):

@@ -1,6 +1,7 @@
 """`@task`: derives a TaskDef from a function's signature, and converts an attempt's variables to arguments."""
 
 import copy
+import dataclasses
 import functools
 import inspect
 import math
@@ -24,7 +25,7 @@ from konik.sdk.errors import KonikError, TaskSignatureError, ValueConversionErro
 from konik.sdk.language import rehearsal, source_files
 from konik.sdk.language.class_paths import class_path
 from konik.sdk.language.limits import Limits, Permit, checked_queue, permits_of, terms_of
-from konik.sdk.language.retries import ExceptionClasses, InvalidOption, Retries, RetryPolicy, is_within
+from konik.sdk.language.retries import CLASS_LISTS, ExceptionClasses, InvalidOption, Retries, RetryPolicy, is_within
 from konik.sdk.language.task_context import TaskContext
 from konik.sdk.names import is_a_name, prefixed
 from konik.sdk.options import takes_options
@@ -36,7 +37,7 @@ from konik.sdk.values.schema import (
     warn_of_problem,
     warn_of_unset_fields,
 )
-from konik.sdk.values.typedefs import remarks, type_definition
+from konik.sdk.values.typedefs import remarks, task_type
 
 if typing.TYPE_CHECKING:
     from concurrent.futures import Executor
@@ -58,6 +59,7 @@ class StepOptions(TypedDict, total=False):
     max_delay: timedelta | None
     jitter: float | None
     non_retryable: ExceptionClasses | None
+    retry_on: ExceptionClasses | None
     limit: Limits | None
     queue: str | None
 
@@ -70,21 +72,25 @@ OPTION_FIELDS: Final = {
     "max_delay": ("exponential_backoff.max_delay_ms",),
     "jitter": ("exponential_backoff.jitter",),
     "non_retryable": ("non_retryable",),
+    "retry_on": ("retry_on",),
     "limit": ("permits",),
     "queue": ("queue",),
 }
 """The paths of the fields of a TaskNode that each option sets."""
 
-_SINCE: Final = {"queue": 3}
+_SINCE: Final = {"queue": 3, "retry_on": 5}
 """The version of the state machine that an option needs, if version 2 lacks it. A `Limit` checks its own."""
 
 
 class StartOptions(StepOptions, total=False):
-    """The further options of a task that a client starts. `WorkflowFunction.options` describes them."""
+    """The further options of a task that a client starts. `Task.options` describes them."""
 
     id: str | UUID | None
     if_exists: Literal["use", "use-running", "fail", "replace"]
     delay: timedelta | datetime | None
+    headers: Mapping[str, str] | None
+    expires: timedelta | datetime | None
+    unless_waiting: str | None
 
 
 @dataclass(frozen=True)
@@ -109,7 +115,7 @@ class Parameter:
         """Its entry in the TaskDef. None for the TaskContext."""
         if self.is_context:
             return None
-        return VariableDef(name=remarks(self.annotation).name or self.name, type_def=type_definition(self.annotation))
+        return VariableDef(name=remarks(self.annotation).name or self.name, type_def=task_type(self.annotation))
 
 
 class Task(Generic[Function]):
@@ -203,15 +209,16 @@ class Task(Generic[Function]):
         The options are those of `@task`. In a workflow, a number of `retries`, the `timeout`, the `queue` and the
         arguments of a `limit` may be computed. A `limit` adds to the task's others, and replaces those with its name.
 
-        `id`, `if_exists` and `delay` are those of a workflow. They are only for `client.start`, so with one of them the
-        result cannot be called.
+        The others are only for `client.start`, so with one of them the result cannot be called. `id`, `if_exists`,
+        `delay` and `headers` are those of a workflow. No attempt starts after `expires`, which is a time or counts from
+        the start: the job is aborted instead. With `unless_waiting`, the start returns the task's job that has the same
+        key and still waits for its first attempt, if there is one.
         """
         given = {name: value for name, value in options.items() if value is not None}
         start = {name: given.pop(name) for name in list(given) if name not in StepOptions.__annotations__}
         other = self._changed(**typing.cast(StepOptions, given))
         # Each start reads these again, when an iterator would be exhausted and a list may have changed.
-        if "non_retryable" in given:
-            given["non_retryable"] = other.retry_policy.non_retryable
+        given |= {name: getattr(other.retry_policy, name) for name in CLASS_LISTS if name in given}
         if "limit" in given:
             given["limit"] = permits_of(given["limit"])
         other.given_options = (*self.given_options, given) if given else self.given_options
@@ -270,7 +277,7 @@ class Task(Generic[Function]):
                     request.input_vars.append(variable)
         if self.returns not in (object, Any, None, type(None)):
             with _naming(f"the result of {self.function.__name__}"):
-                request.return_type.CopyFrom(ReturnType(return_type=type_definition(self.returns)))
+                request.return_type.CopyFrom(ReturnType(return_type=task_type(self.returns)))
         # Earlier releases registered the same task without the masks that come from inside its types.
         if any(is_masked(each) and not remarks(each).masked for each in self.types):
             request.merge_masks = True
@@ -344,6 +351,24 @@ class TaskStart(Generic[Function]):
     task: Task[Function]
     start_options: Mapping[str, Any]
 
+    def every(
+        self,
+        cron: str | timedelta,
+        *,
+        timezone: str | ZoneInfo = "UTC",
+        id: str | None = None,
+        overlap: Literal["allow", "skip", "queue", "replace"] = "allow",
+        catch_up: timedelta | None = None,
+    ) -> "RepeatedTask[Function]":
+        """Like `Task.every`. Each of the schedule's jobs gets the `headers`, and `expires` counts from its start."""
+        for name, value in self.start_options.items():
+            if name not in ("headers", "expires") or isinstance(value, datetime):
+                raise InvalidOption(
+                    f"{self.task.name}: this {name}= is for a single start. The jobs of a schedule take headers=, and "
+                    "expires= as a timedelta. every() has its own id= and overlap="
+                )
+        return RepeatedTask(self.task, cron, timezone, id, overlap, catch_up, self.start_options)
+
 
 @dataclass(frozen=True)
 class RepeatedTask(Generic[Function]):
@@ -355,6 +380,7 @@ class RepeatedTask(Generic[Function]):
     id: str | None
     overlap: Literal["allow", "skip", "queue", "replace"]
     catch_up: timedelta | None
+    start_options: Mapping[str, Any] = dataclasses.field(default_factory=dict[str, Any], hash=False)
 
 
 def write_options(
@@ -433,11 +459,12 @@ def _parameter(function: str, parameter: inspect.Parameter, hints: dict[str, Any
         raise TaskSignatureError(f"{function}({parameter}): a task takes a fixed list of parameters")
     if name == "self" and name not in hints:
         raise TaskSignatureError(
-            f"{function} is a method; write the task outside the class, or task(object.{function})"
+            f"{function} is a method; write the task outside the class, or task(object.{function}). "
+            "For the details of its attempt, a task takes a parameter `context: TaskContext`"
         )
-    if name not in hints:
-        raise TaskSignatureError(f"{function}({name}) has no annotation; a TaskDef needs the type of every parameter")
-    return Parameter(name, hints[name], parameter.default, parameter.kind is parameter.KEYWORD_ONLY)
+    if name not in hints and parameter.annotation is not parameter.empty:
+        raise TaskSignatureError(f"the annotation of {function}({name}) cannot be read; remove @no_type_check")
+    return Parameter(name, hints.get(name, Any), parameter.default, parameter.kind is parameter.KEYWORD_ONLY)
 
 
 @overload
@@ -463,7 +490,8 @@ def task(
     """Defines a task from a plain or async function: `@task`, or `@task(name="…")`.
 
     The name defaults to the function's, with dashes for underscores, and the description to its docstring. An `async
-    def` function runs in the worker's event loop and must not block it. A plain function runs in a thread.
+    def` function runs in the worker's event loop and must not block it. A plain function runs in a thread. A parameter
+    without an annotation takes JSON data.
 
     One worker runs at most `concurrency` attempts of the task concurrently. The other options apply where a workflow
     function calls the task, or a client starts it. `timeout` limits each attempt (default 60 s).
@@ -471,7 +499,7 @@ def task(
     After an exception or a timeout, the task is retried up to `retries` times (default 3), or until it succeeds with
     `"unlimited"`. The first delay is `backoff` (1 s). Each further one is `backoff_factor` (2) times as long, up to
     `max_delay` (60 s). `jitter` (0) shortens each delay by a random part of that fraction. An exception of a
-    `non_retryable` class is raised in the workflow at once.
+    `non_retryable` class is raised in the workflow at once. With `retry_on`, so is any that is not of those classes.
 
     Each attempt first waits for its `limit`, which is a `Limit` or a list of them. With a `queue`, only workers that
     serve that queue get the task.

@@ -30,7 +30,7 @@ from konik.sdk.registration.descriptions import DetailedDescriber
 from konik.sdk.registration.signatures import Signature, comparable
 from konik.sdk.registration.specs import has_runs, in_use, latest_version, live_runs, nodes_of, task_calls
 from konik.sdk.resources.definitions import task_def_differences
-from konik.sdk.resources.machine_version import JOB_DEPLOYS, has_version
+from konik.sdk.resources.machine_version import JOB_DEPLOYS, has_version, require_types
 from konik.sdk.resources.schedules import list_schedules
 from konik.sdk.resources.searches import every_page
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
@@ -93,6 +93,7 @@ async def register_task(
     """
     signature, request = Signature.of(task), task.definition()
     request.fingerprint, request.signature = signature.fingerprint, signature.text()
+    await require_types(client, request)
     while True:
         with suppress(AlreadyExists):
             stored = await client.call("PutTaskDef", request, TaskDef)
@@ -273,15 +274,14 @@ async def _misread_calls(client: ApiClient, task: Task[Any]) -> list[Problem]:
 
 
 def _type_problems(task: Task[Any], signature: Signature, revision: TaskDefRevision) -> list[str]:
-    """Compares the VariableTypes, apart from the compatible changes: new optional inputs, and INT for DOUBLE."""
+    """Compares the VariableTypes, apart from the compatible changes: new optional inputs, and wider types."""
     local, count = task.definition(), len(revision.input_vars)
     if all(each.has_default for each in signature.parameters[count:]):
         del local.input_vars[count:]
     for mine, theirs in zip(local.input_vars, revision.input_vars, strict=False):
-        if (mine.type_def.primitive_type, theirs.type_def.primitive_type) == (DOUBLE, INT):
-            mine.type_def.primitive_type = INT
-    results = (local.return_type.return_type.primitive_type, revision.return_type.return_type.primitive_type)
-    if results == (INT, DOUBLE) or not revision.return_type.HasField("return_type"):
+        if _takes(mine.type_def, theirs.type_def):
+            mine.type_def.CopyFrom(theirs.type_def)
+    if _takes(revision.return_type.return_type, local.return_type.return_type):
         local.return_type.CopyFrom(revision.return_type)
     return _type_differences(local, revision)
 

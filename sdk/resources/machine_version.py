@@ -9,6 +9,7 @@ from weakref import WeakKeyDictionary
 
 from google.protobuf.empty_pb2 import Empty
 
+from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
 from konik.api.pb.overview_pb2 import MachineVersion
 from konik.sdk.errors import KonikError, Unimplemented, WorkflowError
 
@@ -135,6 +136,13 @@ async def require_version(client: "ApiClient", feature: str, alternative: str = 
                 "Finish the upgrade; `konik status` shows the nodes"
             )
         await client.clock.sleep(_POLL_S)
+
+
+async def require_types(client: "ApiClient", task: PutTaskDefRequest) -> None:
+    """Raises WorkflowError if the cluster would register a type that `is_any` as a JSON object."""
+    if task.return_type.return_type.is_any or any(each.type_def.is_any for each in task.input_vars):
+        feature = f"the task {task.name}, which has an untyped parameter or a union such as `str | dict`,"
+        await require_version(client, feature, ", or declare a single type", needed=JOB_OPTIONS)
 
 
 async def has_version(client: "ApiClient", needed: int) -> bool:

@@ -96,10 +96,10 @@ class Runner:
         return [*self.running.values(), *self.reporter.pending]
 
     def on_task(self, scheduled: ScheduledTask, timeout_s: float, stream: WorkStream) -> None:
-        """Starts a delivered attempt, or hands it back if the worker is stopping or has no free slot."""
+        """Starts a delivered attempt, or hands it back if it has expired, or the worker is stopping or is full."""
         lease = Lease(self._client, timeout_s, is_supervised=scheduled.is_supervised)
         self.received += 1
-        if self.is_draining or not self._slots.can_start(self.limit.queues):
+        if scheduled.has_expired or self.is_draining or not self._slots.can_start(self.limit.queues):
             self.reporter.send(attempts.not_started(scheduled), stream, lease.expires_at)
             return
         cancellation, output = Cancellation(), self._outputs.open(scheduled, stream)
