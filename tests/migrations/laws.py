@@ -76,7 +76,12 @@ def _old_options(cluster, after):
             if call.status in (TASK_PENDING, TASK_SCHEDULED) and not call.cancelled:
                 spec = cluster.engine.get("GetWfSpec", step.wf_spec_id, WfSpec)
                 node = spec.thread_specs[step.thread_spec_name].nodes[step.node_name].task
-                for name in ("exponential_backoff", "non_retryable", *["timeout_seconds"] * (node.timeout_seconds > 0)):
+                for name in (
+                    "exponential_backoff",
+                    "non_retryable",
+                    "retry_on",
+                    *["timeout_seconds"] * (node.timeout_seconds > 0),
+                ):
                     if getattr(call, name) != getattr(node, name):
                         yield "a waiting call has the options of its code", name
 

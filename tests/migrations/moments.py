@@ -89,5 +89,10 @@ def terms_of(records, step):
     if (call := records.call_of(step)) is None:
         event, limit = step.external_event, step.start_multiple_threads.group.limit
         return (event.external_event_def_id, event.correlation_key, limit, list(step.acquire.limits))
-    retries = call.total_attempts - call.uncounted_attempts, call.exponential_backoff, list(call.non_retryable)
+    retries = (
+        call.total_attempts - call.uncounted_attempts,
+        call.exponential_backoff,
+        list(call.non_retryable),
+        list(call.retry_on),
+    )
     return *_attempt_options(call), *retries

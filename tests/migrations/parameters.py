@@ -23,6 +23,7 @@ _STEP = {
     "max_delay": ("{duration}",),
     "jitter": ("0.5",),
     "non_retryable": ("[ConnectionError]", "[KeyError]"),
+    "retry_on": ("[ConnectionError]", "[KeyError]"),
     "limit": ("crm", "gate", "[crm, gate]", None),
     "queue": ('"gpu"', '"cpu"', None),
 }

@@ -433,7 +433,7 @@ WARNED = [
     (dict[int, int] | dict[str, int], "the same JSON"),
     (dict[int | str, int], "keys of type .* cannot be told apart"),
     (dict[str | None, int], "cannot be told apart"),
-    (list[Path], r"no VariableType for Path: .*convert\(\)"),
+    (list[complex], r"no VariableType for complex: .*convert\(\)"),
     (Box[Sequence[str]], r"declare list\[str\] or tuple\[str, ...\]"),
     (collections.defaultdict[str, int], "without its default factory"),
     (Hashed, "cannot be made from its fields"),
@@ -443,7 +443,7 @@ WARNED = [
 REFUSED = [
     (Street | Resident, "no single VariableType"),
     (Job, r"Job\.run: no VariableType for .*Callable"),
-    (tuple[int, Path], r"no VariableType for Path: .*convert\(\)"),
+    (tuple[int, complex], r"no VariableType for complex: .*convert\(\)"),
     (Sequence[str] | None, r"declare list\[str\] or tuple\[str, ...\]"),
     (Iterator[int], "no VariableType"),
 ]

@@ -14,6 +14,7 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.standalone_pb2 import TaskOptions
 from konik.sdk import Limit, Rate, TaskSignatureError, WorkflowSyntaxError, task, undo, workflow
 from konik.sdk.errors import InvalidArgument
+from konik.sdk.language.retries import CLASS_LISTS
 from konik.sdk.language.tasks import OPTION_FIELDS, StepOptions, needed_versions
 from konik.sdk.registration.workflows import register_served
 from konik.sdk.resources.machine_version import PROGRAMS
@@ -38,6 +39,7 @@ OF_WORKER = {
     "max_delay": 600 * SECOND,
     "jitter": 0.5,
     "non_retryable": [KeyError],
+    "retry_on": [OSError],
     "limit": [crm("a", priority=2), mail],
     "queue": "side",
 }
@@ -48,6 +50,7 @@ OF_START = [
     *({name: value} for name, value in [("max_delay", 60 * SECOND), ("jitter", 0.0), ("non_retryable", [])]),
     {"limit": crm("b", cost=2, share="ada", weight=3)},
     {"queue": "default"},
+    {"retry_on": Exception},
     {"retries": 2, "backoff": timedelta()},
 ]
 """Most are the defaults, which a declaration has anyway."""
@@ -74,8 +77,9 @@ def task_run(cluster, run):
 
 
 def options_of(call):
-    names = sorted({*POLICY, "timeout_seconds", "total_attempts", "permits", "queue"} - {"non_retryable"})
-    return [*(getattr(call, name) for name in names), [each.rpartition(".")[2] for each in call.non_retryable]]
+    names = sorted({*POLICY, "timeout_seconds", "total_attempts", "permits", "queue"} - {*CLASS_LISTS})
+    classes = [[each.rpartition(".")[2] for each in getattr(call, name)] for name in CLASS_LISTS]
+    return [*(getattr(call, name) for name in names), classes]
 
 
 def test_the_cases_have_every_option():

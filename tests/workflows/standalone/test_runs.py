@@ -355,8 +355,6 @@ def test_repairs_of_code_are_refused():
     for repair in (lambda: run.set(to="ada"), lambda: run.rewind(0), run.migrate, lambda: run.variables(at=0)):
         with pytest.raises(FailedPrecondition, match="a standalone task has no code"):
             repair()
-    with pytest.raises(InvalidArgument, match="to"):
-        cluster.runs(charge, where={"to": "lost"})
 
 
 def test_the_versions_of_a_task_share_one_index():

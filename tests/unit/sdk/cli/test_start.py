@@ -75,6 +75,24 @@ def test_a_task_starts_by_its_name_and_is_listed_and_shown(cluster):
     assert "It has returned 1 to ada" in konik("show", "one").stdout
 
 
+def test_a_job_is_listed_by_its_arguments_as_they_were_typed(cluster):
+    for id, day in (("one", "2026-12-31"), ("two", "2027-01-01")):
+        konik("start", "ship", 'parcel={"size": "l", "price": 1}', "within=1h", f"on={day}", "--id", id)
+    found = konik("list", "ship", "--where", "on=20261231", "--where", "within=60m", "--where", "parcel.size=l").stdout
+    assert "one" in found and "two" not in found
+
+
+@pytest.mark.parametrize(("text", "expected"), [("5", (5, "5")), ("a", ("a", "a")), ('{"a": 1.5}', ({"a": 1.5},) * 2)])
+def test_a_parameter_of_several_types_takes_json_that_fits_or_else_a_string(monkeypatch, text, expected):
+    @task
+    def post(anything, body: str | dict) -> str:
+        return repr((anything, body))
+
+    connect(monkeypatch, Cluster(tasks=[post]))
+    assert konik("start", "post", f"anything={text}", f"body={text}", "--wait").stdout == f"{expected!r}\n"
+    assert "put it in double quotes" in konik("start", "post", "anything={a", "body=a", code=2).stderr
+
+
 def test_a_workflow_comes_before_a_task_of_its_name(cluster):
     assert konik("start", "greet", "--wait").stdout == "workflow\n"
     assert konik("start", "task:greet", "--wait").stdout == "task\n"
@@ -108,7 +126,7 @@ def test_a_sealed_input_of_a_task_is_sealed(cluster):
         (("start", "greet", "--delay", "1600000000"), "is in the past"),
         (("start", "greet", "--delay", "20991231"), "write 2099-12-31 or 20991231s"),
         (("start", "greet", "--delay", "209912311800"), "is not a time"),
-        (("list", "send-mail", "--where", "to=ada"), "the inputs of a task are not indexed"),
+        (("list", "check-pin", "--where", "pin=1"), "pin is Sealed, so the cluster cannot search by it"),
         (("schedule", "start", "greet", "30s", "--timezone", "Europe/Berlin"), "an interval has no time zone"),
     ],
 )
