@@ -37,6 +37,8 @@ def callers_version(reader: Reader, name: str, inputs: Collection[str], signatur
 def start_of(reader: Reader, request: RunWfRequest) -> tuple[Plan, RunWfRequest]:
     """Returns the version to start, and the request with that version's parameter names. Raises NOT_FOUND."""
     own, latest = _versions(reader, request.wf_spec_name, request.variables, request.task_signature)
+    if not request.task_signature and TASK_OPTIONS in request.variables and version.JOB_DEPLOYS.is_active(reader.txn):
+        request = _without_defaulted(request)
     if own is latest:
         return own, request
     mine, theirs = call_of(own.spec), call_of(latest.spec)
@@ -58,6 +60,15 @@ def start_of(reader: Reader, request: RunWfRequest) -> tuple[Plan, RunWfRequest]
     kept = {each: before[each].var_def.default_value for each in omitted if after[names[each]].required}
     renamed = _renamed(request, {**request.variables, **kept}, names)
     return (latest, renamed) if _takes(latest, renamed.variables) else (own, request)
+
+
+def _without_defaulted(request: RunWfRequest) -> RunWfRequest:
+    """A rerun copies the options of an earlier start, but may pass the arguments that this start had left out."""
+    if (options := options_in(request.variables[TASK_OPTIONS].bytes)).defaulted:
+        options.ClearField("defaulted")
+        request = deepcopy(request)
+        request.variables[TASK_OPTIONS].bytes = options.SerializeToString(deterministic=True)
+    return request
 
 
 def _can_stay(reader: Reader, own: Plan, latest: Plan, *, has_same_defaults: bool) -> bool:

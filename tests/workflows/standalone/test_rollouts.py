@@ -209,7 +209,7 @@ def test_a_rescue_uses_the_current_options_except_those_of_the_start(way, retrie
     for _ in range(3 if retries else 1):
         site.engine.wait(3_600)
         old.poll(2)
-        pass_time(site, 20)
+        pass_time(site, 30)
     old.disconnect()
     new = Worker(site, lasting(60, queue="heavy"))
     if way == "job":
@@ -235,6 +235,14 @@ def test_each_job_gets_its_own_copy_of_a_default():
 
     cluster = Cluster()
     assert [cluster.start(collect).result for _ in range(2)] == [1, 1]
+
+
+def test_a_rerun_can_pass_a_masked_argument_that_the_first_start_left_out(monkeypatch):
+    cluster = Cluster()
+    monkeypatch.setattr("konik.sdk.cli.connection.Client", lambda **options: cluster.client())
+    cluster.start(lasting(10, Annotated[int, Var(masked=True)]).options(id="first"))
+    konik("rerun", "first", "vat=7")
+    assert cluster.calls == [("send", 10), ("send", 7)]
 
 
 def test_the_kit_keeps_a_job_from_an_incompatible_function():
