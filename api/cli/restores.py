@@ -12,7 +12,15 @@ from konik.cluster.recovery.backup_file import BackupRefused
 from konik.cluster.recovery.replay import ReplayFailed
 from konik.cluster.recovery.restore import restore_data_directory
 from konik.sdk.admin.backup_locations import place
-from konik.sdk.admin.continuous_backup.catalogue import NAMES, Catalogue, NotRestorable, base_name, milliseconds, shown
+from konik.sdk.admin.continuous_backup.catalogue import (
+    CUTS_APART_MS_MAX,
+    NAMES,
+    Catalogue,
+    NotRestorable,
+    base_name,
+    milliseconds,
+    shown,
+)
 from konik.sdk.admin.continuous_backup.retrieval import only_until, retrieve
 from konik.sdk.cli.commands.backup import Transfers
 from konik.sdk.cli.errors import UsageError
@@ -58,6 +66,8 @@ def _from_continuous_backup(
     until_ms = catalogue.end_ms if to is None else _time(to, config, catalogue)
     with _downloads(config) as directory:
         chain, segments = retrieve(kept, catalogue, until_ms, directory, transfers.phase("reading segments", False))
+        if until_ms - chain.end_ms > CUTS_APART_MS_MAX:
+            transfers.note(f"the backup was not running at {shown(until_ms)}; restoring {shown(chain.end_ms)} instead")
         base = kept.local(base_name(chain.base_ms), directory, transfers.phase("downloading the base"))
         try:
             taken = restore_data_directory(config, base, segments=segments, paused=paused, phases=transfers.phase)
