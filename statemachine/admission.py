@@ -115,6 +115,7 @@ _FIELDS_BY_LIMIT: Final = {
         ListIncidentsRequest.bookmark ListNodeRunsRequest.bookmark ListSchedulesRequest.bookmark
         ListTaskQueuesRequest.bookmark ListTaskRunsRequest.bookmark ListThreadRunsRequest.bookmark
         ListUserTaskRunRequest.bookmark ListVariablesRequest.bookmark ListWorkflowEventsRequest.bookmark
+        ListRetentionChangesRequest.bookmark
         SearchBulkJobRequest.bookmark SearchCorrelatedEventRequest.bookmark SearchExternalEventDefRequest.bookmark
         SearchExternalEventRequest.bookmark SearchNodeRunRequest.bookmark SearchPrincipalRequest.bookmark
         SearchQuotaRequest.bookmark SearchStructDefRequest.bookmark SearchTaskDefRequest.bookmark
@@ -144,6 +145,7 @@ _FIELDS_BY_LIMIT: Final = {
         RunWfRequest.wf_spec_name RunWfRequest.variables[] PutCorrelatedEventRequest.key
         ScheduleWfRequest.wf_spec_name ScheduleWfRequest.variables[] ScheduleOptions.time_variable
         CompleteUserTaskRunRequest.results[] SaveUserTaskRunProgressRequest.results[]
+        BulkRetention.wf_spec_name GetRetentionRequest.wf_spec_name PutRetentionRequest.wf_spec_name
         BulkDeleteWfRun.wf_spec_name ResolveIncidentRequest.wf_spec_name
         UserTaskNode.user_task_def_name RunChildWfNode.wf_spec_name RunChildWfNode.inputs[] Restart.inputs[]
         RunChildWfNode.passed[] RunChildWfNode.defaulted[]

@@ -106,14 +106,14 @@ def command(
     name: str,
     request: type[Message],
     permission: Permission,
-    about: str = "",
+    about: str | Callable[[Any], str] = "",
     since: Change | None = None,
     traits: Traits = _PLAIN,
 ) -> Callable[[Handler], Handler]:
     """Registers `handler(context, request) -> response` for a command.
 
-    `about` is the path of the field that names the request's subject, such as `id.name`. By default the subject is the
-    request itself.
+    `about` is the path of the field that names the request's subject, such as `id.name`, or a function that returns
+    the name. By default the subject is the request itself.
     """
     return _register(Kind.COMMAND, name, request, permission, about, since, traits)
 
@@ -156,11 +156,11 @@ def _register(
     name: str,
     request: type[Message],
     permission: Permission,
-    about: str,
+    about: str | Callable[[Any], str],
     since: Change | None = None,
     traits: Traits = _PLAIN,
 ) -> Callable[[Handler], Handler]:
-    find = attrgetter(about) if about else _itself
+    find = about if callable(about) else attrgetter(about) if about else _itself
     find(request())  # Raises AttributeError at import time if the request has no such field.
 
     def register(handler: Handler) -> Handler:

@@ -156,7 +156,11 @@ _ADDED_IN_4: Final = {
 }
 
 _ADDED_IN_5: Final = {
-    "PutStandaloneTaskRequest": "module limits_digest is_named",
+    "BulkRetention": "wf_spec_name retention",
+    "CreateBulkJobRequest": "bulk_retention",
+    "PutRetentionRequest": "wf_spec_name retention",
+    "Retention": "seconds source",
+    "PutStandaloneTaskRequest": "retention_seconds module limits_digest is_named",
     "RecordContinuousBackup": "restorable_ms",
     "IncidentTotals": "unserved",
     "PauseQueuesRequest": "queues resume",

@@ -5,6 +5,7 @@ from konik.api.pb import bulk_migration_pb2 as _bulk_migration_pb2
 from konik.api.pb import enums_pb2 as _enums_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import incidents_pb2 as _incidents_pb2
+from konik.api.pb import retention_pb2 as _retention_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
@@ -24,7 +25,7 @@ BULK_JOB_COMPLETED: BulkJobStatus
 BULK_JOB_FAILED: BulkJobStatus
 
 class BulkJob(_message.Message):
-    __slots__ = ("id", "created_at", "status", "bulk_delete_wf_run", "incident_resolution", "bulk_migration", "subprocesses", "total_subprocesses", "reason", "is_cancelled")
+    __slots__ = ("id", "created_at", "status", "bulk_delete_wf_run", "incident_resolution", "bulk_migration", "bulk_retention", "subprocesses", "total_subprocesses", "reason", "is_cancelled")
     class Subprocess(_message.Message):
         __slots__ = ("id", "status", "last_seen_key", "recovery_term", "last_batch_ms")
         ID_FIELD_NUMBER: _ClassVar[int]
@@ -44,6 +45,7 @@ class BulkJob(_message.Message):
     BULK_DELETE_WF_RUN_FIELD_NUMBER: _ClassVar[int]
     INCIDENT_RESOLUTION_FIELD_NUMBER: _ClassVar[int]
     BULK_MIGRATION_FIELD_NUMBER: _ClassVar[int]
+    BULK_RETENTION_FIELD_NUMBER: _ClassVar[int]
     SUBPROCESSES_FIELD_NUMBER: _ClassVar[int]
     TOTAL_SUBPROCESSES_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
@@ -54,11 +56,12 @@ class BulkJob(_message.Message):
     bulk_delete_wf_run: BulkDeleteWfRun
     incident_resolution: _incidents_pb2.IncidentResolution
     bulk_migration: _bulk_migration_pb2.BulkMigration
+    bulk_retention: _retention_pb2.BulkRetention
     subprocesses: _containers.RepeatedCompositeFieldContainer[BulkJob.Subprocess]
     total_subprocesses: int
     reason: str
     is_cancelled: bool
-    def __init__(self, id: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[BulkJobStatus, str]] = ..., bulk_delete_wf_run: _Optional[_Union[BulkDeleteWfRun, _Mapping]] = ..., incident_resolution: _Optional[_Union[_incidents_pb2.IncidentResolution, _Mapping]] = ..., bulk_migration: _Optional[_Union[_bulk_migration_pb2.BulkMigration, _Mapping]] = ..., subprocesses: _Optional[_Iterable[_Union[BulkJob.Subprocess, _Mapping]]] = ..., total_subprocesses: _Optional[int] = ..., reason: _Optional[str] = ..., is_cancelled: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[BulkJobStatus, str]] = ..., bulk_delete_wf_run: _Optional[_Union[BulkDeleteWfRun, _Mapping]] = ..., incident_resolution: _Optional[_Union[_incidents_pb2.IncidentResolution, _Mapping]] = ..., bulk_migration: _Optional[_Union[_bulk_migration_pb2.BulkMigration, _Mapping]] = ..., bulk_retention: _Optional[_Union[_retention_pb2.BulkRetention, _Mapping]] = ..., subprocesses: _Optional[_Iterable[_Union[BulkJob.Subprocess, _Mapping]]] = ..., total_subprocesses: _Optional[int] = ..., reason: _Optional[str] = ..., is_cancelled: bool = ...) -> None: ...
 
 class BulkDeleteWfRun(_message.Message):
     __slots__ = ("wf_spec_name", "earliest_start", "latest_start", "wf_run_status")
@@ -73,12 +76,14 @@ class BulkDeleteWfRun(_message.Message):
     def __init__(self, wf_spec_name: _Optional[str] = ..., earliest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., wf_run_status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ...) -> None: ...
 
 class CreateBulkJobRequest(_message.Message):
-    __slots__ = ("id", "bulk_delete_wf_run")
+    __slots__ = ("id", "bulk_delete_wf_run", "bulk_retention")
     ID_FIELD_NUMBER: _ClassVar[int]
     BULK_DELETE_WF_RUN_FIELD_NUMBER: _ClassVar[int]
+    BULK_RETENTION_FIELD_NUMBER: _ClassVar[int]
     id: str
     bulk_delete_wf_run: BulkDeleteWfRun
-    def __init__(self, id: _Optional[str] = ..., bulk_delete_wf_run: _Optional[_Union[BulkDeleteWfRun, _Mapping]] = ...) -> None: ...
+    bulk_retention: _retention_pb2.BulkRetention
+    def __init__(self, id: _Optional[str] = ..., bulk_delete_wf_run: _Optional[_Union[BulkDeleteWfRun, _Mapping]] = ..., bulk_retention: _Optional[_Union[_retention_pb2.BulkRetention, _Mapping]] = ...) -> None: ...
 
 class GetBulkJobRequest(_message.Message):
     __slots__ = ("id",)

@@ -11,6 +11,7 @@ from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import incidents_pb2 as _incidents_pb2
 from konik.api.pb import permits_pb2 as _permits_pb2
 from konik.api.pb import repairs_pb2 as _repairs_pb2
+from konik.api.pb import retention_pb2 as _retention_pb2
 from konik.api.pb import run_requests_pb2 as _run_requests_pb2
 from konik.api.pb import schedules_pb2 as _schedules_pb2
 from konik.api.pb import task_requests_pb2 as _task_requests_pb2
@@ -599,14 +600,16 @@ class IncidentOutcome(_message.Message):
     def __init__(self, job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., skipped: bool = ..., refusal: _Optional[str] = ...) -> None: ...
 
 class BulkDeletion(_message.Message):
-    __slots__ = ("id", "status", "job")
+    __slots__ = ("id", "status", "job", "retention")
     ID_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
     JOB_FIELD_NUMBER: _ClassVar[int]
+    RETENTION_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.WfRunId
     status: _enums_pb2.LHStatus
     job: _ids_pb2.BulkJobId
-    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ...) -> None: ...
+    retention: _retention_pb2.Retention
+    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., retention: _Optional[_Union[_retention_pb2.Retention, _Mapping]] = ...) -> None: ...
 
 class MigrationWork(_message.Message):
     __slots__ = ("plan", "begin", "asked_ms")

@@ -7,6 +7,7 @@ from konik.api.pb import external_event_pb2 as _external_event_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import incidents_pb2 as _incidents_pb2
 from konik.api.pb import repairs_pb2 as _repairs_pb2
+from konik.api.pb import retention_pb2 as _retention_pb2
 from konik.api.pb import standalone_pb2 as _standalone_pb2
 from konik.api.pb import task_requests_pb2 as _task_requests_pb2
 from konik.api.pb import values_pb2 as _values_pb2

@@ -33,7 +33,7 @@ WAIT_FOR_FIRST: WaitForThreadsStrategy
 WAIT_FOR_ANY: WaitForThreadsStrategy
 
 class WfSpec(_message.Message):
-    __slots__ = ("id", "created_at", "frozen_variables", "status", "thread_specs", "entrypoint_thread_name", "retention_policy", "migration", "parent_wf_spec", "module", "json_path_dialect", "input_index", "sources", "fingerprint", "job")
+    __slots__ = ("id", "created_at", "frozen_variables", "status", "thread_specs", "entrypoint_thread_name", "retention_policy", "migration", "parent_wf_spec", "module", "json_path_dialect", "input_index", "sources", "fingerprint", "job", "declares_retention")
     class ParentWfSpecReference(_message.Message):
         __slots__ = ("wf_spec_name", "wf_spec_major_version")
         WF_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
@@ -63,6 +63,7 @@ class WfSpec(_message.Message):
     SOURCES_FIELD_NUMBER: _ClassVar[int]
     FINGERPRINT_FIELD_NUMBER: _ClassVar[int]
     JOB_FIELD_NUMBER: _ClassVar[int]
+    DECLARES_RETENTION_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.WfSpecId
     created_at: _timestamp_pb2.Timestamp
     frozen_variables: _containers.RepeatedCompositeFieldContainer[ThreadVarDef]
@@ -78,7 +79,8 @@ class WfSpec(_message.Message):
     sources: _containers.RepeatedCompositeFieldContainer[SourceText]
     fingerprint: str
     job: JobVersion
-    def __init__(self, id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., frozen_variables: _Optional[_Iterable[_Union[ThreadVarDef, _Mapping]]] = ..., status: _Optional[_Union[_enums_pb2.MetadataStatus, str]] = ..., thread_specs: _Optional[_Mapping[str, ThreadSpec]] = ..., entrypoint_thread_name: _Optional[str] = ..., retention_policy: _Optional[_Union[WorkflowRetentionPolicy, _Mapping]] = ..., migration: _Optional[_Union[WfSpecVersionMigration, _Mapping]] = ..., parent_wf_spec: _Optional[_Union[WfSpec.ParentWfSpecReference, _Mapping]] = ..., module: _Optional[str] = ..., json_path_dialect: _Optional[int] = ..., input_index: _Optional[_Union[InputIndex, _Mapping]] = ..., sources: _Optional[_Iterable[_Union[SourceText, _Mapping]]] = ..., fingerprint: _Optional[str] = ..., job: _Optional[_Union[JobVersion, _Mapping]] = ...) -> None: ...
+    declares_retention: bool
+    def __init__(self, id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., frozen_variables: _Optional[_Iterable[_Union[ThreadVarDef, _Mapping]]] = ..., status: _Optional[_Union[_enums_pb2.MetadataStatus, str]] = ..., thread_specs: _Optional[_Mapping[str, ThreadSpec]] = ..., entrypoint_thread_name: _Optional[str] = ..., retention_policy: _Optional[_Union[WorkflowRetentionPolicy, _Mapping]] = ..., migration: _Optional[_Union[WfSpecVersionMigration, _Mapping]] = ..., parent_wf_spec: _Optional[_Union[WfSpec.ParentWfSpecReference, _Mapping]] = ..., module: _Optional[str] = ..., json_path_dialect: _Optional[int] = ..., input_index: _Optional[_Union[InputIndex, _Mapping]] = ..., sources: _Optional[_Iterable[_Union[SourceText, _Mapping]]] = ..., fingerprint: _Optional[str] = ..., job: _Optional[_Union[JobVersion, _Mapping]] = ..., declares_retention: bool = ...) -> None: ...
 
 class JobVersion(_message.Message):
     __slots__ = ("module", "limits_digest", "first_revision", "is_superseded", "others")

@@ -43,6 +43,7 @@ from konik.sdk.cli.commands.partition import app as partition
 from konik.sdk.cli.commands.partition import rebalance
 from konik.sdk.cli.commands.queue import app as queue
 from konik.sdk.cli.commands.repair import rewind, set_variables
+from konik.sdk.cli.commands.retention import app as retention
 from konik.sdk.cli.commands.runs import list_runs, tail
 from konik.sdk.cli.commands.schedule import app as schedule
 from konik.sdk.cli.commands.schema import schema
@@ -202,6 +203,7 @@ for alias, function in ALIASES.items():
     app.command(alias, hidden=True)(function)
 app.add_typer(backups, name="backups")
 app.add_typer(bulk, name="bulk")
+app.add_typer(retention, name="retention")
 app.add_typer(export, name="export")
 app.add_typer(incidents, name="incidents")
 app.add_typer(leader, name="leader")

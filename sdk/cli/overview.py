@@ -16,7 +16,7 @@ GROUPS: Final = {
     "Repair runs": "set, rewind, fail, bulk",
     "Inspect runs": "queue, variables, events, steps, tail, record, audit",
     "Change code": "migrate, rollback, undeploy, graph, schema",
-    "Manage data": "subscription, export, objects, compact",
+    "Manage data": "subscription, export, objects, retention, compact",
     "Set up nodes": "init, certs, check, server, administrator, bench, version",
     "Operate nodes": "status, health, member, leader, partition, rebalance",
     "Back up": "backup, backups, restore, recover",

@@ -153,6 +153,8 @@ class Task(Generic[Function]):
             raise TaskSignatureError(f"concurrency is {concurrency}; it must be at least 1, or {self.name} never runs")
         self.concurrency = concurrency
         """The most attempts that one worker runs concurrently. None selects the worker's setting."""
+        self.retention: timedelta | None = None
+        """How long its finished jobs are kept. None selects the default."""
         self.permits: tuple[Permit, ...] = ()
         """What each attempt asks of its limits."""
         self.queue: str | None = None
@@ -475,6 +477,7 @@ def task(
     name: str | None = None,
     description: str | None = None,
     concurrency: int | None = None,
+    retention: timedelta | None = None,
     **options: Unpack[StepOptions],
 ) -> Callable[[Decorated], Task[Decorated]]: ...
 @takes_options
@@ -485,6 +488,7 @@ def task(
     name: str | None = None,
     description: str | None = None,
     concurrency: int | None = None,
+    retention: timedelta | None = None,
     **options: Unpack[StepOptions],
 ) -> Any:
     """Defines a task from a plain or async function: `@task`, or `@task(name="…")`.
@@ -503,13 +507,20 @@ def task(
 
     Each attempt first waits for its `limit`, which is a `Limit` or a list of them. With a `queue`, only workers that
     serve that queue get the task.
+
+    A job, which is a start of the task by a client, is deleted `retention` after it has finished. The default is that
+    of the tenant, or else 7 days.
     """
+    if retention is not None and not (retention and is_within(retention, timedelta, timedelta(), _TIMEOUT_MAX)):
+        raise TaskSignatureError(
+            f"retention is {retention!r}; write a positive timedelta of up to {_TIMEOUT_MAX.days:,} days"
+        )
     if function is not None:
         return Task(function)
 
     def decorate(decorated: Callable[..., Any]) -> Task[Callable[..., Any]]:
         made: Task[Callable[..., Any]] = Task(decorated, name, description, concurrency=concurrency).options(**options)
-        made.declared, made.given_options = made, ()
+        made.declared, made.given_options, made.retention = made, (), retention
         return made
 
     return decorate

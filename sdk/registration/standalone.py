@@ -4,6 +4,7 @@ Every worker does so for the tasks that it serves, so that a caller needs neithe
 comes first does it in the worker's place.
 """
 
+import math
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
@@ -30,7 +31,7 @@ from konik.sdk.registration.limit_settings import put_for_tasks
 from konik.sdk.registration.signatures import Signature, digest
 from konik.sdk.registration.specs import latest_version
 from konik.sdk.registration.tasks import register_task
-from konik.sdk.resources.machine_version import STANDALONE_TASKS, has_version, require_version
+from konik.sdk.resources.machine_version import RETENTION_RULES, STANDALONE_TASKS, has_version, require_version
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.losses import losses_in
@@ -175,6 +176,9 @@ async def put(
         request.limits_digest = digest(*(each.limit.definition().SerializeToString() for each in task.permits))
     for option, needed in needed_versions(request.task).items():
         await require_version(client, f"{option} in the task {task.name}", needed=needed)
+    if task.retention is not None:
+        await require_version(client, f"retention= in the task {task.name}", needed=RETENTION_RULES)
+        request.retention_seconds = math.ceil(task.retention.total_seconds())
     request.task.task_def_id.name, request.task.task_def_revision = task.name, revision
     for parameter in task.parameters:
         if not parameter.is_context:

@@ -96,6 +96,8 @@ def _described(job: pb.BulkJob) -> BulkJob:
         verb = "switch" if job.bulk_migration.migrate.from_now_on else "migrate"
         workflow, action = to.name, f"{verb} to {to.major_version}.{to.revision}"
         runs = sum(line.wf_runs for line in job.bulk_migration.report.lines if line.verdict.moves)
+    elif job.HasField("bulk_retention"):
+        workflow, action = job.bulk_retention.wf_spec_name, "apply retention"
     elif job.HasField("incident_resolution"):
         request, runs = job.incident_resolution.request, job.incident_resolution.succeeded
         verb = request.repair.WhichOneof("action") or ResolveIncidentRequest.Action.Name(request.action).lower()

@@ -61,6 +61,9 @@ STANDALONE_TASKS: Final = 4
 OPTIONAL_LOCKS: Final = 5
 """The first version of the state machine in which a limit of one can be declared as no lock."""
 
+RETENTION_RULES: Final = 5
+"""The first version of the state machine in which a job, a workflow and a tenant can be given a retention."""
+
 PARTIAL_PAUSES: Final = 5
 """The first version of the state machine in which a limit's pause can be told to leave out the overridden keys."""
 

@@ -1,4 +1,4 @@
-"""Bulk jobs, which delete, rescue, abort, repair or migrate WfRuns in background batches, between other requests.
+"""Bulk jobs, which delete, rescue, abort, repair or migrate WfRuns, or change their retention, in background batches.
 
 `runs/jobs/` has their order and their progress, and `timing/batches.py` their pace.
 """
@@ -23,13 +23,12 @@ from konik.statemachine.context import Context
 from konik.statemachine.indexing import indexes
 from konik.statemachine.names import is_name
 from konik.statemachine.partitions import outbox
-from konik.statemachine.queries.shared.pagination import created
+from konik.statemachine.queries.shared.pagination import between, created
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
-from konik.statemachine.runs import bulk_migration, deletion, deliveries, wf_runs
+from konik.statemachine.runs import bulk_migration, bulk_retention, deletion, deliveries, wf_runs
 from konik.statemachine.runs.incidents import bulk_repair, resolution
 from konik.statemachine.runs.jobs import progress, queue
-from konik.statemachine.runs.queues import actions
 from konik.statemachine.security.subject import wf_spec_of_job
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
@@ -50,7 +49,11 @@ _BATCH: Final = messages.MessageKind("RunBatchOfBulkJob", BulkBatch, otherwise_s
 _DELETION: Final = messages.MessageKind("DeleteWfRunOfBulkJob", BulkDeletion, otherwise_since=version.JOB_QUEUES)
 
 
-@command("CreateBulkJob", CreateBulkJobRequest, (ACL_WORKFLOW, WRITE_METADATA), "bulk_delete_wf_run.wf_spec_name")
+def _wf_spec_name(request: CreateBulkJobRequest) -> str:
+    return request.bulk_delete_wf_run.wf_spec_name or request.bulk_retention.wf_spec_name
+
+
+@command("CreateBulkJob", CreateBulkJobRequest, (ACL_WORKFLOW, WRITE_METADATA), _wf_spec_name)
 def create_bulk_job(context: Context, request: CreateBulkJobRequest) -> BulkJob:
     """Starts a job. If the id exists, returns that job instead, even if its operation differs.
 
@@ -64,6 +67,11 @@ def create_bulk_job(context: Context, request: CreateBulkJobRequest) -> BulkJob:
     if known is not None:
         context.require((ACL_WORKFLOW, WRITE_METADATA), wf_spec_of_job(known))
         return known
+    if request.HasField("bulk_retention"):
+        if not request.bulk_retention.wf_spec_name.strip():
+            raise invalid("wf_spec_name is missing")
+        job.bulk_retention.CopyFrom(request.bulk_retention)
+        return start(context, job)
     if not request.HasField("bulk_delete_wf_run"):
         raise invalid("the operation is missing: bulk_delete_wf_run")
     _check(request.bulk_delete_wf_run)
@@ -105,6 +113,11 @@ def _on_batch_due(context: Context, work: BulkWork, created_ms: int) -> None:
         progress.end(
             context, job, "a deploy or a rollback has changed the workflow's current version", is_cancelled=True
         )
+    elif (
+        job.HasField("bulk_retention")
+        and bulk_retention.current(context, wf_spec_of_job(job)) != job.bulk_retention.retention
+    ):
+        progress.end(context, job, "the workflow's retention has changed", is_cancelled=True)
     elif not progress.awaits_review(context, job) and queue.take_turn(context, job, work):
         _start_batch(context, job, work, repair)
 
@@ -142,12 +155,26 @@ def _on_batch_requested(context: Context, batch: BulkBatch) -> None:
 
 def _run_batch(context: Context, job: BulkJob, work: BulkWork) -> BulkBatchResult:
     """Sends a message to each of this partition's next WfRuns."""
-    run_batch = resolution.run_batch if job.HasField("incident_resolution") else _delete_batch
-    if job.incident_resolution.request.HasField("queues"):
-        run_batch = actions.run_batch
-    result = run_batch(context, job, work.begin)
+    if job.HasField("incident_resolution"):
+        result = resolution.run_batch(context, job, work.begin)
+    elif job.HasField("bulk_retention"):
+        result = _retention_batch(context, job, work.begin)
+    else:
+        result = _delete_batch(context, job, work.begin)
     result.work.CopyFrom(work)
     return result
+
+
+def _retention_batch(context: Context, job: BulkJob, begin: bytes) -> BulkBatchResult:
+    """WfRuns that start after the job get the retention by themselves."""
+    prefix = indexes.wf_runs(context.tenant, job.bulk_retention.wf_spec_name)
+    _, first, stop = between(prefix, None, milliseconds(job.created_at))
+    found, cursor = batches.take(context.scan(max(first, begin), stop), limits.BULK_DELETED_PER_BATCH)
+    for _, raw in found:
+        context.send(
+            _DELETION, BulkDeletion(id=WfRunId.FromString(raw), job=job.id, retention=job.bulk_retention.retention)
+        )
+    return BulkBatchResult(reached=len(found), next=cursor)
 
 
 def _delete_batch(context: Context, job: BulkJob, begin: bytes) -> BulkBatchResult:
@@ -176,6 +203,10 @@ def _on_deletion_failed(context: Context, request: BulkDeletion, reason: str) ->
 @_DELETION.on_receipt(_on_deletion_failed)
 def _on_deletion(context: Context, request: BulkDeletion) -> None:
     """Deletes one WfRun, unless it has been rescued or resumed since the batch selected it."""
+    if request.HasField("retention"):
+        if (run := wf_runs.find(context, request.id)) is not None:
+            bulk_retention.apply(run, request.retention)
+        return
     wf_run = context.load(WF_RUNS, wf_run_key(context.tenant, request.id))
     if wf_run is not None and wf_run.status == request.status:
         if request.HasField("job") and (run := wf_runs.find(context, request.id)) is not None:
@@ -189,7 +220,8 @@ def cancel_bulk_job(context: Context, id: BulkJobId) -> BulkJob:
     job = _require(context, id)
     is_repair = job.HasField("bulk_migration") or progress.is_repair(job)
     # Cancelling a job needs the same permission as starting one of its kind.
-    action = WRITE_METADATA if job.HasField("bulk_delete_wf_run") else REPAIR if is_repair else RUN
+    deletes = job.HasField("bulk_delete_wf_run") or job.HasField("bulk_retention")
+    action = WRITE_METADATA if deletes else REPAIR if is_repair else RUN
     context.require((ACL_WORKFLOW, action), wf_spec_of_job(job))
     if job.status == BULK_JOB_RUNNING:
         progress.end(context, job, f"the principal {context.principal} has cancelled it", is_cancelled=True)

@@ -9,6 +9,7 @@ from konik.api.pb.enums_pb2 import BOOL, DOUBLE, INT, RUNNING, STR
 from konik.api.pb.expressions_pb2 import ASSIGN, TaskNode, VariableAssignment, VariableMutation
 from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.node_run_pb2 import NodeRun
+from konik.api.pb.retention_pb2 import Retention
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import TypeDefinition
 from konik.api.pb.wf_spec_pb2 import Edge, LegacyEdgeCondition, Node, ThreadSpec, ThreadVarDef, WfSpec
@@ -173,6 +174,7 @@ class Plan:
         """The names of the handlers that do not hold the other threads."""
         self.has_retention = any(thread.retention_ms is not None for thread in self.threads.values())
         self.has_indexed_documents = any(thread.indexed_documents for thread in self.threads.values())
+        self.retention = _retention(spec)
         self.steps_kept = spec.retention_policy.steps_kept
         self.hold_ms = spec.retention_policy.seconds_holding_failures * 1000
         """How long a thread holds an error that nothing will catch. 0: not at all."""
@@ -280,3 +282,10 @@ def _handlers_may_need_permits(spec: WfSpec) -> bool:
         starts = [each.start_multiple_threads for each in nodes]
         pending = {name for each in starts for name in (each.thread_spec_name, *each.group.branches)}
     return False
+
+
+def _retention(spec: WfSpec) -> Retention:
+    if not spec.retention_policy.HasField("seconds_after_wf_termination"):
+        return Retention()
+    source = Retention.BUILT_IN if is_task_name(spec.id.name) and not spec.declares_retention else Retention.CODE
+    return Retention(seconds=spec.retention_policy.seconds_after_wf_termination, source=source)

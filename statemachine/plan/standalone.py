@@ -47,7 +47,8 @@ def spec_of(request: PutStandaloneTaskRequest, task_def: TaskDef, struct_defs: S
         raise invalid(f"a fingerprint has {limits.FINGERPRINT_BYTES_MAX} bytes at most")
     spec = WfSpec(module=_MODULE, fingerprint=request.fingerprint, entrypoint_thread_name=_THREAD)
     spec.id.name = TASK_PREFIX + name
-    spec.retention_policy.seconds_after_wf_termination = limits.STANDALONE_RETENTION_S
+    spec.retention_policy.seconds_after_wf_termination = request.retention_seconds or limits.STANDALONE_RETENTION_S
+    spec.declares_retention = bool(request.retention_seconds)
     thread = spec.thread_specs[_THREAD]
     entry, step, exit = (thread.nodes[each] for each in ("0-entrypoint-ENTRYPOINT", f"1-{name}-TASK", "2-exit-EXIT"))
     entry.entrypoint.SetInParent()

@@ -97,21 +97,29 @@ def _on_retention_expired(context: Context, wf_run_id: WfRunId, ended_ms: int) -
     if wf_run is None or wf_run.status not in TERMINAL or milliseconds(wf_run.end_time) != ended_ms:
         return
     run = wf_runs.find(context, wf_run_id)
-    if run is not None and version.INCARNATIONS.is_in(wf_run.machine_version) and not _has_expired(run):
-        return  # The timer is that of an earlier run with this id, which ended in the same millisecond.
+    is_recorded = wf_run.HasField("retention")
+    if run is not None and (is_recorded or version.INCARNATIONS.is_in(wf_run.machine_version)):
+        if not run.has_outlived(run.retention):
+            return  # The timer is that of an earlier retention, or of an earlier run with this id and end time.
     timer = Timer(wf_run_retention=wf_run_id, subject_created_ms=ended_ms)
     if wf_run.HasField("parent_trigger") and wf_runs.is_suspended(context, wf_run_id.parent_wf_run_id):
         timers.start(context, context.now_ms + limits.SUSPENDED_LOOK_MS, wf_run_key(context.tenant, wf_run_id), timer)
+    elif run is not None and _is_needed_by_parent(run):
+        timers.start(context, context.now_ms + limits.AWAITED_CHILD_LOOK_MS, run.prefix + keys.PART_WF_RUN, timer)
     elif run is None or not run.plan.semantics.owns_children:
         delete(context, wf_run_id)
-    elif _is_awaited(run):
-        timers.start(context, context.now_ms + limits.AWAITED_CHILD_LOOK_MS, run.prefix + keys.PART_WF_RUN, timer)
     else:
         _delete_with_children(run, NodeRunId(wf_run_id=wf_run_id))
 
 
-def _has_expired(run: Run) -> bool:
-    return (due_ms := run.expiry_ms(run.plan)) is not None and due_ms <= run.now_ms
+def _is_needed_by_parent(child: Run) -> bool:
+    """A builder workflow may wait for its child at any later step. Only the child's own code may make that fail."""
+    if child.wf_run.HasField("retention") and child.wf_run.HasField("parent_trigger"):
+        parent = wf_runs.find(child.context, child.wf_run.id.parent_wf_run_id)
+        if parent is not None and not parent.plan.semantics.owns_children:
+            return parent.wf_run.status not in TERMINAL
+        return _is_awaited(child)
+    return child.plan.semantics.owns_children and _is_awaited(child)
 
 
 def require_unneeded(run: Run) -> None:
@@ -147,8 +155,8 @@ def _on_delete_with_children(context: Context, begin: NodeRunId) -> None:
 def _delete_with_children(run: Run, begin: NodeRunId) -> None:
     """Deletes the awaited children of the NodeRuns from `begin` on, in portions, and then the run.
 
-    A run with a failed compensation stays, because its incident would go with it. So does a failed standalone task,
-    whose retention nobody has chosen. Resolving the incident resumes the deletion.
+    A run with a failed compensation stays, because its incident would go with it. So does a failed standalone task.
+    Resolving the incident resumes the deletion.
     """
     context = run.context
     is_unseen = run.plan.is_task and records.incident_of(context, run.prefix, membership.FAILURE) is not None

@@ -49,7 +49,7 @@ def replace(run: Run) -> None:
             f"WfRun {keys.wf_run_text(id)} has more than {limits.REPLACED_KEYS_MAX:,} stored objects, which is too "
             "many to replace it atomically. Terminate and delete it, then start the new run"
         )
-    if run.plan.semantics.owns_children and run.plan.spec.retention_policy.HasField("seconds_after_wf_termination"):
+    if run.plan.semantics.owns_children and run.next_retention().HasField("seconds"):
         _delete_finished_children(run)
     engine_of(run.plan).terminate(run, failures.terminated("a new run has replaced it"), is_deleted_next=True)
     deletion.delete_at_once(context, id)

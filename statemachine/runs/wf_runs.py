@@ -8,6 +8,7 @@ from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.ids_pb2 import NodeRunId, TaskRunId, WfRunId, WfSpecId
 from konik.api.pb.internal_pb2 import ScheduledRunReport, Timer
 from konik.api.pb.node_run_pb2 import NodeRun
+from konik.api.pb.retention_pb2 import Retention
 from konik.api.pb.wf_run_pb2 import InactiveThreadRun, ThreadRun, WfRun
 from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
 from konik.statemachine import limits, messages, version
@@ -18,6 +19,7 @@ from konik.statemachine.indexing import call_lists
 from konik.statemachine.metrics import counters
 from konik.statemachine.plan.compiled import NodePlan, Plan, ThreadPlan
 from konik.statemachine.rejection import not_found
+from konik.statemachine.runs import retention_rules
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import (
@@ -235,15 +237,39 @@ class Run:
             self.context, call_lists.pointer_key(self.context.tenant, TaskRunId(wf_run_id=self.wf_run.id))
         )
 
-    def expiry_ms(self, plan: Plan) -> int | None:
-        """Returns when a version's retention deletes the finished WfRun, or None if it keeps it."""
-        policy = plan.spec.retention_policy
-        if not policy.HasField("seconds_after_wf_termination"):
-            return None
-        return milliseconds(self.wf_run.end_time) + policy.seconds_after_wf_termination * 1000
+    @property
+    def retention(self) -> Retention:
+        """The retention that the finished WfRun has got."""
+        return self.wf_run.retention if self.wf_run.HasField("retention") else self.plan.retention
+
+    def next_retention(self) -> Retention:
+        """Returns the retention that the WfRun would get if it finished now."""
+        context, plan = self.context, self.plan
+        if not version.RETENTION_RULES.is_active(context.txn):
+            return plan.retention
+        return self.fitted(retention_rules.choose(context, plan.name, plan.retention))
+
+    def fitted(self, retention: Retention) -> Retention:
+        """Returns the retention, unless it is the tenant's default and the parent deletes this WfRun with itself."""
+        parent = awaiting_parent(self) if retention.source == Retention.TENANT else None
+        return Retention() if parent is not None and parent.plan.semantics.owns_children else retention
+
+    def expiry_ms(self, retention: Retention) -> int | None:
+        """Returns when a retention deletes the finished WfRun, or None if it keeps it."""
+        return milliseconds(self.wf_run.end_time) + retention.seconds * 1000 if retention.HasField("seconds") else None
+
+    def has_outlived(self, retention: Retention) -> bool:
+        return (due_ms := self.expiry_ms(retention)) is not None and due_ms <= self.now_ms
 
     def start_retention(self) -> None:
-        if (due_ms := self.expiry_ms(self.plan)) is not None:
+        if (chosen := self.next_retention()) == self.plan.retention:
+            self.wf_run.ClearField("retention")
+        else:
+            self.wf_run.retention.CopyFrom(chosen)
+        self.start_retention_timer()
+
+    def start_retention_timer(self) -> None:
+        if (due_ms := self.expiry_ms(self.retention)) is not None:
             timer = Timer(wf_run_retention=self.wf_run.id, subject_created_ms=milliseconds(self.wf_run.end_time))
             timers.start(self.context, due_ms, self.prefix + keys.PART_WF_RUN, timer)
 
@@ -362,7 +388,7 @@ def delete_awaited_child(context: Context, node_run: NodeRun) -> None:
     child = find(context, node_run.wait_for_child_wf.child_wf_run_id)
     if child is None or child.wf_run.parent_trigger.waiting_node_run != node_run.id:
         return
-    if not child.plan.spec.retention_policy.HasField("seconds_after_wf_termination"):
+    if not retention_rules.is_specific(child.retention):
         context.send(DELETE_WITH_CHILDREN, NodeRunId(wf_run_id=child.wf_run.id))
 
 

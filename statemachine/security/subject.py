@@ -33,6 +33,7 @@ def name_of(state: Readable, tenant: str, method: Method, request: Message) -> s
 def wf_spec_of_job(job: BulkJob) -> str:
     return (
         job.bulk_delete_wf_run.wf_spec_name
+        or job.bulk_retention.wf_spec_name
         or job.incident_resolution.request.wf_spec_name
         or job.bulk_migration.migrate.wf_spec_id.name
     )

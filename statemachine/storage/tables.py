@@ -50,6 +50,7 @@ from konik.api.pb.limits_pb2 import Claim, LimitDef, LimitKey
 from konik.api.pb.metrics_pb2 import MetricWindow
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.permits_pb2 import LimitId
+from konik.api.pb.retention_pb2 import RetentionRules
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.schedules_pb2 import ScheduleState
 from konik.api.pb.security_pb2 import Principal, Quota, Tenant
@@ -129,6 +130,7 @@ HEARTBEATS = Table(Timestamp, keys.PART_HEARTBEAT)
 """The time of a running TaskRun's last heartbeat, if it has had one."""
 INCIDENTS = Table(Incident)
 INCIDENT_MEMBERSHIPS = Table(IncidentMembership, keys.PART_INCIDENT_MEMBERSHIP)
+RETENTION_RULES = Table(RetentionRules)
 LIMIT_DEFS = Table(LimitDef)
 LIMIT_KEYS = Table(LimitKey)
 CLAIMS = Table(Claim, keys.PART_CLAIM)
@@ -153,6 +155,7 @@ DEFINITIONS: dict[bytes, Table[Any]] = {
     keys.WF_SPEC: WF_SPECS,
     keys.MIGRATION_PLAN: MIGRATION_PLANS,
     keys.SWITCH_RULE: SWITCH_RULES,
+    keys.RETENTION_RULES: RETENTION_RULES,
     keys.SERVED_VERSIONS: SERVED_VERSIONS,
     keys.QUEUE_PAUSES: QUEUE_PAUSES,
     keys.SUBSCRIPTIONS: SUBSCRIPTIONS,
@@ -256,6 +259,10 @@ def migration_plan_key(tenant: str, id: WorkflowMigrationPlanId) -> bytes:
 @keys.cached(1024)
 def served_versions_key(tenant: str, task: str) -> bytes:
     return keys.SERVED_VERSIONS + keys.text(tenant) + keys.text(task)
+
+
+def retention_rules_key(tenant: str) -> bytes:
+    return keys.RETENTION_RULES + keys.text(tenant)
 
 
 def switch_rule_key(tenant: str, name: str) -> bytes:

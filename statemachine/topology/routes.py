@@ -160,6 +160,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
     _by(_first_slot, "cursor"): "AcknowledgeChanges",
     # Changes and searches of definitions, and what only partition 0 records: workers, and the use of quotas.
     _always(DEFINITIONS): """
+        PutRetention GetRetention
         PutWfSpec DeleteWfSpec SearchWfSpec MigrateWfSpec PutSwitchRule PutStandaloneTask
         PutWorkflowMigrationPlan DeleteWorkflowMigrationPlan SearchWorkflowMigrationPlan
         PutTaskDef DeleteTaskDef SearchTaskDef PutUserTaskDef DeleteUserTaskDef SearchUserTaskDef
@@ -179,6 +180,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
     # Indexes, counts, metric windows and task queues, which each partition keeps for its own objects.
     _always(ALL): """
         SearchVariable SearchNodeRun SearchTaskRun SearchUserTaskRun SearchScheduledWfRun ListSchedules
+        ListRetentionChanges
         SearchExternalEvent SearchWorkflowEvent SearchCorrelatedEvent ListIncidents ListIncidentRuns
         CountNodeRun CountTaskRun CountSteps CountRecentRuns ListTaskQueues ListCalls GetTaskTimes
         ListWfMetrics ListTaskMetrics GetMetricWindow SearchWfMetricWindow

@@ -345,6 +345,7 @@ OWN_TABLES: dict[Table[Message], bytes] = {
     tables.EXTERNAL_EVENT_DEFS: keys.EXTERNAL_EVENT_DEF,
     tables.METRIC_WINDOWS: keys.METRIC_WINDOW,
     tables.MIGRATION_PLANS: keys.MIGRATION_PLAN,
+    tables.RETENTION_RULES: keys.RETENTION_RULES,
     tables.SWITCH_RULES: keys.SWITCH_RULE,
     tables.PRINCIPALS: keys.PRINCIPAL,
     tables.QUOTAS: keys.QUOTA,

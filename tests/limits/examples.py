@@ -253,6 +253,7 @@ def world():
         ("CreateBulkJob", {"bulk_delete_wf_run": {"wf_spec_name": "wf", **period}}),
         ("MigrateWfRuns", {"migrate": {"wf_spec_id": {"name": "python"}}}),
         ("PutStandaloneTask", {"task": {"task_def_id": {"name": "work"}}, "inputs": [{"name": "n", "type_def": INT}]}),
+        ("PutRetention", {"wf_spec_name": "python", "retention": {}}),
         ("PutSwitchRule", {"wf_spec_id": {"name": "python"}}),
         ("CancelBulkJob", {"id": "job"}),
         ("DeleteBulkJob", {"id": {"id": "job"}}),

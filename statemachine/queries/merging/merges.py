@@ -11,6 +11,7 @@ from konik.api.pb.calls_pb2 import OpenCallList
 from konik.api.pb.incidents_pb2 import IncidentRunList
 from konik.api.pb.limits_pb2 import LimitKeyList, LimitList
 from konik.api.pb.overview_pb2 import RunList, ScheduleList
+from konik.api.pb.retention_pb2 import RetentionChangeList
 from konik.api.pb.shares_pb2 import Share
 from konik.statemachine.context import Reader
 from konik.statemachine.entry import Result, ok, refused
@@ -49,6 +50,7 @@ MERGES: Final[Mapping[str, Merge]] = MappingProxyType(
         "ListSubscriptions": summaries.SUBSCRIPTIONS,
         "ListLimitKeys": paged(LimitKeyList),
         "ListIncidents": summaries.INCIDENTS,
+        "ListRetentionChanges": paged(RetentionChangeList),
         "ListIncidentRuns": paged(IncidentRunList),
         "CountRecentRuns": Merge(windows.recent_runs),
         "ListWfMetrics": windows.listed(metrics.list_wf_metrics),

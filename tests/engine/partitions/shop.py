@@ -12,7 +12,7 @@ from littlehorse.workflow import WorkflowThread
 
 from konik.api.pb import enums_pb2 as enums
 from konik.api.pb import incidents_pb2 as incidents
-from konik.api.pb import limits_pb2
+from konik.api.pb import limits_pb2, retention_pb2
 from konik.api.pb import metrics_pb2 as metrics
 from konik.api.pb import overview_pb2 as overview
 from konik.api.pb import queries_pb2 as queries
@@ -225,6 +225,8 @@ class Shop:
         yield "ListTaskQueues", overview.ListTaskQueuesRequest()
         yield "ListLimits", limits_pb2.ListLimitsRequest()
         yield "ListLimitKeys", limits_pb2.ListLimitKeysRequest(name="desk")
+        shorter = {"wf_spec_name": name, "retention": {"seconds": 60}}
+        yield "ListRetentionChanges", retention_pb2.ListRetentionChangesRequest(operation=shorter)
         yield "ListIncidents", incidents.ListIncidentsRequest(**some(wf_spec_name=name))
         with suppress(IndexError, Refused):
             open = choice(

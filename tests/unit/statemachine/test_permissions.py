@@ -13,6 +13,7 @@ READERS = {
     "GetInactiveThreadRun ListThreadRuns AwaitWorkflowEvent GetScheduledWfRun SearchScheduledWfRun "
     "GetWorkflowMigrationPlan SearchWorkflowMigrationPlan "
     "SearchWfRun SearchNodeRun SearchVariable SearchWfSpec SearchTaskDef RegisterTaskWorker "
+    "GetRetention ListRetentionChanges "
     "AwaitWfRun AwaitReply AwaitWorkflowEvents CountSteps CountRecentRuns ListIncidents ListIncidentRuns "
     "CountNodeRun GetBulkJob "
     "CancelBulkJob SearchBulkJob ListWfMetrics ListTaskMetrics GetMetricWindow SearchWfMetricWindow "
@@ -41,7 +42,7 @@ RUNNERS = {
 WRITERS = {
     "ACL_USER_TASK": "PutUserTaskDef DeleteUserTaskDef AssignUserTaskRun",
     "ACL_WORKFLOW": "PutWfSpec DeleteWfSpec DeleteWfRun PutWorkflowMigrationPlan DeleteWorkflowMigrationPlan "
-    "CreateBulkJob DeleteBulkJob MigrateWfSpec PutLimit OverrideLimit DeleteLimit "
+    "PutRetention CreateBulkJob DeleteBulkJob MigrateWfSpec PutLimit OverrideLimit DeleteLimit "
     "PutSubscription DeleteSubscription AcknowledgeChanges",
     "ACL_TASK": "PauseQueues PutTaskDef DeleteTaskDef PutStandaloneTask",
     "ACL_EXTERNAL_EVENT": "PutExternalEventDef DeleteExternalEventDef",

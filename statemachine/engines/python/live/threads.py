@@ -131,7 +131,7 @@ def reopen(run: Run, thread: ThreadRun) -> None:
     save(run, thread)
     if thread.number == 0:
         run.set_status(RUNNING)
-        for field in ("end_time", "failure", "rescuable", "is_overdue_for_deletion"):
+        for field in ("end_time", "failure", "rescuable", "retention", "is_overdue_for_deletion"):
             run.wf_run.ClearField(field)
         if run.plan.entrypoint.interrupts and version.KEPT_INTERRUPTS.is_active(run.context.txn):
             run.wf_run.has_stored_interrupts = True

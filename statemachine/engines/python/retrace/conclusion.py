@@ -216,7 +216,9 @@ def _check_ending(compared: VersionComparison, lasts: list[PastStep]) -> None:
         if _would_end_at_step(compared, last):
             raise Untraceable(_LOST_CLAUSE, findings.place_of(last.plan))
     run, plan = compared.run, compared.new.plan
-    if run.expiry_ms(run.plan) != run.expiry_ms(plan) and version.WHOLE_REQUESTS.is_active(run.context.txn):
+    if run.expiry_ms(run.plan.retention) != run.expiry_ms(plan.retention) and version.WHOLE_REQUESTS.is_active(
+        run.context.txn
+    ):
         compared.add(findings.change("the new retention applies, counted from the failure"))
 
 

@@ -230,7 +230,8 @@ def install(new: Tracer, present: list[ThreadRun]) -> None:
 
 def change_retention(run: Run, old: Plan) -> None:
     """Call it for a run that has moved, and stays failed."""
-    if (old_ms := run.expiry_ms(old)) != run.expiry_ms(run.plan) and version.WHOLE_REQUESTS.is_active(run.context.txn):
+    old_ms = run.expiry_ms(old.retention)
+    if old_ms != run.expiry_ms(run.plan.retention) and version.WHOLE_REQUESTS.is_active(run.context.txn):
         if old_ms is not None:
             timers.stop(run.context, old_ms, run.prefix + keys.PART_WF_RUN)
         run.start_retention()

@@ -1,0 +1,68 @@
+"""Reads and sets retentions, and applies them to the runs that have already finished."""
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from google.protobuf.empty_pb2 import Empty
+
+from konik.api.pb.bulk_job_pb2 import BulkJob, CreateBulkJobRequest
+from konik.api.pb.queries_pb2 import SearchWfSpecRequest, WfSpecIdList
+from konik.api.pb.retention_pb2 import (
+    BulkRetention,
+    GetRetentionRequest,
+    ListRetentionChangesRequest,
+    PutRetentionRequest,
+    Retention,
+    RetentionChangeList,
+)
+from konik.sdk.names import TASK_PREFIX
+from konik.sdk.resources import jobs
+from konik.sdk.resources.machine_version import RETENTION_RULES, require_version
+from konik.sdk.resources.searches import every_page, pages
+
+if TYPE_CHECKING:
+    from konik.sdk.transport.interfaces import ApiClient
+
+_PAGE_RUNS: Final = 1_000
+
+
+class Preview(NamedTuple):
+    """How many finished runs an operation would change, and how many of those are older than its retention."""
+
+    operation: BulkRetention
+    changed: int
+    expired: int
+
+
+async def names(client: "ApiClient") -> list[str]:
+    """Returns the names of the tenant's workflows and jobs."""
+    requests = SearchWfSpecRequest(), SearchWfSpecRequest(prefix=TASK_PREFIX)
+    return sorted({id.name for each in requests for id in await every_page(client, "SearchWfSpec", each, WfSpecIdList)})
+
+
+async def get(client: "ApiClient", name: str) -> Retention:
+    await require_version(client, "reading a retention", needed=RETENTION_RULES)
+    return await client.call("GetRetention", GetRetentionRequest(wf_spec_name=name), Retention)
+
+
+async def put(client: "ApiClient", name: str, retention: Retention | None) -> None:
+    """The empty name stands for the tenant's default, and None removes what was set."""
+    await require_version(client, "setting a retention", needed=RETENTION_RULES)
+    await client.call("PutRetention", PutRetentionRequest(wf_spec_name=name, retention=retention), Empty)
+
+
+async def preview(client: "ApiClient", name: str) -> Preview:
+    operation = BulkRetention(wf_spec_name=name, retention=await get(client, name))
+    request, changed, expired = ListRetentionChangesRequest(operation=operation, limit=_PAGE_RUNS), 0, 0
+    async for page in pages(client, "ListRetentionChanges", request, RetentionChangeList):
+        changed += len(page.results)
+        expired += sum(each.has_expired for each in page.results)
+    return Preview(operation, changed, expired)
+
+
+async def apply(client: "ApiClient", previews: Sequence[Preview]) -> None:
+    """Starts all jobs before it waits for them, so that none depends on the caller. Raises WorkflowError."""
+    requests = [CreateBulkJobRequest(bulk_retention=each.operation) for each in previews]
+    for job in [await client.call("CreateBulkJob", request, BulkJob) for request in requests]:
+        async for _ in jobs.follow(client, job):
+            pass
