@@ -77,7 +77,7 @@ def _can_stay(reader: Reader, own: Plan, latest: Plan, *, has_same_defaults: boo
     if not version.JOB_DEPLOYS.is_active(reader.txn):
         return has_same_defaults and has_same_options(mine, theirs)
     lacks_mask = any(b.masked and not a.masked for a, b in zip(mine.variables, theirs.variables, strict=False))
-    if lacks_mask or own.spec.retention_policy != latest.spec.retention_policy:
+    if lacks_mask or own.retention != latest.retention:
         return False
     # A released worker does not fill in its own defaults.
     return has_same_defaults or not job_versions.is_unnamed(reader, mine.task_def_id.name, latest.spec.id)

@@ -73,6 +73,7 @@ def _put_for_worker(context: Context, spec: WfSpec) -> WfSpec:
 def _is_alike(one: WfSpec, other: WfSpec) -> bool:
     return (
         one.fingerprint == other.fingerprint
+        and (one.retention_policy, one.declares_retention) == (other.retention_policy, other.declares_retention)
         and has_same_options(call_of(one), call_of(other))
         and [each.default_value for each in inputs_of(one)] == [each.default_value for each in inputs_of(other)]
     )
