@@ -19,7 +19,7 @@ CHART = Path(__file__).parents[2] / "deploy" / "helm" / "konik"
 BACKUP = "konik-20260101T000000000000Z.backup"
 VOLUME = {"persistentVolumeClaim": {"claimName": "backups"}}
 CERT_MANAGER = {"source": "certManager", "certManager": {"nodes": {"name": "a"}, "clients": {"name": "b"}}}
-NIGHTLY = {"schedule": "@daily", "place": "s3://backups/konik"}
+NIGHTLY = {"schedule": "@daily", "continuous": True, "place": "s3://backups/konik"}
 
 
 def template(values, *flags, chart=CHART):
@@ -42,7 +42,8 @@ def pod(owner):
 
 
 def pods(objects):
-    return [pod(each) for (kind, _), each in objects.items() if kind in ("StatefulSet", "Job", "CronJob", "Pod")]
+    owners = "StatefulSet", "Deployment", "Job", "CronJob", "Pod"
+    return [pod(each) for (kind, _), each in objects.items() if kind in owners]
 
 
 @pytest.mark.parametrize(
@@ -51,6 +52,8 @@ def pods(objects):
         [
             ({"backup": {"schedule": "@daily"}}, "Set backup.volume"),
             ({"restore": {"name": BACKUP}}, "Set backup.volume"),
+            ({"backup": {"continuous": True}}, "Set backup.volume"),
+            ({"backup": NIGHTLY, "restore": {"name": "10m"}}, "does not match"),
             ({"backup": {"schedule": "@daily", "place": "file:///backups"}}, "Set backup.volume"),
             ({"backup": {"schedule": "@daily", "place": "/backups-2", "volume": VOLUME}}, "Use /backups"),
             ({"clients": {"advertisedAddresses": ["a:1", "b:1"]}}, "2 entries for 3 nodes"),
@@ -140,7 +143,7 @@ def test_a_strict_network_policy_lets_in_the_jobs_of_the_chart():
     objects = render(backup=NIGHTLY, networkPolicy={"clients": others, "monitoring": others})
     rules = objects["NetworkPolicy", "konik"]["spec"]["ingress"]
     callers = ("CronJob", "backup"), ("Job", "administrator"), ("Job", "scale-down"), ("Pod", "test")
-    for kind, name in callers:
+    for kind, name in (*callers, ("Deployment", "backup")):
         labels = pod(objects[kind, f"konik-{name}"])["metadata"]["labels"].items()
         matching = [
             rule for rule in rules if any(s["podSelector"]["matchLabels"].items() <= labels for s in rule["from"])
@@ -171,6 +174,24 @@ def test_every_pod_runs_as_the_user_that_the_platform_allows(flags, values, user
 def test_the_backup_job_has_a_service_account(given, account):
     objects = render(backup=NIGHTLY | {"serviceAccountName": given})
     assert pod(objects["CronJob", "konik-backup"])["spec"]["serviceAccountName"] == account
+
+
+def test_the_continuous_backup_needs_no_schedule_and_gets_no_calls():
+    objects = render(backup={"continuous": True, "keepFor": "3d", "baseEvery": None, "volume": VOLUME})
+    assert ("CronJob", "konik-backup") not in objects
+    deployment = objects["Deployment", "konik-backup"]
+    [container], labels = pod(deployment)["spec"]["containers"], pod(deployment)["metadata"]["labels"].items()
+    assert container["args"][:4] == ["/backups", "--follow", "--keep=3d", "--server=konik.work:2023"]
+    assert deployment["spec"]["selector"]["matchLabels"].items() <= labels
+    assert not objects["Service", "konik"]["spec"]["selector"].items() <= labels
+
+
+def test_a_cluster_that_is_restored_to_a_time_leaves_its_source_alone():
+    objects = render(backup=NIGHTLY, restore={"name": "2026-12-24T09:30:00Z", "paused": True})
+    restore = pod(objects["StatefulSet", "konik"])["spec"]["initContainers"][0]
+    assert restore["args"] == [NIGHTLY["place"], "2026-12-24T09:30:00Z"]
+    assert {"name": "RESTORE_PAUSED", "value": "true"} in restore["env"]
+    assert ("Deployment", "konik-backup") not in objects
 
 
 def test_the_longest_name_fits_every_kind_of_object():

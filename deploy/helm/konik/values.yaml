@@ -62,11 +62,14 @@ storage:
     whenDeleted: Retain
     whenScaled: Retain
 
-# Regular backups, to an object store or to a volume that is mounted at /backups.
+# Scheduled or continuous backups, to an object store or to a volume that is mounted at /backups.
 backup:
   schedule: ""                  # such as "0 2 * * *"; empty: none
   place: /backups               # a path below /backups, which needs `volume`, or s3://BUCKET/PREFIX
-  keep: 14
+  keep: 14                      # how many scheduled backups are kept
+  continuous: false             # runs `konik backup --follow`
+  keepFor: 7d                   # how far back the continuous backup can be restored
+  baseEvery: 1d                 # how often it copies the whole state
   env: []                       # for an object store: AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and so on
   volume: {}                    # such as {persistentVolumeClaim: {claimName: backups}}
   serviceAccountName: ""        # of the backup job; by default the nodes' account, with serviceAccount.annotations
@@ -75,7 +78,8 @@ backup:
 # Creates a new cluster from a backup. It needs empty volumes, and a clusterId other than that of the backup. Remove
 # this once the cluster runs, so that a new node, or one that loses its volume, joins the others.
 restore:
-  name: ""                      # one of those that `konik backups list` shows at backup.place
+  name: ""                      # a backup that `konik backups list` shows at backup.place, or a time with its zone
+  paused: false                 # no timer fires and no task starts until `konik resume --cluster`
 
 # A node with one partition is one process. With several, it runs one for each partition that it holds, and a gateway.
 # Each process uses up to one core. They share the memory limit: each needs 384Mi, and never uses more than 2Gi.

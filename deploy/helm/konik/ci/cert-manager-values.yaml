@@ -9,4 +9,10 @@ clients:
   hosts: [konik.example.org, 192.0.2.7, "2001:db8::7"]
   advertisedAddresses: [konik.example.org:443]
 monitoring: {serviceMonitor: true, alerts: true, dashboards: true, labels: {release: prometheus}}
-backup: {schedule: "0 2 * * *", place: "s3://backups/konik", env: [{name: AWS_REGION, value: eu-central-1}]}
+backup:
+  schedule: "0 2 * * *"
+  continuous: true
+  keepFor: 3d
+  baseEvery: 12h
+  place: s3://backups/konik
+  env: [{name: AWS_REGION, value: eu-central-1}]

@@ -46,4 +46,4 @@ backup:
   volume: {persistentVolumeClaim: {claimName: backups}}
   serviceAccountName: backups
   podLabels: {team: orders}
-restore: {name: konik-20261224T020000000000Z.backup}
+restore: {name: konik-20261224T020000000000Z.backup, paused: true}

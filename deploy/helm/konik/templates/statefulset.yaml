@@ -77,7 +77,7 @@ spec:
             - restore
           args:
             - {{ .Values.backup.place | quote }}
-            - {{ .Values.restore.name }}
+            - {{ .Values.restore.name | quote }}
           securityContext: {{- include "konik.containerSecurity" . | nindent 12 }}
           envFrom:
             - configMapRef:
@@ -88,6 +88,9 @@ spec:
             {{- if and (eq (dig "metadata" "labels" "helm.sh/chart" "" $live) "konik-0.1.0") (eq (include "konik.liveRestore" .) .Values.restore.name) }}
             # Chart 0.1.0 did not record which backup a volume was restored from.
             - {name: RESTORED_WITHOUT_RECORD, value: "true"}
+            {{- end }}
+            {{- if .Values.restore.paused }}
+            - {name: RESTORE_PAUSED, value: "true"}
             {{- end }}
             {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
             {{- with .Values.backup.env }}{{ toYaml . | nindent 12 }}{{ end }}

@@ -1,7 +1,7 @@
 {{- /* Refuses values that would install and then fail. It renders no objects. */}}
 {{- $name := include "konik.fullname" . }}
 
-{{- if or .Values.backup.schedule .Values.restore.name }}
+{{- if or .Values.backup.schedule .Values.backup.continuous .Values.restore.name }}
 {{- $path := trimPrefix "file://" .Values.backup.place }}
 {{- if not (contains "://" $path) }}
 {{- if not .Values.backup.volume }}

@@ -1,0 +1,66 @@
+"""The commands of the systemd unit and of the chart keep a continuous backup, which the chart's script restores."""
+
+import json
+import os
+import re
+import subprocess
+import sys
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from konik.cluster.data_directory import has_data_directory
+from tests.kubernetes.test_scripts import FILES, restore
+from tests.processes.server_processes import Cluster, eventually
+
+SYSTEMD = Path(__file__).parents[2] / "deploy" / "systemd"
+PROGRAMS = Path(sys.executable).parent
+
+
+def of_the_unit(place, server):
+    """A shell reads the environment file, and expands this command, as systemd does."""
+    [command] = re.findall(r"^ExecStart=/opt/konik/bin/(.*)", (SYSTEMD / "konik-backup.service").read_text(), re.M)
+    script = f'set -a; . "$0"; DESTINATION=$1 KONIK_SERVERS=$2; unset KONIK_CERTIFICATES; exec {command}'
+    return ["sh", "-c", script, SYSTEMD / "backup.env", place, server]
+
+
+def of_the_chart(place, server):
+    return ["sh", FILES / "backup.sh", place, "--follow", "--keep=7d", "--base-every=1d", f"--server={server}"]
+
+
+@contextmanager
+def running(command, programs):
+    with subprocess.Popen(command, env=os.environ | {"PATH": f"{programs}:{os.environ['PATH']}"}) as process:
+        try:
+            yield process
+        finally:
+            process.terminate()
+
+
+def latest_time(place):
+    listed = subprocess.run([PROGRAMS / "konik", "backups", "list", place, "--output", "json"], capture_output=True)
+    return next((json.loads(line)["to"] for line in reversed(listed.stdout.splitlines())), None)
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("command", [of_the_unit, of_the_chart])
+def test_a_service_keeps_a_backup_that_can_be_restored(tmp_path, command):
+    place = tmp_path / "backups"
+    place.mkdir()
+    with Cluster(tmp_path, 1) as cluster:
+        cluster.bootstrap()
+        with running(command(place, cluster.addresses[0]), PROGRAMS) as service:
+            eventually(lambda: latest_time(place), "a time can be restored")
+        assert service.returncode == 0
+    done = restore(place / "volume", latest_time(place), RESTORE_PAUSED="true")
+    assert done.returncode == 0, done.stderr
+    assert has_data_directory(place / "volume" / "data") and "resume" in done.stdout + done.stderr
+
+
+def test_the_chart_retries_a_refused_backup_but_not_a_wrong_argument(tmp_path):
+    for name, body in {"konik": '[ -e "$0.ran" ] && exit 2; touch "$0.ran"; exit 1', "sleep": ""}.items():
+        (tmp_path / name).write_text(f"#!/bin/sh\n{body}\n")
+        (tmp_path / name).chmod(0o700)
+    with running(["sh", FILES / "backup.sh"], tmp_path) as service:
+        assert service.wait(30) == 2
