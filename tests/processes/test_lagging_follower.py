@@ -1,6 +1,7 @@
-"""A follower that was away for longer than the log reaches back gets a copy of the state, while the cluster serves."""
+"""A follower that was away reads the log's tail, or gets a snapshot if that is too short, while the cluster serves."""
 
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -20,6 +21,24 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         with PublishedClient(cluster.addresses[0]) as client:
             client.deploy(WORKFLOW, waits_for_go)
         yield cluster
+
+
+@pytest.mark.thorough
+def test_it_catches_up_from_the_tail_on_disk(tmp_path: Path) -> None:
+    with Cluster(tmp_path, checkpoint_commands=100, log_tail_entries=0, log_retention_s=3_600) as cluster:
+        cluster.bootstrap()
+        leader, lagging = cluster.leader(), cluster.followers()[0]
+        with PublishedClient(lagging.client) as client:
+            client.deploy(WORKFLOW, waits_for_go)
+        lagging.kill()
+        cuts = leader.figures.log_cuts
+        with Callers(cluster.addresses, WORKFLOW, event=GO) as callers:
+            eventually(lambda: leader.figures.log_cuts >= cuts + CHECKPOINTS_MISSED, "the log is cut repeatedly")
+            lagging.start()
+            callers.wait_for_more(100)
+        cluster.whole()
+        assert_states_agree(cluster, WORKFLOW)
+        assert callers.failures == [] and not lagging.logged("state installed")
 
 
 @pytest.mark.thorough
