@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15konik/v1/shares.proto\x12\x08konik.v1\"\xd4\x02\n\x05Share\x12\r\n\x05slots\x18\x01 \x01(\r\x12\x0e\n\x06now_ms\x18\x02 \x01(\x03\x12\x10\n\x08response\x18\x03 \x01(\x0c\x12\x0c\n\x04rows\x18\x04 \x03(\x0c\x12\x0c\n\x04keys\x18\x05 \x03(\x0c\x12\x15\n\x08\x62ookmark\x18\x06 \x01(\x0cH\x00\x88\x01\x01\x12\r\n\x05limit\x18\x07 \x01(\r\x12\x0e\n\x06prefix\x18\x08 \x01(\x0c\x12\r\n\x05start\x18\t \x01(\x0c\x12\x1b\n\x0eunpublished_ms\x18\n \x01(\x03H\x01\x88\x01\x01\x12-\n\x07\x61\x62sence\x18\x0b \x01(\x0b\x32\x17.konik.v1.Share.AbsenceH\x02\x88\x01\x01\x12\x17\n\x0fheartbeat_tasks\x18\x0c \x03(\t\x1a(\n\x07\x41\x62sence\x12\x0c\n\x04\x63ode\x18\x01 \x01(\r\x12\x0f\n\x07message\x18\x02 \x01(\tB\x0b\n\t_bookmarkB\x11\n\x0f_unpublished_msB\n\n\x08_absence\"0\n\x08TaskTime\x12\x11\n\twaited_ms\x18\x01 \x01(\x03\x12\x11\n\tworked_ms\x18\x02 \x01(\x03\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15konik/v1/shares.proto\x12\x08konik.v1\"\xe6\x02\n\x05Share\x12\r\n\x05slots\x18\x01 \x01(\r\x12\x0e\n\x06now_ms\x18\x02 \x01(\x03\x12\x10\n\x08response\x18\x03 \x01(\x0c\x12\x0c\n\x04rows\x18\x04 \x03(\x0c\x12\x0c\n\x04keys\x18\x05 \x03(\x0c\x12\x15\n\x08\x62ookmark\x18\x06 \x01(\x0cH\x00\x88\x01\x01\x12\r\n\x05limit\x18\x07 \x01(\r\x12\x0e\n\x06prefix\x18\x08 \x01(\x0c\x12\r\n\x05start\x18\t \x01(\x0c\x12\x1b\n\x0eunpublished_ms\x18\n \x01(\x03H\x01\x88\x01\x01\x12-\n\x07\x61\x62sence\x18\x0b \x01(\x0b\x32\x17.konik.v1.Share.AbsenceH\x02\x88\x01\x01\x12\x17\n\x0fheartbeat_tasks\x18\x0c \x03(\t\x12\x10\n\x08\x63lock_ms\x18\r \x01(\x03\x1a(\n\x07\x41\x62sence\x12\x0c\n\x04\x63ode\x18\x01 \x01(\r\x12\x0f\n\x07message\x18\x02 \x01(\tB\x0b\n\t_bookmarkB\x11\n\x0f_unpublished_msB\n\n\x08_absence\"0\n\x08TaskTime\x12\x11\n\twaited_ms\x18\x01 \x01(\x03\x12\x11\n\tworked_ms\x18\x02 \x01(\x03\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -32,9 +32,9 @@ _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'konik.api.pb.shares_pb2', _
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
   _globals['_SHARE']._serialized_start=36
-  _globals['_SHARE']._serialized_end=376
-  _globals['_SHARE_ABSENCE']._serialized_start=292
-  _globals['_SHARE_ABSENCE']._serialized_end=332
-  _globals['_TASKTIME']._serialized_start=378
-  _globals['_TASKTIME']._serialized_end=426
+  _globals['_SHARE']._serialized_end=394
+  _globals['_SHARE_ABSENCE']._serialized_start=310
+  _globals['_SHARE_ABSENCE']._serialized_end=350
+  _globals['_TASKTIME']._serialized_start=396
+  _globals['_TASKTIME']._serialized_end=444
 # @@protoc_insertion_point(module_scope)

@@ -7,7 +7,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Share(_message.Message):
-    __slots__ = ("slots", "now_ms", "response", "rows", "keys", "bookmark", "limit", "prefix", "start", "unpublished_ms", "absence", "heartbeat_tasks")
+    __slots__ = ("slots", "now_ms", "response", "rows", "keys", "bookmark", "limit", "prefix", "start", "unpublished_ms", "absence", "heartbeat_tasks", "clock_ms")
     class Absence(_message.Message):
         __slots__ = ("code", "message")
         CODE_FIELD_NUMBER: _ClassVar[int]
@@ -27,6 +27,7 @@ class Share(_message.Message):
     UNPUBLISHED_MS_FIELD_NUMBER: _ClassVar[int]
     ABSENCE_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_TASKS_FIELD_NUMBER: _ClassVar[int]
+    CLOCK_MS_FIELD_NUMBER: _ClassVar[int]
     slots: int
     now_ms: int
     response: bytes
@@ -39,7 +40,8 @@ class Share(_message.Message):
     unpublished_ms: int
     absence: Share.Absence
     heartbeat_tasks: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, slots: _Optional[int] = ..., now_ms: _Optional[int] = ..., response: _Optional[bytes] = ..., rows: _Optional[_Iterable[bytes]] = ..., keys: _Optional[_Iterable[bytes]] = ..., bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., prefix: _Optional[bytes] = ..., start: _Optional[bytes] = ..., unpublished_ms: _Optional[int] = ..., absence: _Optional[_Union[Share.Absence, _Mapping]] = ..., heartbeat_tasks: _Optional[_Iterable[str]] = ...) -> None: ...
+    clock_ms: int
+    def __init__(self, slots: _Optional[int] = ..., now_ms: _Optional[int] = ..., response: _Optional[bytes] = ..., rows: _Optional[_Iterable[bytes]] = ..., keys: _Optional[_Iterable[bytes]] = ..., bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., prefix: _Optional[bytes] = ..., start: _Optional[bytes] = ..., unpublished_ms: _Optional[int] = ..., absence: _Optional[_Union[Share.Absence, _Mapping]] = ..., heartbeat_tasks: _Optional[_Iterable[str]] = ..., clock_ms: _Optional[int] = ...) -> None: ...
 
 class TaskTime(_message.Message):
     __slots__ = ("waited_ms", "worked_ms")

@@ -1,7 +1,7 @@
 """Reading incidents and their WfRuns."""
 
 import heapq
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from konik.api.pb.enums_pb2 import EXCEPTION
 from konik.api.pb.ids_pb2 import TaskRunId
@@ -14,6 +14,7 @@ from konik.api.pb.incidents_pb2 import (
     ListIncidentsRequest,
 )
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
+from konik.api.pb.shares_pb2 import Share
 from konik.statemachine import version
 from konik.statemachine.context import Reader
 from konik.statemachine.limits import PAGE_LOOKUPS_MIN
@@ -37,7 +38,7 @@ def list_incidents(reader: Reader, request: ListIncidentsRequest) -> IncidentLis
     def scan(start: bytes, stop: bytes) -> Iterator[Pair]:
         derived = (
             (key, each.SerializeToString())
-            for each in unserved.incidents(reader, request.wf_spec_name)
+            for each in unserved.candidates(reader, request.wf_spec_name)
             if start <= (key := records.incident_key(reader.tenant, each.wf_spec_name, each.id)) < stop
         )
         stored = (reader.scan_back if reader.last_first else reader.scan)(start, stop)
@@ -59,9 +60,18 @@ def list_incidents(reader: Reader, request: ListIncidentsRequest) -> IncidentLis
 
     wanted = everything(records.incidents_prefix(reader.tenant, request.wf_spec_name))
     page = IncidentList(incomplete=backfill.is_running(reader))
-    if isinstance(reader, ShareReader):
-        reader.share.heartbeat_tasks.extend(unserved.heartbeat_tasks(reader))
-    return fill(reader, request, page, wanted, scan=scan, pick=pick, at_least=PAGE_LOOKUPS_MIN)
+    fill(reader, request, page, wanted, scan=scan, pick=pick, at_least=PAGE_LOOKUPS_MIN)
+    share = reader.share if isinstance(reader, ShareReader) else Share()
+    share.heartbeat_tasks.extend(unserved.heartbeat_tasks(reader))
+    share.clock_ms = reader.now_ms + reader.lag_ms
+    return only_reported(page, [share])
+
+
+def only_reported(page: IncidentList, shares: Sequence[Share]) -> IncidentList:
+    clock_ms, served = max(each.clock_ms for each in shares), set(shares[0].heartbeat_tasks)
+    for each in [each for each in page.results if not unserved.is_reported(each, clock_ms, served)]:
+        page.results.remove(each)
+    return page
 
 
 def is_business_error(reader: Reader, incident: Incident, member: IncidentRun) -> bool:

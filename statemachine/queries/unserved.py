@@ -3,7 +3,7 @@
 They are derived from the queues on request. A worker that comes or goes therefore changes no WfRun, however many wait.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from itertools import groupby, islice
 from typing import Final
 
@@ -15,7 +15,7 @@ from konik.statemachine.indexing.call_lists import DEFAULT_QUEUE, CallGroup
 from konik.statemachine.limits import PAGE_RESULTS_MAX
 from konik.statemachine.queries import calls
 from konik.statemachine.queries.tasks import heartbeats_of
-from konik.statemachine.runs.incidents import steps
+from konik.statemachine.runs.incidents import records, steps
 from konik.statemachine.runs.queues import groups
 from konik.statemachine.runs.tasks import task_sets
 from konik.statemachine.storage import keys
@@ -28,11 +28,25 @@ PATIENCE_MS: Final = 30_000
 _QUEUES_NAMED_MAX: Final = 5
 
 
-def incidents(reader: Reader, wf_spec: str = "") -> list[Incident]:
-    """Returns this partition's incidents. Only partition 0 can leave out those of the `heartbeat_tasks`."""
+def candidates(reader: Reader, wf_spec: str = "") -> list[Incident]:
+    """Returns this partition's shares of the incidents. `is_reported` decides on the whole of each."""
     unserved = (each for each in groups.find(reader, wf_spec=wf_spec) if groups.is_unserved(reader, each))
-    found = (_incident(reader, list(alike)) for _, alike in groupby(unserved, groups.incident_id))
-    return list(islice(filter(None, found), PAGE_RESULTS_MAX))
+    return [
+        _incident(reader, list(alike)) for _, alike in islice(groupby(unserved, groups.incident_id), PAGE_RESULTS_MAX)
+    ]
+
+
+def is_reported(incident: Incident, clock_ms: int, with_heartbeats: Container[str]) -> bool:
+    """Returns False for a candidate that is too young, or whose task is among the `heartbeat_tasks` of partition 0."""
+    is_old = clock_ms - milliseconds(incident.first_time) >= PATIENCE_MS
+    return not incident.HasField("unserved") or (is_old and incident.unserved.task not in with_heartbeats)
+
+
+def incidents(reader: Reader, wf_spec: str = "") -> list[Incident]:
+    """Returns the incidents that this partition would report by itself."""
+    found = candidates(reader, wf_spec)
+    served = set(heartbeat_tasks(reader) if found else ())
+    return [each for each in found if is_reported(each, reader.now_ms + reader.lag_ms, served)]
 
 
 def heartbeat_tasks(reader: Reader) -> Iterator[str]:
@@ -47,15 +61,11 @@ def member(reader: Reader, id: TaskRunId) -> IncidentRun:
     return IncidentRun(wf_run_id=id.wf_run_id, time=call.since, error=_reason(reader, call))
 
 
-def _incident(reader: Reader, alike: Sequence[CallGroup]) -> Incident | None:
+def _incident(reader: Reader, alike: Sequence[CallGroup]) -> Incident:
     heads = (calls.describe(reader, groups.oldest(reader, each)) for each in alike)
     first = min(heads, key=lambda call: milliseconds(call.since))
-    if reader.now_ms + reader.lag_ms - milliseconds(first.since) < PATIENCE_MS or any(
-        heartbeats_of(reader, first.task)
-    ):
-        return None
     tails = (next(reader.scan_back(each.prefix, keys.after(each.prefix)))[1] for each in alike)
-    latest = max((member(reader, TaskRunId.FromString(id)) for id in tails), key=lambda run: milliseconds(run.time))
+    latest = max((member(reader, TaskRunId.FromString(id)) for id in tails), key=records.position)
     return Incident(
         id=groups.incident_id(alike[0]),
         wf_spec_name=first.wf_spec_name,

@@ -210,6 +210,8 @@ def world():
         ("FailWfRun", {"wf_run_id": {"id": "holding"}}),
         ("RetryCompensations", {"wf_run_id": {"id": "undoing"}}),
         ("ResolveIncident", {"wf_spec_name": "python", "id": incident.id, "action": "ABORT"}),
+        ("ResolveIncident", {"queues": {"task": "work"}, "action": "MOVE", "to_queue": "other"}),
+        ("PauseQueues", {"queues": {"task": "work"}}),
         *(
             ("ResolveIncident", {"wf_spec_name": "python", "id": incident.id, "action": "REPAIR", "repair": repair})
             for repair in (

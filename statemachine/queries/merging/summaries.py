@@ -13,6 +13,7 @@ from konik.api.pb.queries_pb2 import Count, ScheduledWfRunIdList, SearchSchedule
 from konik.api.pb.shares_pb2 import TaskTime
 from konik.statemachine.limits import PAGE_RESULTS_MAX, TASK_RUNS_TIMED_MAX
 from konik.statemachine.queries import migration_previews, overview, queues, schedules, steps, switch_previews
+from konik.statemachine.queries.incidents import only_reported
 from konik.statemachine.queries.merging import pages
 from konik.statemachine.queries.merging.merge import Merge, Shares
 from konik.statemachine.queries.shared.pagination import ShareReader
@@ -129,15 +130,7 @@ def _join_incidents(rows: Sequence[bytes]) -> bytes:
     return incident.SerializeToString()
 
 
-def _incidents(shares: Shares) -> IncidentList:
-    page: IncidentList = pages.page_of(shares, IncidentList, _join_incidents)
-    served = set(shares.each[0].heartbeat_tasks) - {""}
-    for each in [each for each in page.results if each.unserved.task in served]:
-        page.results.remove(each)
-    return page
-
-
-INCIDENTS = Merge(_incidents)
+INCIDENTS = Merge(lambda shares: only_reported(pages.page_of(shares, IncidentList, _join_incidents), shares.each))
 
 
 def _subscriptions(shares: Shares) -> SubscriptionList:

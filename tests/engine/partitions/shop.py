@@ -10,9 +10,9 @@ from google.protobuf.timestamp_pb2 import Timestamp
 from littlehorse.model import VariableType
 from littlehorse.workflow import WorkflowThread
 
+from konik.api.pb import calls_pb2, limits_pb2, retention_pb2
 from konik.api.pb import enums_pb2 as enums
 from konik.api.pb import incidents_pb2 as incidents
-from konik.api.pb import limits_pb2, retention_pb2
 from konik.api.pb import metrics_pb2 as metrics
 from konik.api.pb import overview_pb2 as overview
 from konik.api.pb import queries_pb2 as queries
@@ -223,6 +223,8 @@ class Shop:
         yield "CountSteps", incidents.CountStepsRequest(wf_spec_id=spec)
         yield "GetTaskTimes", TaskDefId(name=choice((*TASKS, "unknown")))
         yield "ListTaskQueues", overview.ListTaskQueuesRequest()
+        for state in "QUEUED", "RUNNING":
+            yield "ListCalls", calls_pb2.ListCallsRequest(state=state, **some(queues={"task": task}))
         yield "ListLimits", limits_pb2.ListLimitsRequest()
         yield "ListLimitKeys", limits_pb2.ListLimitKeysRequest(name="desk")
         shorter = {"wf_spec_name": name, "retention": {"seconds": 60}}

@@ -98,6 +98,10 @@ async def all_pages(method: str, request: Any, ask: Ask) -> list[Any] | Result:
         if result.code is not Code.OK:
             return result
         pages.append(page := RESPONSES[method].FromString(result.body))
+        if method == "ListTaskQueues":  # The trend is an estimate, for which each partition takes its own readings.
+            for queue in (queue for task in page.results for queue in task.queues):
+                queue.ClearField("growth_per_minute")
+                queue.ClearField("empty_in_seconds")
         if not getattr(page, "bookmark", b""):
             return pages
         assert len(page.results) <= getattr(request, "limit", limits.PAGE_RESULTS_MAX)

@@ -62,6 +62,8 @@ def _requests(kind: type[Message], seen: dict[str, dict[bytes, Message]]) -> Ite
     yield kind()
     if name == "ListIncidentRunsRequest":
         yield from (kind(wf_spec_name=each.wf_spec_name, id=each.id) for each in seen["Incident"].values())
+    if name == "ListCallsRequest":
+        yield from (kind(state=each.number) for each in fields["state"].enum_type.values)
     if name == "ListLimitKeysRequest":
         yield from (kind(name=each.name) for each in seen["LimitId"].values())
     if name == "AwaitWorkflowEventsRequest":

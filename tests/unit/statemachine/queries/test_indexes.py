@@ -15,7 +15,8 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import ThreadSpec, WfSpec
-from konik.statemachine.indexing import index_entries, indexes
+from konik.statemachine.indexing import call_lists, index_entries, indexes
+from konik.statemachine.indexing.index_keys import letter
 from konik.statemachine.storage import keys, tables
 
 TENANT = "default"
@@ -118,7 +119,11 @@ changes = st.lists(
 
 
 def index_of(state: Any) -> dict[bytes, bytes]:
-    return {key: value for key, value in state.view.items() if key.startswith(keys.INDEX)}
+    return {
+        key: value
+        for key, value in state.view.items()
+        if key.startswith(keys.INDEX) and letter(key) != call_lists.LETTER
+    }
 
 
 @settings(max_examples=150, deadline=None)
