@@ -29,6 +29,7 @@ from konik.statemachine.rejection import failed_precondition, invalid, not_found
 from konik.statemachine.runs import bulk_migration, bulk_retention, deletion, deliveries, wf_runs
 from konik.statemachine.runs.incidents import bulk_repair, resolution
 from konik.statemachine.runs.jobs import progress, queue
+from konik.statemachine.runs.queues import actions
 from konik.statemachine.security.subject import wf_spec_of_job
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
@@ -155,7 +156,9 @@ def _on_batch_requested(context: Context, batch: BulkBatch) -> None:
 
 def _run_batch(context: Context, job: BulkJob, work: BulkWork) -> BulkBatchResult:
     """Sends a message to each of this partition's next WfRuns."""
-    if job.HasField("incident_resolution"):
+    if job.incident_resolution.request.HasField("queues"):
+        result = actions.run_batch(context, job, work.begin)
+    elif job.HasField("incident_resolution"):
         result = resolution.run_batch(context, job, work.begin)
     elif job.HasField("bulk_retention"):
         result = _retention_batch(context, job, work.begin)
