@@ -69,6 +69,7 @@ EXTENSION_MESSAGES = {
     "IndexedInput",
     "InputIndex",
     "InputMatch",
+    "JobVersion",
     "LogLine",
     "PendingRewind",
     "PendingSwitch",

@@ -347,6 +347,7 @@ OWN_TABLES: dict[Table[Message], bytes] = {
     tables.MIGRATION_PLANS: keys.MIGRATION_PLAN,
     tables.RETENTION_RULES: keys.RETENTION_RULES,
     tables.SWITCH_RULES: keys.SWITCH_RULE,
+    tables.SERVED_VERSIONS: keys.SERVED_VERSIONS,
     tables.PRINCIPALS: keys.PRINCIPAL,
     tables.QUOTAS: keys.QUOTA,
     tables.SCHEDULED_WF_RUNS: keys.SCHEDULED_WF_RUN,

@@ -15,7 +15,7 @@ from structlog.testing import capture_logs
 
 from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.ids_pb2 import WfRunId
-from konik.statemachine.runs.tasks import queue
+from konik.statemachine.runs.tasks.task_sets import queue_prefix
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import TICKETS, WF_RUNS, wf_run_key
 from tests.sim.tickets.gateway import Gateway
@@ -144,7 +144,7 @@ class Simulation:
             if now < partition.disturbed_until + RECOVERY_SECONDS:
                 continue
             for task_def in TASK_DEFS:
-                for key, _ in partition.stored(queue.servable("default", task_def, 0)[0])[:1]:
+                for key, _ in partition.stored(queue_prefix(keys.TASK_QUEUE, "default", task_def))[:1]:
                     since = self._waiting_since[number, key] = before.get((number, key), now)
                     for worker in self._workers:
                         is_idle = worker.asks_for(task_def)

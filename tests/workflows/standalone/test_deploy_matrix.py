@@ -138,7 +138,10 @@ def test_a_job_gives_the_result_of_the_python_call_or_waits_as_an_incident(edit,
             rollout.work((OLD, NEW) if mode == "old first" else (NEW, OLD))
     rollout.work((NEW, OLD))
     pass_time(rollout.site, 60 if rollout.waiting else 0)
-    assert sum(each.runs for each in finish(rollout.site.client.incidents())) == len(rollout.waiting)
+    incidents = finish(rollout.site.client.incidents())
+    assert sum(each.runs for each in incidents) == len(rollout.waiting)
+    queues = {rollout.tasks[code].queue or "default" for code in rollout.workers}
+    assert all(("signature" in each.error) == (each.queue in queues) for each in incidents)
     for code in {OLD, NEW} - rollout.workers.keys():
         rollout.toggle(code)
     rollout.work((NEW, OLD))
