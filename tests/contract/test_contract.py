@@ -43,6 +43,7 @@ ADDITIONS = {
     "permits_pb2",
     "recovery_pb2",
     "repairs_pb2",
+    "retention_pb2",
     "retracing_pb2",
     "routing_pb2",
     "runs_pb2",
