@@ -30,6 +30,7 @@ from konik.sdk.language.task_context import TaskContext
 from konik.sdk.names import is_a_name, prefixed
 from konik.sdk.options import takes_options
 from konik.sdk.values.conversion import from_value, to_value
+from konik.sdk.values.losses import losses_in
 from konik.sdk.values.schema import (
     UnresolvedAnnotation,
     holds_envelope,
@@ -105,6 +106,11 @@ class Parameter:
     @property
     def has_default(self) -> bool:
         return self.default is not inspect.Parameter.empty
+
+    @property
+    def has_default_beyond_json(self) -> bool:
+        """Whether it takes JSON data, and its default is none, such as a tuple."""
+        return self.has_default and self.annotation in (Any, object) and any(losses_in(self.default, Any))
 
     @property
     def is_context(self) -> bool:
@@ -252,10 +258,6 @@ class Task(Generic[Function]):
 
     def node(self) -> TaskNode:
         """The options as the cluster has them, for a call without a workflow. Raises InvalidOption."""
-        if self.timeout is not None and not is_within(self.timeout, timedelta, timedelta(), _TIMEOUT_MAX):
-            raise InvalidOption(
-                f"{self.name}: timeout is {self.timeout!r}; write a timedelta of up to {_TIMEOUT_MAX.days:,} days"
-            )
         node = TaskNode()
         # A start can add retries, so the backoff is written even without any.
         write_options(self, node, _path_in_report, are_retries_computed=True)
@@ -310,6 +312,8 @@ class Task(Generic[Function]):
         if variable.is_default and parameter.has_default and parameter.default is not ...:
             if holds_envelope(parameter.annotation):
                 return copy.copy(parameter.default)
+            if parameter.has_default_beyond_json:
+                return parameter.default
             with suppress(KonikError):  # The conversion gives each job its own copy, of the declared type.
                 return from_value(to_value(parameter.default, parameter.annotation), parameter.annotation)
             return parameter.default
@@ -390,8 +394,12 @@ def write_options(
 ) -> None:
     """Writes a task's options into the node of a step or of a standalone start.
 
-    It leaves out the permits, which a workflow merges with those that it computes.
+    It leaves out the permits, which a workflow merges with those that it computes. Raises InvalidOption.
     """
+    if task.timeout is not None and not is_within(task.timeout, timedelta, timedelta(), _TIMEOUT_MAX):
+        raise InvalidOption(
+            f"{task.name}: timeout is {task.timeout!r}; write a timedelta of up to {_TIMEOUT_MAX.days:,} days"
+        )
     task.retry_policy.write(node, name_of, are_retries_computed=are_retries_computed)
     node.timeout_seconds = 0 if task.timeout is None else math.ceil(task.timeout.total_seconds())
     if task.queue is not None:

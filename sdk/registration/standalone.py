@@ -34,7 +34,6 @@ from konik.sdk.registration.tasks import register_task
 from konik.sdk.resources.machine_version import RETENTION_RULES, STANDALONE_TASKS, has_version, require_version
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 from konik.sdk.values.conversion import to_value
-from konik.sdk.values.losses import losses_in
 from konik.sdk.values.schema import holds_envelope, is_masked
 
 log = logger(__name__)
@@ -195,8 +194,8 @@ def public_default(parameter: Parameter) -> VariableValue | None:
     default, annotation = parameter.default, parameter.annotation
     if not parameter.has_default or default is ...:
         return None
-    if annotation in (Any, object) and any(losses_in(default, Any)):
-        return VariableValue()  # It is no JSON data. Every worker that has such a parameter fills in its own default.
+    if parameter.has_default_beyond_json:
+        return VariableValue()  # Every worker that has such a parameter fills in its own default.
     if is_masked(annotation) or holds_envelope(annotation):
         return VariableValue() if default is None else None
     with suppress(KonikError):  # A start that leaves the parameter out reports it.

@@ -136,7 +136,10 @@ def fill(step: ir.Step, node: TaskNode, call: TaskCall, at: ast.AST, to: Transla
     """Writes a call into the node of a task, a compensation or a reminder."""
     configured, task = call.configured, call.configured.task
     node.task_def_id.name = task.name
-    write_options(task, node, to.module.exception_name, are_retries_computed=configured.retries is not None)
+    try:
+        write_options(task, node, to.module.exception_name, are_retries_computed=configured.retries is not None)
+    except InvalidOption as error:
+        raise to.refuse(at, str(error)) from None
     if configured.retries is not None:
         to.argument(step, node.retries_from, configured.retries, to.describe(int | None, at))
     if configured.timeout is not None:

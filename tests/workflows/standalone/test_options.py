@@ -224,6 +224,17 @@ def test_a_bad_timeout_refuses_the_start_but_not_the_worker(timeout, caplog):
     assert "cannot be started without a workflow" in caplog.text
 
 
+def test_a_step_whose_task_has_a_number_as_its_timeout_is_refused():
+    step = implementation(timeout=5)
+
+    @workflow
+    def flow() -> None:
+        step()
+
+    with pytest.raises(WorkflowSyntaxError, match="work: timeout is 5; write a timedelta"):
+        flow.compile()
+
+
 def packed(*fields, **node):
     return TaskOptions(task=TaskNode(**node), fields=fields).SerializeToString()
 
