@@ -86,8 +86,8 @@ class Snapshot(Protocol):
 class Installation(Protocol):
     """A snapshot that is being received. It is kept beside the state until it is complete."""
 
-    def write(self, chunk: bytes) -> None:
-        """Write the next bytes."""
+    def write(self, chunk: bytes, written: Callable[[], None]) -> None:
+        """Write the next bytes. `written` is then called on the event loop, in the order of the writes."""
 
     def finish(self, done: Callable[[bool], None]) -> None:
         """Verify the complete snapshot and replace the state with it. This may be slow, and pauses the applier.
@@ -107,8 +107,11 @@ class Snapshots(Protocol):
     def applied(self) -> int:
         """The index of the last entry that is applied in this replica's state."""
 
-    def take(self, taken: Callable[[Snapshot | None], None]) -> None:
-        """Make a snapshot of a recent state. `taken` receives it on the event loop, or None after a failure."""
+    def take(self, peer: str, taken: Callable[[Snapshot | None], None]) -> Callable[[], None]:
+        """Make a snapshot of a recent state for `peer`, which may take minutes. Returns the function that cancels it.
+
+        `taken` receives it on the event loop, or None after a failure. It is called even after a cancellation.
+        """
 
     def install(self, index: int, term: int, size: int, checksum: bytes) -> Installation:
         """Start receiving a snapshot of the state after entry (`index`, `term`)."""

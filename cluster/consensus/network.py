@@ -7,7 +7,7 @@ from typing import NamedTuple, Protocol
 
 from konik.cluster.raft.messages import Message
 
-PROTOCOL_VERSION = 3
+PROTOCOL_VERSION = 4
 PROTOCOL_OLDEST = 1
 """The newest and the oldest peer protocol that this release speaks. It covers all frames and the snapshot format.
 
@@ -16,7 +16,10 @@ must therefore also speak the previous release's, or rolling upgrades would fail
 
 Protocol 2 has the frames of protocol 1. It only tells the peer that this node does not store format 0.
 Protocol 3 adds the frames with the leader's time, and the disk alarm.
+Protocol 4 allows compressed snapshots.
 """
+
+COMPRESSED_SNAPSHOTS_SINCE = 4
 
 
 class Hello(NamedTuple):

@@ -13,8 +13,11 @@ transfer has these steps:
 6. When that write is synced, the follower sends a `SnapshotResult`. The leader resumes replication after the snapshot's
    index.
 
-Either side can abort: the leader with `SnapshotWithdrawn`, the follower with a negative `SnapshotResult`. A lost
-connection aborts too. A transfer is never resumed. The leader probes the follower again, and starts a new one.
+Either side can abort: the leader with `SnapshotWithdrawn`, the follower with a negative `SnapshotResult`. The leader
+then probes the follower again, and starts a new transfer.
+
+After a lost connection, the leader repeats the offer and the unacknowledged chunks. A follower that has the earlier
+chunks continues. One that has restarted, or runs an older release, sees a gap and aborts.
 
 Chunks share the connection with Raft's messages, so only about `WINDOW_BYTES` are unacknowledged at a time. That bounds
 the delay of heartbeats, and lets a receiver with a slow disk slow the sender down.
@@ -22,8 +25,9 @@ the delay of heartbeats, and lets a receiver with a slow disk slow the sender do
 This module never calls the core directly. It reports to the driver, which calls the core within a turn.
 """
 
+from collections import deque
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Protocol
 
@@ -40,7 +44,7 @@ from konik.cluster.consensus.network import (
 
 WINDOW_BYTES = 1 << 20
 STALL_SECONDS_MAX = 60.0
-"""A transfer is aborted if the peer acknowledges no chunk for this long."""
+"""A transfer is aborted if the peer acknowledges no chunk for this long. The receiver waits twice as long."""
 
 
 class TransferDriver(Protocol):
@@ -79,6 +83,7 @@ class Outgoing:
     """How many bytes were sent."""
     received: int = 0
     """How many bytes the peer has acknowledged."""
+    unacknowledged: deque[SnapshotChunk] = field(default_factory=deque)
 
 
 @dataclass(slots=True)
@@ -88,8 +93,12 @@ class Incoming:
     sender: str
     offer: SnapshotOffer
     installation: Installation
+    heard_at: float
+    """When the last chunk or offer arrived."""
     received: int = 0
     """How many bytes have arrived."""
+    written: int = 0
+    """How many of them are written, and acknowledged."""
     finishing: bool = False
     """Whether all bytes have arrived and the installation has started. It can no longer be aborted."""
 
@@ -100,7 +109,8 @@ class SnapshotTransfers:
     def __init__(self, snapshots: Snapshots, monotonic: Callable[[], float], driver: TransferDriver) -> None:
         self._snapshots, self._monotonic, self._driver = snapshots, monotonic, driver
         self._transfers = 0
-        self._preparing: dict[str, TransferId] = {}  # by peer, the transfer whose snapshot is being made
+        self._preparing: dict[str, tuple[TransferId, Callable[[], None]]] = {}
+        """By peer, the transfer whose snapshot is being made, and the function that cancels it."""
         self._outgoing: dict[str, Outgoing] = {}
         self._incoming: Incoming | None = None
 
@@ -120,11 +130,13 @@ class SnapshotTransfers:
                     self._abandon()
 
     def on_connection_reset(self, peer: str) -> None:
-        """Abort the transfers from and to `peer`, because its connection was lost or replaced."""
-        if self.serves(peer):
+        """Resume the transfer to `peer`, whose connection was lost or replaced with the frames in flight."""
+        if (outgoing := self._outgoing.get(peer)) is None:
+            return
+        if outgoing.unacknowledged:
+            self._offer(peer, outgoing)
+        else:  # The result may be lost. A probe shows whether the peer has installed the snapshot.
             self._withdraw(peer)
-        if self._incoming is not None and self._incoming.sender == peer:
-            self._abandon()
 
     # sending
 
@@ -132,8 +144,12 @@ class SnapshotTransfers:
         """Make a snapshot and send it to `peer`, as the leader of `term`. Replaces an earlier transfer to it."""
         self._forget(peer)
         self._transfers += 1
-        transfer = self._preparing[peer] = (term, self._transfers)
-        self._snapshots.take(lambda snapshot: self._driver.later(partial(self._on_taken, peer, transfer, snapshot)))
+        transfer = (term, self._transfers)
+
+        def taken(snapshot: Snapshot | None) -> None:
+            self._driver.later(partial(self._on_taken, peer, transfer, snapshot))
+
+        self._preparing[peer] = transfer, self._snapshots.take(peer, taken)
 
     def serves(self, peer: str) -> bool:
         """Whether a snapshot for `peer` is being made or sent."""
@@ -150,10 +166,12 @@ class SnapshotTransfers:
         for peer, outgoing in list(self._outgoing.items()):
             if outgoing.acked_at < latest and outgoing.received < outgoing.snapshot.size:
                 self._withdraw(peer)
+        if self._incoming is not None and self._incoming.heard_at < latest - STALL_SECONDS_MAX:
+            self._abandon()
 
     def _on_taken(self, peer: str, transfer: TransferId, snapshot: Snapshot | None) -> None:
         # The transfer was withdrawn or replaced while its snapshot was being made.
-        if self._preparing.get(peer) != transfer:
+        if peer not in self._preparing or self._preparing[peer][0] != transfer:
             if snapshot is not None:
                 snapshot.close()
             return
@@ -163,20 +181,29 @@ class SnapshotTransfers:
             return
         self._outgoing[peer] = outgoing = Outgoing(transfer, snapshot, snapshot.chunks(), self._monotonic())
         self._driver.snapshot_started(peer, snapshot.index)
-        offer = SnapshotOffer(transfer, snapshot.index, snapshot.term, snapshot.size, snapshot.checksum)
+        self._offer(peer, outgoing)
+
+    def _offer(self, peer: str, outgoing: Outgoing) -> None:
+        snapshot = outgoing.snapshot
+        offer = SnapshotOffer(outgoing.transfer, snapshot.index, snapshot.term, snapshot.size, snapshot.checksum)
         self._driver.send(peer, offer)
+        for chunk in outgoing.unacknowledged:
+            self._driver.send(peer, chunk)
         self._send_chunks(peer, outgoing)
 
     def _send_chunks(self, peer: str, outgoing: Outgoing) -> None:
         while outgoing.sent < min(outgoing.snapshot.size, outgoing.received + WINDOW_BYTES):
-            chunk = next(outgoing.chunks)
-            self._driver.send(peer, SnapshotChunk(outgoing.transfer, outgoing.sent, chunk))
-            outgoing.sent += len(chunk)
+            chunk = SnapshotChunk(outgoing.transfer, outgoing.sent, next(outgoing.chunks))
+            self._driver.send(peer, chunk)
+            outgoing.unacknowledged.append(chunk)
+            outgoing.sent += len(chunk.data)
 
     def _on_ack(self, peer: str, frame: SnapshotAck) -> None:
         outgoing = self._outgoing.get(peer)
         if outgoing is not None and outgoing.transfer == frame.transfer:
             outgoing.received, outgoing.acked_at = frame.offset, self._monotonic()
+            while outgoing.unacknowledged and outgoing.unacknowledged[0].offset < frame.offset:
+                outgoing.unacknowledged.popleft()
             self._send_chunks(peer, outgoing)
 
     def _on_result(self, peer: str, frame: SnapshotResult) -> None:
@@ -193,7 +220,10 @@ class SnapshotTransfers:
 
     def _forget(self, peer: str) -> TransferId | None:
         """Drop the transfer to `peer`, if there is one, and return its id."""
-        transfer = self._preparing.pop(peer, None)
+        transfer = None
+        if peer in self._preparing:
+            transfer, cancel = self._preparing.pop(peer)
+            cancel()
         if (outgoing := self._outgoing.pop(peer, None)) is not None:
             outgoing.snapshot.close()
             transfer = outgoing.transfer
@@ -202,13 +232,17 @@ class SnapshotTransfers:
     # receiving
 
     def _on_offer(self, sender: str, offer: SnapshotOffer) -> None:
+        if (resumed := self._incoming_of(sender, offer.transfer)) is not None:
+            resumed.heard_at = self._monotonic()
+            self._on_written(resumed, resumed.written)  # The last acknowledgements may be lost.
+            return
         self._abandon()
         # A snapshot whose installation has started survives `_abandon`, and only one can be received at a time.
         if self._incoming is not None or not self._driver.accepts_snapshot(offer.last_index):
             self._driver.send(sender, SnapshotResult(offer.transfer, False))
             return
         installation = self._snapshots.install(offer.last_index, offer.last_term, offer.size, offer.checksum)
-        self._incoming = incoming = Incoming(sender, offer, installation)
+        self._incoming = incoming = Incoming(sender, offer, installation, self._monotonic())
         self._finish_if_complete(incoming)
 
     def _on_chunk(self, sender: str, chunk: SnapshotChunk) -> None:
@@ -216,14 +250,19 @@ class SnapshotTransfers:
         if incoming is None or incoming.finishing:
             return
         end = chunk.offset + len(chunk.data)
-        # Frames arrive complete and in order, so a gap, an empty chunk or excess bytes mean that the sender is broken.
+        if chunk.data and end <= incoming.received:
+            return  # It was repeated after a lost connection.
         if chunk.offset != incoming.received or not chunk.data or end > incoming.offer.size:
             self._refuse(incoming)
             return
-        incoming.installation.write(chunk.data)
-        incoming.received = end
-        self._driver.send(sender, SnapshotAck(chunk.transfer, end))
+        incoming.received, incoming.heard_at = end, self._monotonic()
+        incoming.installation.write(chunk.data, partial(self._on_written, incoming, end))
         self._finish_if_complete(incoming)
+
+    def _on_written(self, incoming: Incoming, end: int) -> None:
+        incoming.written = end
+        if incoming is self._incoming:
+            self._driver.send(incoming.sender, SnapshotAck(incoming.offer.transfer, end))
 
     def _finish_if_complete(self, incoming: Incoming) -> None:
         if incoming.received < incoming.offer.size:

@@ -33,8 +33,7 @@ from konik.cluster.raft.log import recover
 from konik.cluster.raft.membership import Membership, is_membership, unpack
 from konik.cluster.raft.messages import Entry
 from konik.cluster.store.errors import CorruptState
-from konik.cluster.store.image import MAP_BYTES, MEMBERS, Image
-from konik.cluster.store.snapshot import DATA_FILE
+from konik.cluster.store.image import DATA_FILE, MAP_BYTES, MEMBERS, Image
 from konik.cluster.store.startup import is_format_0_state, open_store
 
 MIGRATED_DIRECTORY: Final = STATE_DIRECTORY + ".migrated"

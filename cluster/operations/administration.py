@@ -21,6 +21,7 @@ from konik.api.pb.recovery_pb2 import RecoverPartitionRequest
 from konik.cluster.audit import retired
 from konik.cluster.config import Config
 from konik.cluster.operations import audit, backups, recovery, requests, segments
+from konik.cluster.operations.downloads import Downloads
 from konik.cluster.operations.health.checker import Checker
 from konik.cluster.operations.health.facts import Surveyor
 from konik.cluster.operations.requests import ask, ask_held, held_replicas, run_internal
@@ -28,7 +29,7 @@ from konik.cluster.partitions.interface import Partitions
 from konik.cluster.partitions.layout import PARTITIONS_DIRECTORY
 from konik.cluster.partitions.split.coordinator import BEGIN_OPERATION, GET_OPERATION
 from konik.statemachine.entry import Result, ok
-from konik.statemachine.rejection import Rejection, failed_precondition, invalid
+from konik.statemachine.rejection import Code, Rejection, failed_precondition, invalid
 from konik.statemachine.topology import slots
 from konik.statemachine.topology.routing import DEFINITIONS
 
@@ -43,6 +44,7 @@ class Administration:
 
     def __init__(self, partitions: Partitions, config: Config) -> None:
         self._partitions, self._config = partitions, config
+        self._downloads = Downloads(partitions, config)
         self.health = Checker(Surveyor(partitions, config).survey, config)
 
     async def status(self) -> NodeStatus:
@@ -105,17 +107,42 @@ class Administration:
         archives = retired.archives(self._config.data_dir / PARTITIONS_DIRECTORY)
         return audit.merged(held_replicas(self._partitions, self._config.node), archives, wanted)
 
-    async def backup(self, request: BackupRequest) -> AsyncGenerator[BackupPart]:
-        """Takes a backup of all partitions, and yields its file."""
+    def backup(self, request: BackupRequest) -> AsyncGenerator[BackupPart]:
+        """Takes a backup of all partitions and yields its file, or continues or releases an earlier one."""
+        if request.resume_id and not request.release:
+            return self._downloads.read(request.resume_id, request.offset)
+        return self._backup(request)
+
+    async def _backup(self, request: BackupRequest) -> AsyncGenerator[BackupPart]:
+        if request.release:
+            self._downloads.require(request.resume_id)
+            is_taken = request.offset == self._downloads.size
+            self._downloads.release()
+            if is_taken:
+                await self._record_backup()
+            return
         own, count = self._partitions.replica(DEFINITIONS, self._config.node), len(self._partitions.routing.partitions)
         if count > 1 and not request.accepts_partitions:
             raise failed_precondition(
                 f"the cluster has {count} partitions, and this client can store the backup of only one: upgrade it"
             )
+        if request.accepts_compression:
+            try:
+                async with aclosing(self._downloads.start(own)) as parts:
+                    async for part in parts:
+                        yield part
+                return
+            except Rejection as rejection:
+                if rejection.code is not Code.UNIMPLEMENTED:  # Otherwise a replica runs an older release.
+                    raise
         parts = backups.of_one_partition(own) if count == 1 else backups.of_all(self._partitions, self._config)
         async with aclosing(parts):
             async for part in parts:
                 yield part
+        await self._record_backup()
+
+    async def _record_backup(self) -> None:
+        own = self._partitions.replica(DEFINITIONS, self._config.node)
         with suppress(Rejection):  # The backup is complete, and only a metric would be missing.
             await ask(own, requests.BACKUP_GIVEN, seconds=ACTION_SECONDS_MAX)
 

@@ -11,7 +11,7 @@ No partition depends on a later step, so the gateway may die at any point.
 """
 
 import asyncio
-from collections.abc import AsyncGenerator, Awaitable, Iterable, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from contextlib import AsyncExitStack, aclosing
 from typing import Final, TypeVar
 
@@ -36,7 +36,7 @@ NUMBER_LEAD: Final = 1 << 20
 
 
 async def of_one_partition(replica: Partition) -> AsyncGenerator[BackupPart]:
-    """Yields the backup of a cluster with one partition. Raises Rejection."""
+    """Yields the backup of a cluster with one partition, uncompressed, as older releases need it. Raises Rejection."""
     async with aclosing(received(replica, requests.BACKUP)) as stream:
         yield _header(BackupDescription.FromString(await anext(stream)))
         async for chunk in stream:
@@ -44,25 +44,36 @@ async def of_one_partition(replica: Partition) -> AsyncGenerator[BackupPart]:
 
 
 async def of_all(partitions: Partitions, config: Config) -> AsyncGenerator[BackupPart]:
-    """Yields the backup of a cluster with several partitions. Raises Rejection unless it holds all of them."""
+    """Like `of_one_partition`, for several. Raises Rejection unless the backup holds all of them."""
+    streams: list[AsyncGenerator[bytes]] = []
+    async with AsyncExitStack() as opened:
+
+        def open(replica: Partition, number: int) -> AsyncIterator[bytes]:
+            streams.append(received(replica, requests.BACKUP_AT_CUT, keys.long(number)))
+            opened.push_async_callback(streams[-1].aclose)
+            return streams[-1]
+
+        yield _header(await take_all(partitions, config, open))
+        for stream in streams:
+            async for chunk in stream:
+                yield BackupPart(data=chunk)
+
+
+async def take_all(
+    partitions: Partitions, config: Config, open: Callable[[Partition, int], AsyncIterator[bytes]]
+) -> BackupDescription:
+    """Has each partition make its snapshot at one cut. `open` asks a replica for the backup with that number."""
     routing = partitions.routing
     replicas = [partitions[number] for number in routing.partitions]
     latest = await from_each(ask(each, requests.BACKUP_NUMBER, seconds=ANSWER_SECONDS_MAX) for each in replicas)
     number = max(int.from_bytes(each, "big") for each in latest) + NUMBER_LEAD
-    async with AsyncExitStack() as opened:
-        streams = [
-            await opened.enter_async_context(aclosing(received(each, requests.BACKUP_AT_CUT, keys.long(number))))
-            for each in replicas
-        ]
-        await from_each(map(anext, streams))  # Each replica now waits for the cut.
-        await from_each(begin(each, number) for each in replicas)
-        snapshots = [BackupDescription.FromString(each) for each in await from_each(map(anext, streams))]
-        if any(each.routing_version != routing.version for each in snapshots):
-            raise Rejection(Code.UNAVAILABLE, "the routing table changed while the backup was taken; try again")
-        yield _header(_enclosing(snapshots, config))
-        for stream in streams:
-            async for chunk in stream:
-                yield BackupPart(data=chunk)
+    streams = [open(each, number) for each in replicas]
+    await from_each(map(anext, streams))  # Each replica now waits for the cut.
+    await from_each(begin(each, number) for each in replicas)
+    snapshots = [BackupDescription.FromString(each) for each in await from_each(map(anext, streams))]
+    if any(each.routing_version != routing.version for each in snapshots):
+        raise Rejection(Code.UNAVAILABLE, "the routing table changed while the backup was taken; try again")
+    return _enclosing(snapshots, config)
 
 
 async def begin(replica: Partition, number: int) -> None:
@@ -95,6 +106,7 @@ def _enclosing(snapshots: Sequence[BackupDescription], config: Config) -> Backup
         version=release.VERSION,
         size=sum(each.size for each in snapshots),
         partitions=snapshots,
+        is_compressed=snapshots[0].is_compressed,
     )
 
 

@@ -12,7 +12,7 @@ from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY
 from konik.cluster.futures import resolve
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.store.compaction import Compaction, Phase
-from konik.cluster.store.snapshot import DATA_FILE
+from konik.cluster.store.image import DATA_FILE
 from konik.statemachine.entry import Result, ok
 from konik.statemachine.rejection import Code, Rejection, not_found
 
@@ -26,7 +26,7 @@ log = structlog.get_logger()
 
 
 class Compactions:
-    """The compactions of one replica. One runs at a time, and continues if its caller leaves."""
+    """The compactions of one replica. One runs at a time, and continues until it is cancelled."""
 
     def __init__(self, local: LocalPartition) -> None:
         self._replica, self._frontend = local.replica, local.frontend
@@ -36,7 +36,10 @@ class Compactions:
 
     async def answer(self, raw: bytes) -> Result:
         """Serves a CompactRequest. Raises Rejection if there is no compaction, or if it waits for a full disk."""
-        if cluster_pb2.CompactRequest.FromString(raw).start and not self._is_running():
+        request = cluster_pb2.CompactRequest.FromString(raw)
+        if request.cancel and self._latest is not None and self._is_running():
+            self._latest.add_done_callback(lambda started: started.result().cancel())
+        elif request.start and not self._is_running():
             self._bytes_before, self._latest = self._file_bytes(), asyncio.create_task(self._start())
             log.info("compacting the replica", bytes=self._bytes_before)
         if self._latest is None:

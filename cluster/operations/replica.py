@@ -1,5 +1,6 @@
 """The operations and streams that one replica serves for operators. The gateway has authorised the operator."""
 
+import asyncio
 import shutil
 from contextlib import aclosing
 from typing import Final
@@ -11,6 +12,7 @@ from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_LEADER
 from konik.cluster.clock import SystemClock
 from konik.cluster.operations import requests
 from konik.cluster.operations.compaction import Compactions
+from konik.cluster.operations.downloads import PROGRESS_SECONDS
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.partitions.placement import operations as placements
 from konik.cluster.partitions.streams import Stream
@@ -58,6 +60,7 @@ def register(local: LocalPartition) -> None:
             requests.AUDIT: served.audit,
             requests.BACKUP: served.backup,
             requests.BACKUP_AT_CUT: served.backup_at_cut,
+            requests.RESUMABLE_BACKUP: served.resumable_backup,
             requests.DESCRIBE_CUT: served.describe_cut,
             requests.LOG_ENTRIES: served.log_entries,
         }
@@ -163,6 +166,33 @@ class _Operations:
         """Writes the description and then the snapshot of a cluster with one partition."""
         async with self._backups.take() as backup:
             await _write(stream, backup)
+
+    async def resumable_backup(self, stream: Stream, raw: bytes) -> None:
+        """Like `backup_at_cut`, or like `backup` for the number 0, but compressed.
+
+        Pairs of the copied and the total bytes precede the description. After it, the replica answers each pair of an
+        offset and a size with that offset and the chunk.
+        """
+        if number := int.from_bytes(raw, "big"):
+            taking = self._backups.take_at_cut(number, lambda: stream.send(b""), is_compressed=True)
+        else:
+            taking = self._backups.take(is_compressed=True)
+        reporting = asyncio.create_task(self._report_copying(stream))
+        try:
+            async with taking as backup:
+                reporting.cancel()
+                stream.send(backup.description.SerializeToString())
+                async for offset, size in stream:
+                    stream.send((offset, backup.snapshot.read(offset, size)))
+        finally:
+            reporting.cancel()
+
+    async def _report_copying(self, stream: Stream) -> None:
+        while True:
+            await asyncio.sleep(PROGRESS_SECONDS)
+            for each in self._replica.store.copies.running:
+                if (each.purpose, each.phase) == ("backup", "copying"):
+                    stream.send((each.done_bytes, each.total_bytes))
 
     async def backup_at_cut(self, stream: Stream, number: bytes) -> None:
         """Writes an empty message once the replica waits for that backup's cut, and then continues like `backup`."""

@@ -18,11 +18,12 @@ from konik.api.pb.cluster_pb2 import BackupDescription
 from konik.api.pb.splits_pb2 import Split
 from konik.cluster import release
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, no_leader
-from konik.cluster.consensus.disk import Snapshot
 from konik.cluster.recovery import backup_file
 from konik.cluster.replica.frontend import Frontend
 from konik.cluster.replica.metrics import LAST_BACKUP
 from konik.cluster.replica.replica import Replica
+from konik.cluster.store.errors import CorruptState
+from konik.cluster.store.snapshot import Export, export
 from konik.statemachine import meta, version
 from konik.statemachine.partitions import backups
 from konik.statemachine.rejection import Code, Rejection
@@ -95,7 +96,7 @@ class Backup:
     """A snapshot and its description."""
 
     description: BackupDescription
-    _snapshot: Snapshot
+    snapshot: Export
 
     @property
     def head(self) -> bytes:
@@ -104,21 +105,21 @@ class Backup:
 
     def chunks(self) -> Iterator[bytes]:
         """Yields the rest of the file, in order."""
-        return self._snapshot.chunks()
+        return self.snapshot.chunks()
 
     def close(self) -> None:
-        self._snapshot.close()
+        self.snapshot.close()
 
 
 class Backups:
-    """Takes backups from one replica, one at a time, because each needs as much disk space as the state."""
+    """Takes backups from one replica. It copies for one at a time, because each copy reads the whole state."""
 
     def __init__(self, replica: Replica) -> None:
         self._replica = replica
         self._in_progress = False
 
     @asynccontextmanager
-    async def take(self) -> AsyncIterator[Backup]:
+    async def take(self, *, is_compressed: bool = False) -> AsyncIterator[Backup]:
         """Takes the backup of a cluster with one partition, which can be read inside the `async with` block.
 
         Raises:
@@ -126,28 +127,30 @@ class Backups:
         """
         async with self._turn():
             await self._checkpoint()
-            copied = _Copy(self._describe_only_partition)
-            self._replica.copies.take(copied.on_taken)
-            with closing(await self._result(copied)) as backup:
-                yield backup
+            copy = _Copy(self._replica, self._describe_only_partition, is_compressed)
+            copy.start()
+            backup = await copy.result()
+        with closing(backup):
+            yield backup
 
     @asynccontextmanager
-    async def take_at_cut(self, number: int, waiting: Callable[[], None]) -> AsyncIterator[Backup]:
+    async def take_at_cut(
+        self, number: int, waiting: Callable[[], None], *, is_compressed: bool = False
+    ) -> AsyncIterator[Backup]:
         """Like `take`, but for one of several partitions: takes its snapshot at the cut of backup `number`.
 
         The backup must not begin in any partition before `waiting` has been called.
         """
         replica = self._replica
         async with self._turn():
-            await self._verify()
             if backups.number(replica.store) >= number:
                 raise _unavailable("another backup has overtaken this one; try again")
-            copied = _Copy(partial(self._describe_cut, number))
-            with closing(CutCheckpoint(replica, number, partial(replica.copies.copy, copied.on_taken), copied.refuse)):
+            copy = _Copy(replica, partial(self._describe_cut, number), is_compressed)
+            with closing(CutCheckpoint(replica, number, copy.start, copy.refuse)):
                 waiting()
-                backup = await self._result(copied)
-            with closing(backup):
-                yield backup
+                backup = await copy.result()
+        with closing(backup):
+            yield backup
 
     @asynccontextmanager
     async def _turn(self) -> AsyncIterator[None]:
@@ -181,81 +184,85 @@ class Backups:
         finally:
             replica.fresh_checkpoints.forget(number)
 
-    async def _verify(self) -> None:
-        """Verifies the stored records. That takes long, so it cannot wait until the checkpoint is at the cut."""
-        verified: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
-        self._replica.copies.verify(verified.set_result)
-        if not await asyncio.shield(verified):
-            raise _unavailable(f"{self._replica.config.node} could not read its state; see its log")
-
-    async def _result(self, copied: "_Copy") -> Backup:
-        backup = await copied.result()
-        if backup is None:
-            raise _unavailable(
-                f"{self._replica.config.node} could not create a snapshot; see its log, and check that its data_dir "
-                "has as much free space as the state takes"
-            )
-        return backup
-
-    def _describe_only_partition(self, snapshot: Snapshot) -> Backup:
-        """The snapshot itself is checked, because the cluster may have split since the backup was requested."""
+    def _describe_only_partition(self) -> BackupDescription:
+        """The checkpoint itself is checked, because the cluster may have split since the backup was requested."""
         if len(routing.current(self._replica.store.image).partitions) > 1:
             raise _unavailable("the cluster got another partition while the backup was taken; try again")
-        return self._describe(snapshot)
+        return self._describe()
 
-    def _describe_cut(self, number: int, snapshot: Snapshot) -> Backup:
+    def _describe_cut(self, number: int) -> BackupDescription:
         image = self._replica.store.image
-        if backups.latest(image) != (number, snapshot.index):
+        if backups.latest(image) != (number, self._replica.store.checkpoint.index):
             raise _unavailable(
                 f"a snapshot replaced the state of {self._replica.config.node} during the backup; try again"
             )
         if (split := records.load(image)) is not None and split.phase == Split.STARTING:
             # The command that ends this phase carries no backup number, so the cut could lose it.
             raise _unavailable("it has just been split, and the new partition is starting; try again")
-        backup = self._describe(snapshot)
-        backup.description.backup_number = number
-        backup.description.routing_version = routing.current(image).version
-        return backup
+        description = self._describe()
+        description.backup_number = number
+        description.routing_version = routing.current(image).version
+        return description
 
-    def _describe(self, snapshot: Snapshot) -> Backup:
-        """Describes the snapshot. Must be called as soon as it is made, before another checkpoint finishes."""
+    def _describe(self) -> BackupDescription:
+        """Describes the last checkpoint, which is about to be copied."""
         replica = self._replica
         store = replica.store
-        assert store.checkpoint.index == snapshot.index, "a checkpoint finished before the snapshot was described"
-        description = BackupDescription(
+        return BackupDescription(
             cluster_id=replica.config.cluster_id,
             node=replica.config.node,
-            index=snapshot.index,
-            term=snapshot.term,
+            index=store.checkpoint.index,
+            term=store.checkpoint.term,
             time_ms=meta.now_ms(store.image),
             machine_version=version.active(store.image),
             version=release.VERSION,
-            size=snapshot.size,
-            checksum=snapshot.checksum,
         )
-        return Backup(description, snapshot)
 
 
 class _Copy:
-    """Hands a snapshot from its callback to the waiting coroutine, and closes it if that fails or was cancelled."""
+    """Makes the snapshot for a waiting coroutine, and stops if that is cancelled."""
 
-    def __init__(self, describe: Callable[[Snapshot], Backup]) -> None:
-        self._describe = describe
-        self._outcome: asyncio.Future[Backup | None] = asyncio.get_running_loop().create_future()
+    def __init__(self, replica: Replica, describe: Callable[[], BackupDescription], is_compressed: bool) -> None:
+        self._replica, self._describe = replica, describe
+        self._description = BackupDescription(is_compressed=is_compressed)
+        self._outcome: asyncio.Future[Backup] = asyncio.get_running_loop().create_future()
 
-    async def result(self) -> Backup | None:
-        """Returns None if the snapshot could not be made. Raises Rejection if it was refused."""
-        return await self._outcome
+    def start(self) -> None:
+        """Copies the checkpoint that is the latest now."""
+        cancel = export(
+            self._replica.store,
+            self._replica.thread,
+            self._on_copied,
+            self._on_failed,
+            purpose="backup",
+            is_compressed=self._description.is_compressed,
+            on_pinned=lambda: self._description.MergeFrom(self._describe()),
+        )
+        self._outcome.add_done_callback(lambda _: cancel())
 
-    def on_taken(self, snapshot: Snapshot | None) -> None:
-        if not self._outcome.done():
-            try:
-                self._outcome.set_result(None if snapshot is None else self._describe(snapshot))
-                return
-            except Rejection as rejection:
-                self._outcome.set_exception(rejection)
-        if snapshot is not None:
+    async def result(self) -> Backup:
+        """Raises Rejection if the snapshot was refused, or could not be made."""
+        try:
+            return await self._outcome
+        except asyncio.CancelledError:
+            if not self._outcome.cancelled() and self._outcome.exception() is None:
+                self._outcome.result().close()
+            raise
+
+    def _on_copied(self, snapshot: Export) -> None:
+        if self._outcome.done():
             snapshot.close()
+            return
+        self._description.size, self._description.checksum = snapshot.size, snapshot.checksum
+        self._outcome.set_result(Backup(self._description, snapshot))
+
+    def _on_failed(self, error: BaseException) -> None:
+        if isinstance(error, CorruptState):
+            self._replica.copies.fatal(error)
+        elif isinstance(error, Rejection):
+            self.refuse(error.message)
+        else:
+            self.refuse(f"{self._replica.config.node} could not copy its state: {error}")
 
     def refuse(self, reason: str) -> None:
         if not self._outcome.done():

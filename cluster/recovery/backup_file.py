@@ -5,6 +5,8 @@
 Format 2 is the backup of several partitions. Its description lists their snapshots, which follow one after another. A
 release without partitions refuses that format, so it cannot restore the first snapshot as if it were the cluster.
 
+Format 3 has one or several snapshots, each compressed as one Zstandard frame. Sizes and digests cover the stored bytes.
+
 All parts must be verified against their digests before use, so that nothing is restored from a damaged file.
 """
 
@@ -18,6 +20,7 @@ from konik.api.pb.cluster_pb2 import BackupDescription
 MAGIC = b"KONIKBAK"
 FORMAT = 1
 PARTITIONED_FORMAT = 2
+COMPRESSED_FORMAT = 3
 DESCRIPTION_BYTES_MAX = 64 << 10
 DIGEST_BYTES = 16
 CHUNK_BYTES = 1 << 20
@@ -32,7 +35,8 @@ class BackupRefused(Exception):
 def head(description: BackupDescription) -> bytes:
     """Returns the header, which precedes the snapshot."""
     packed = description.SerializeToString(deterministic=True)
-    covered = _PREFIX.pack(MAGIC, PARTITIONED_FORMAT if description.partitions else FORMAT, len(packed)) + packed
+    plain = PARTITIONED_FORMAT if description.partitions else FORMAT
+    covered = _PREFIX.pack(MAGIC, COMPRESSED_FORMAT if description.is_compressed else plain, len(packed)) + packed
     return covered + _digest(covered)
 
 
@@ -44,18 +48,18 @@ def read_head(file: BinaryIO) -> BackupDescription:
     if len(prefix) < _PREFIX.size:
         raise _truncated(file)
     _, format, size = _PREFIX.unpack(prefix)
-    if format not in (FORMAT, PARTITIONED_FORMAT):
+    if format not in (FORMAT, PARTITIONED_FORMAT, COMPRESSED_FORMAT):
         raise BackupRefused(
-            f"{file.name} has the unknown format {format}, and this release reads formats {FORMAT} and "
-            f"{PARTITIONED_FORMAT}: restore it with the release that wrote it, or a later one"
+            f"{file.name} has the unknown format {format}, and this release reads formats {FORMAT} to "
+            f"{COMPRESSED_FORMAT}: restore it with the release that wrote it, or a later one"
         )
     if size > DESCRIPTION_BYTES_MAX:
-        raise _damaged(file)
+        raise damaged(file)
     packed, digest = file.read(size), file.read(DIGEST_BYTES)
     if len(packed) < size or len(digest) < DIGEST_BYTES:
         raise _truncated(file)
     if digest != _digest(prefix + packed):
-        raise _damaged(file)
+        raise damaged(file)
     return BackupDescription.FromString(packed)
 
 
@@ -80,7 +84,7 @@ def read_copy(file: BinaryIO, description: BackupDescription) -> Iterator[bytes]
         left -= len(chunk)
         yield chunk
     if total.digest() != description.checksum:
-        raise _damaged(file)
+        raise damaged(file)
 
 
 def verify(file: BinaryIO, description: BackupDescription) -> None:
@@ -90,7 +94,7 @@ def verify(file: BinaryIO, description: BackupDescription) -> None:
         for _ in read_copy(file, snapshot):
             pass
     if file.read(1):
-        raise _damaged(file)
+        raise damaged(file)
     file.seek(start)
 
 
@@ -102,7 +106,7 @@ def _truncated(file: BinaryIO) -> BackupRefused:
     return BackupRefused(f"{file.name} is truncated: copy it again from the original, or take another backup")
 
 
-def _damaged(file: BinaryIO) -> BackupRefused:
+def damaged(file: BinaryIO) -> BackupRefused:
     return BackupRefused(
         f"{file.name} is damaged (its checksum is wrong): copy it again from the original, or take another backup"
     )

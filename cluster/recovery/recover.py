@@ -35,8 +35,7 @@ from konik.cluster.raft.log import recover
 from konik.cluster.raft.membership import Member, Membership, is_membership, unpack
 from konik.cluster.raft.messages import Entry
 from konik.cluster.store.errors import StoreError
-from konik.cluster.store.image import MAP_BYTES, MEMBERS, PAGE_BYTES, Checkpoint, Image
-from konik.cluster.store.snapshot import DATA_FILE
+from konik.cluster.store.image import DATA_FILE, MAP_BYTES, MEMBERS, PAGE_BYTES, Checkpoint, Image
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
 from konik.cluster.store.store import Store
 from konik.statemachine import meta, version
@@ -271,7 +270,7 @@ def _read_state(state: Path, identity: Identity, new: Config) -> tuple[Checkpoin
                 "same cluster_id"
             )
         store = Store(image)
-        if store.recount() != found.hash:
+        if image.recount() != found.hash:
             raise StoreError(f"{state} has a wrong checksum")
         version.check(version.active(store), THIS.known, "the state")
         return found, meta.now_ms(store), routing.current(store) is not routing.SINGLE or plans.in_progress(store)

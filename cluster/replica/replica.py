@@ -23,7 +23,7 @@ from konik.cluster.config import Config
 from konik.cluster.config.address import Address
 from konik.cluster.config.resources import Memory, TenantShares
 from konik.cluster.consensus.driver import Driver, core_from_disk
-from konik.cluster.consensus.network import PROTOCOL_VERSION, Hello, Peer
+from konik.cluster.consensus.network import COMPRESSED_SNAPSHOTS_SINCE, PROTOCOL_VERSION, Hello, Peer
 from konik.cluster.data_directory import AUDIT_DIRECTORY, LOG_DIRECTORY, STATE_DIRECTORY
 from konik.cluster.journal.journal import LmdbJournal
 from konik.cluster.maintenance.member_view import SILENT_SECONDS_MAX
@@ -189,7 +189,14 @@ class Replica:
             self._clock.monotonic(),
             random.random(),
         )
-        self.copies = StoreSnapshots(self.store, self.thread, services.applier, _log_snapshot_failure, self._fatal)
+        self.copies = StoreSnapshots(
+            self.store,
+            self.thread,
+            services.applier,
+            _log_snapshot_failure,
+            self._fatal,
+            accepts_compression=self._accepts_compression,
+        )
         self.syncobj = SyncObjAdapter(
             core,
             self.journal,
@@ -263,6 +270,9 @@ class Replica:
     def addresses_of(self, name: str) -> tuple[Address | None, Address | None]:
         """Returns the peer address and the client address of the node with that name, as far as they are known."""
         return self._addresses.of(self.driver.core.membership.get(name) or Member(name))
+
+    def _accepts_compression(self, name: str) -> bool:
+        return (peer := self._peer(name)) is not None and peer.protocol >= COMPRESSED_SNAPSHOTS_SINCE
 
     def _peer(self, name: str) -> Peer | None:
         """Returns the process of the connected member with that name."""
@@ -430,6 +440,9 @@ class Replica:
             recent_sync_ms=journal.recent_seconds() * 1000,
             time_offset_ms=services.maintenance.time.offset_ms,
         )
+        for each in self.store.copies.running:
+            transfer = status.transfers.add(purpose=each.purpose, phase=each.phase, peer=each.peer)
+            transfer.done_bytes, transfer.total_bytes = each.done_bytes, each.total_bytes
         followers = core.progress
         for member in core.membership.members:
             listed = status.members.add(

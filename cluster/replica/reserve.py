@@ -2,6 +2,7 @@
 
 * When less than the reserve is free, the replica raises its alarm (`maintenance/disk_alarms.py`).
 * Checkpoints shrink with the free space, so that one always fits.
+* A snapshot or a backup gives up before it would raise the alarm.
 * The log's tail shrinks too, and is gone well before the alarm.
 * A ballast file holds further space, which other programs cannot take. It is released when almost nothing else is left.
 
@@ -21,6 +22,7 @@ import structlog
 from konik.cluster.config import Config
 from konik.cluster.journal.segments import Retention
 from konik.cluster.replica.replica import Replica
+from konik.cluster.store.copy_file import SPARE_BYTES
 from konik.statemachine import version
 
 CHECK_SECONDS: Final = 0.25
@@ -78,6 +80,7 @@ class Reserve:
             await self._adjust_ballast(reserve)
         free = shutil.disk_usage(self._directory).free
         self._checkpointer.limit_disk(free)
+        self._store.copies.spare_bytes = reserve + SPARE_BYTES
         spare = max(0, free + self._tail.size - 2 * reserve)
         self._tail.limit(tail_retention(self._config, spare, self._machine.version), self._core.pinned)
         reason = None

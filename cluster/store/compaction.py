@@ -1,7 +1,7 @@
 """Rewrites the state's file without its free space, while the replica serves.
 
-LMDB reuses the pages of deleted keys, but never shrinks its file. Its own compacting copy keeps half-empty pages, and
-would block checkpoints for its whole duration. A compaction therefore copies the records itself:
+LMDB reuses the pages of deleted keys, but never shrinks its file. A copy of its pages, as for a snapshot, keeps the
+half-empty ones. A compaction therefore copies the records, whose pages it prefetches in the background:
 
 1. It reads all records, to compute the size of the copy, and stops if that does not fit on the disk.
 2. It appends the records to a new file in key order, which fills every page. Each slice is one job of the state thread,
@@ -23,18 +23,16 @@ import lmdb
 
 from konik.cluster.files import sync_directory
 from konik.cluster.store.checkpoint import PAUSE_SECONDS
+from konik.cluster.store.copy_file import SPARE_BYTES
 from konik.cluster.store.errors import CorruptState
-from konik.cluster.store.image import HEAD, MAP_BYTES, PAGE_BYTES, Record
-from konik.cluster.store.snapshot import DATA_FILE
+from konik.cluster.store.image import DATA_FILE, HEAD, LMDB_MAJOR, MAP_BYTES, PAGE_BYTES, Record
+from konik.cluster.store.prefetch import prefetch
 from konik.cluster.store.store import Store
 from konik.cluster.store.thread import Job, StateThread
 
 SLICE_RECORDS_MAX: Final = 5_000
 SLICE_BYTES_MAX: Final = 4 << 20
 """The limits of one job. A checkpoint that becomes due waits for it."""
-
-SPARE_BYTES: Final = 8 << 20
-"""The disk space that the copy must leave free for the log and for checkpoints."""
 
 GAIN_SHARE_MIN: Final = 0.05
 """A state that would shrink by less is left as it is."""
@@ -78,34 +76,54 @@ class Compaction:
         self._size = _PackedSize()
         self._cursor = b"\0"
         """The current phase has read all keys before this one."""
+        self._prefetched = b""
+        """The pages of the keys before this one have been loaded."""
+        self._is_cancelled = False
         self._changed: set[bytes] = set()
         """The keys that checkpoints have changed since the last slice."""
         self._old_file: BinaryIO | None = None
-        """Set just before the rename. Deleting a large file is slow, so the state thread closes it last."""
+        """Set just before the rename. Deleting a large file is slow, so a background thread closes it last."""
         store.on_settled = self._changed.update
-        self._submit(self._measure_slice, self._on_measured)
+        self._submit_slice(self._measure_slice, self._on_measured)
 
     # -- on the event loop ------------------------------------------------------------------------------------------
 
-    def _submit(self, run: Callable[[], T], done: Callable[[T], None]) -> None:
-        self._thread.submit(Job(run, done, self._on_failed, self._check_image))
+    def cancel(self) -> None:
+        """Makes the compaction fail before its next slice, and deletes its copy."""
+        self._is_cancelled = True
 
-    def _check_image(self) -> None:
+    def _submit_slice(self, run: Callable[[], bool], done: Callable[[bool], None]) -> None:
+        def on_prefetched(end: bytes) -> None:
+            self._prefetched = end
+            self._submit(run, done)
+
+        if self._cursor < self._prefetched:
+            self._submit(run, done)
+        else:
+            prefetch(self._store, self._thread, self._cursor, on_prefetched)
+
+    def _submit(self, run: Callable[[], T], done: Callable[[T], None]) -> None:
+        self._thread.submit(Job(run, done, self._on_failed, self._check))
+
+    def _check(self) -> None:
+        if self._is_cancelled:
+            raise CompactionRefused("it was cancelled")
         if self._store.image is not self._image:
             raise CompactionRefused("a snapshot has replaced the state; try again")
 
     def _on_measured(self, is_complete: bool) -> None:
         if not is_complete:
-            self._submit(self._measure_slice, self._on_measured)
+            self._submit_slice(self._measure_slice, self._on_measured)
         elif self._size.bytes > (1 - GAIN_SHARE_MIN) * self.bytes_before:
             self._finish(Phase.DONE)
         else:
             self.phase, self.keys, self.keys_read, self._cursor = Phase.COPYING, self.keys_read, 0, b"\0"
+            self._prefetched = b""
             self._submit(self._begin_copy, lambda _: self._on_copied(False))
 
     def _on_copied(self, is_complete: bool) -> None:
         if not is_complete:
-            self._submit(self._copy_slice, self._on_copied)
+            self._submit_slice(self._copy_slice, self._on_copied)
             return
         self._image.reopen()
         self.bytes_after = self._image.usage().used_bytes
@@ -123,13 +141,13 @@ class Compaction:
             self.phase = phase
 
         self._store.on_settled = None
-        self._thread.submit(Job(self._clean_up, on_cleaned_up, on_cleaned_up))
+        self._thread.submit_background(Job(self._clean_up, on_cleaned_up, on_cleaned_up))
 
     # -- on the state thread, where the image stays at one checkpoint during a job ------------------------------------
 
     def _read_slice(self) -> list[Record]:
         """Returns the next records. The checkpoint record is the last of all."""
-        records = self._image.records(self._cursor, SLICE_RECORDS_MAX, SLICE_BYTES_MAX, _pause)
+        records = self._image.records(self._cursor, SLICE_RECORDS_MAX, SLICE_BYTES_MAX, _pause, self._prefetched)
         self._cursor = records[-1][0] + b"\0"
         self.keys_read += len(records)
         return records
@@ -156,7 +174,9 @@ class Compaction:
         changed = sorted(key for key in self._changed if key < self._cursor)
         self._changed.clear()
         records, map_bytes = self._read_slice(), MAP_BYTES + 4 * self._image.usage().used_bytes
-        with lmdb.open(str(self._directory), map_size=map_bytes, lock=False, meminit=False) as copy:
+        with lmdb.open(
+            str(self._directory), map_size=map_bytes, lock=False, meminit=False, lib_version=LMDB_MAJOR
+        ) as copy:
             with copy.begin(write=True) as transaction:
                 self._repeat(changed, transaction)
                 transaction.cursor().putmulti(records, append=True)

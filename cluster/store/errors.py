@@ -19,3 +19,7 @@ class UnknownStateFormat(StoreError):
 
 class SnapshotRefused(StoreError):
     """A snapshot cannot be installed: it is damaged, from another cluster, or not newer than this state."""
+
+
+class ReadStopped(Exception):
+    """A background read has not finished, for a reason that says nothing about the state."""

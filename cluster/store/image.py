@@ -1,17 +1,15 @@
 """The image: the state on disk as of the last checkpoint, in one LMDB environment.
 
 The event loop reads through one long-lived transaction, which is renewed after each commit. The state thread does all
-writes and slow reads. LMDB binds a write transaction to its thread, so each one lives within a single call.
+writes and short scans. LMDB binds a write transaction to its thread, so each one lives within a single call.
 
 The state thread has a long-lived read transaction too. Starting or ending a transaction writes to LMDB's mapped lock
 file while holding the GIL, which would block the whole node if the disk stalls.
-
-Each stored value has a checksum, because LMDB does not detect a flipped bit. The checksum also covers the key, which
-detects a value stored under the wrong key.
 """
 
 import os
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import closing
 from dataclasses import dataclass
 from itertools import islice
 from pathlib import Path
@@ -19,15 +17,18 @@ from typing import NamedTuple
 
 import lmdb
 import msgpack
-from crc32c import crc32c
 
 from konik.cluster import data_formats
+from konik.cluster.store import copier
 from konik.cluster.store.errors import CorruptState, StoreError, UnknownStateFormat
+from konik.cluster.store.pages import Commit, PageFile
+from konik.cluster.store.seals import seal, unseal
+from konik.cluster.store.state_checksum import MODULUS, pair_hash
 
-SEAL_BYTES = 4
+DATA_FILE = "data.mdb"  # LMDB's name for it
 
-RESIDUE = 0x48674BC7
-"""The CRC32C of any bytes followed by their own CRC32C. So a record can be checked without taking it apart."""
+LMDB_MAJOR = 0
+"""New files get the format of LMDB 0.9, which `pages` reads, whatever the library's default is."""
 
 FORMAT = 1
 """The layout of the checkpoint record. `data_formats` versions the keys and values."""
@@ -53,6 +54,8 @@ DAMAGE = lmdb.CorruptedError, lmdb.PageNotFoundError, lmdb.InvalidError, lmdb.Pa
 SLICE_KEYS = 250
 """How many keys are written or verified between two pauses."""
 
+PROGRESS_KEYS = 10_000
+
 EMPTY_RANGES_MAX = 1_000
 """How many empty ranges are cached. The heads of queues are looked up repeatedly."""
 
@@ -61,18 +64,6 @@ CACHED_VALUES_MAX, CACHED_VALUE_BYTES_MAX = 1_000, 256
 
 PAGE_BYTES = os.sysconf("SC_PAGESIZE")
 """The size of a page in LMDB, which is that of the machine."""
-
-
-def seal(key: bytes, value: bytes) -> bytes:
-    """The record to be stored under `key` for `value`."""
-    return value + crc32c(value, crc32c(key)).to_bytes(SEAL_BYTES, "little")
-
-
-def unseal(key: bytes, record: bytes) -> bytes:
-    """The value in a stored record. Raises CorruptState if it is damaged, or belongs under another key."""
-    if crc32c(record, crc32c(key)) != RESIDUE or len(record) < SEAL_BYTES:
-        raise CorruptState(f"the state is damaged at key {key!r:.200} and must be rebuilt: wrong checksum")
-    return record[:-SEAL_BYTES]
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,6 +94,21 @@ class Usage(NamedTuple):
     used_bytes: int  # how much of it was ever used
 
 
+class Pin:
+    """Keeps LMDB from reusing the pages of one commit, so every later commit grows the file. Used on the event loop."""
+
+    def __init__(self, transaction: lmdb.Transaction, held: "set[Pin]") -> None:
+        self._transaction, self._held = transaction, held
+        self.is_lost = False
+        """Whether the map had to grow, which ends all transactions. The pages may have been overwritten since."""
+        held.add(self)
+
+    def release(self) -> None:
+        if self in self._held:
+            self._held.remove(self)
+            self._transaction.abort()
+
+
 class Image:
     """An open `state.lmdb`. Keys and values are those of the state; checksums are added and verified here."""
 
@@ -110,6 +116,7 @@ class Image:
         """Open the directory `path`, which may be empty. Raises StoreError if LMDB cannot read it."""
         self.path, self.map_bytes = path, map_bytes
         self._open()
+        self._pins: set[Pin] = set()
         self._generation = 0
         """How often the read transaction was replaced. A scan fails if this changes while it runs."""
         self._empty_ranges: set[tuple[bytes, bytes]] = set()
@@ -120,7 +127,10 @@ class Image:
     def _open(self) -> None:
         try:
             size = _whole_pages(self.map_bytes)
-            self._environment = lmdb.open(str(self.path), map_size=size, readahead=False, meminit=False)
+            major = None if (self.path / DATA_FILE).exists() else LMDB_MAJOR
+            self._environment = lmdb.open(
+                str(self.path), map_size=size, readahead=False, meminit=False, lib_version=major
+            )
             self._begin_reading()
         except lmdb.Error as error:
             raise StoreError(f"{self.path} cannot be opened: {error}") from error
@@ -232,15 +242,17 @@ class Image:
             raise _corrupt(start, ValueError("keys are out of order"))
         return None if last is None else last + b"\0"
 
-    def records(self, start: bytes, count_max: int, bytes_max: int, pause: Callable[[], None]) -> list[Record]:
-        """The verified records from `start` on, until a limit is reached. Runs on the state thread, like `verify`."""
+    def records(
+        self, start: bytes, count_max: int, bytes_max: int, pause: Callable[[], None], last: bytes = HEAD
+    ) -> list[Record]:
+        """The verified records from `start` on, up to a limit or the key `last`. Runs on the state thread."""
         found: list[Record] = []
         try:
             with self._slow_read.cursor() as cursor:
                 for key, record in islice(cursor, count_max) if cursor.set_range(start) else ():
                     bytes_max -= len(unseal(key, record))
                     found.append((key, record))
-                    if bytes_max <= 0:
+                    if bytes_max <= 0 or key >= last:
                         break
                     if len(found) % SLICE_KEYS == 0:
                         pause()
@@ -303,6 +315,9 @@ class Image:
         usage = self.usage()
         if usage.used_bytes + bytes_needed <= usage.map_bytes:
             return
+        for pin in list(self._pins):  # A checkpoint never waits for a copy.
+            pin.is_lost = True
+            pin.release()
         self._end_reading()
         try:
             self._environment.set_mapsize(_whole_pages(max(2 * usage.map_bytes, usage.used_bytes + 2 * bytes_needed)))
@@ -325,21 +340,40 @@ class Image:
         """How many records there are, including the checkpoint record."""
         return int(self._environment.stat()["entries"])
 
-    def copy(self, descriptor: int) -> Checkpoint:
-        """Write a compacted copy of the last commit to a file, without verifying or syncing it.
+    def pin(self) -> Pin:
+        """Pin the last commit, after growing the map so that the file can double. Otherwise like `reserve`."""
+        if not self._pins:
+            self.reserve(2 * self.usage().used_bytes + self.map_bytes // 2)
+        return Pin(self._environment.begin(), self._pins)
 
-        Runs on the state thread. Raises lmdb.Error or CorruptState.
+    def open_pages(self) -> PageFile:
+        """Open the pages of the last commit. Runs on the state thread. The caller closes them."""
+        with (self.path / DATA_FILE).open("rb") as file:
+            commit = Commit.latest(file.fileno())
+            return PageFile(os.dup(file.fileno()), commit)
+
+    def copy(self, descriptor: int) -> None:
+        """Write a packed copy of the last commit to a file, as `copier.copy` does. Nothing may be written meanwhile."""
+        with closing(self.open_pages()) as pages:
+            copier.copy(pages, copier.Target(descriptor, str(self.path)))
+
+    def recount(self, progress: Callable[[float], None] = lambda _: None) -> int:
+        """Verify every record in the file's order, and compute the state checksum. Nothing may be written meanwhile.
+
+        `progress` receives the share of the records that is done. Raises CorruptState.
         """
-        assert self._slow_read.id() == self._environment.info()["last_txnid"], "`renew` must follow each commit"
-        try:
-            head = self._slow_read.get(HEAD)
-        except DAMAGE as error:
-            raise _corrupt(HEAD, error) from error
-        assert head is not None, "an image without a checkpoint cannot be copied"
-        self._environment.copyfd(descriptor, compact=True)
-        return _unpack(unseal(HEAD, head))
+        total, keys = 0, self.keys
+        with closing(self.open_pages()) as pages:
+            for number, (key, record) in enumerate(pages.records(self.path)):
+                total += 0 if key == HEAD else pair_hash(key, unseal(key, record))
+                if number % PROGRESS_KEYS == 0:
+                    progress(number / keys)
+        return total % MODULUS
 
     def close(self) -> None:
+        """Readers of pinned commits may continue if the file has been replaced, because it no longer changes."""
+        for pin in list(self._pins):
+            pin.release()
         self._end_reading()
         self._environment.close()
 

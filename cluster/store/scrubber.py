@@ -10,7 +10,7 @@ from contextlib import suppress
 
 from konik.cluster.clock import Clock, Scheduler
 from konik.cluster.store.errors import CorruptState
-from konik.cluster.store.image import seal, unseal
+from konik.cluster.store.seals import seal, unseal
 from konik.cluster.store.store import Store
 from konik.cluster.store.thread import Job, StateThread
 

@@ -1,13 +1,14 @@
 """Makes snapshots of the state, and installs them. `consensus.snapshot_transfer` sends them to followers.
 
-A snapshot is a compacted copy of the LMDB file at the last checkpoint. Its checkpoint record holds the index, term,
+A snapshot is a packed copy of the LMDB file at the last checkpoint. Its checkpoint record holds the index, term,
 membership and state checksum, so the receiver opens the file as it is and does not replay any keys.
 
-To make one, `export` verifies the checksum of every record, copies the file, and computes a checksum of the copy.
+To make one, `export` has `copier` write it to a temporary file. The state is therefore pinned only while the disk is
+read, however slow the receiver is. It is compressed, unless an older release is to receive it.
 
 To install one, the receiver takes these steps:
 
-1. It writes the chunks into a directory beside its state (`IncomingSnapshot.write`).
+1. It unpacks the chunks into a directory beside its state (`IncomingSnapshot.write`).
 2. It checks the file's size and checksum, and syncs it.
 3. It checks that the snapshot is from its cluster, has the announced index and term, and is newer than its state.
 4. It writes its own node name into the checkpoint record (`adopt`).
@@ -22,95 +23,99 @@ import hashlib
 import os
 import shutil
 import tempfile
-import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
 from typing import BinaryIO
 
 import lmdb
+import zstandard
 
 from konik.cluster.files import sync_directory
-from konik.cluster.store.checkpoint import PAUSE_SECONDS
+from konik.cluster.store import copier
+from konik.cluster.store.copier import CHECKSUM_BYTES
+from konik.cluster.store.copy_file import Unpacker
 from konik.cluster.store.errors import SnapshotRefused, StoreError
-from konik.cluster.store.image import MAP_BYTES, PAGE_BYTES, Checkpoint, Image
+from konik.cluster.store.image import DATA_FILE, MAP_BYTES, PAGE_BYTES, Checkpoint, Image
+from konik.cluster.store.pages import PageFile
+from konik.cluster.store.progress import Progress, Purpose
+from konik.cluster.store.reading import BackgroundRead
 from konik.cluster.store.store import Store
 from konik.cluster.store.thread import Job, StateThread
 
 CHUNK_BYTES = 256 << 10
 """The size of one chunk. Reading and sending it takes about 0.2 ms of the event loop."""
 
-VERIFIED_AT_ONCE = 25_000
-"""How many records one job verifies. A pending checkpoint can run between two jobs."""
-
-CHECKSUM_BYTES = 16
-DATA_FILE = "data.mdb"  # LMDB's name for it
+READ_AHEAD_BYTES = 4 << 20
 
 
 class Export:
-    """A snapshot that is ready to be read. Its file is unlinked, so it disappears when closed or after a crash."""
+    """A `disk.Snapshot`. Its file is unlinked, so it disappears when closed or after a crash."""
 
-    def __init__(self, file: BinaryIO, checkpoint: Checkpoint) -> None:
-        self._file = file
-        self.checkpoint = checkpoint
-        self.size = os.fstat(file.fileno()).st_size
-        self.checksum = _checksum(file)
+    def __init__(
+        self, file: BinaryIO, checkpoint: Checkpoint, checksum: bytes, thread: StateThread, progress: Progress
+    ) -> None:
+        self._file, self._thread, self._progress = file, thread, progress
+        self.checkpoint, self.index, self.term = checkpoint, checkpoint.index, checkpoint.term
+        self.size, self.checksum = progress.total_bytes, checksum
 
     def read(self, offset: int, size: int = CHUNK_BYTES) -> bytes:
-        """Read up to `size` bytes at `offset`; b"" at the end. The file was just written, so this is fast."""
+        """Read up to `size` bytes at `offset`; b"" at the end. The system reads ahead, so this rarely waits."""
+        if hasattr(os, "posix_fadvise"):  # macOS lacks it.
+            os.posix_fadvise(self._file.fileno(), offset, READ_AHEAD_BYTES, os.POSIX_FADV_WILLNEED)
+        self._progress.advance(offset + size)
         return os.pread(self._file.fileno(), size, offset)
 
+    def chunks(self) -> Iterator[bytes]:
+        return map(self.read, range(0, self.size, CHUNK_BYTES))
+
     def close(self) -> None:
-        self._file.close()
+        self._progress.finish(None if self._progress.done_bytes == self.size else "the receiver did not take all of it")
+        # Deleting a large file is slow.
+        self._thread.submit_background(Job(self._file.close, lambda _: None, lambda _: None))
 
 
 def export(
-    store: Store, thread: StateThread, done: Callable[[Export], None], failed: Callable[[BaseException], None]
-) -> None:
-    """Verify every record, then make a snapshot of the checkpoint that is the latest at that time.
+    store: Store,
+    thread: StateThread,
+    done: Callable[[Export], None],
+    failed: Callable[[BaseException], None],
+    *,
+    purpose: Purpose = "snapshot",
+    peer: str = "",
+    is_compressed: bool = True,
+    on_pinned: Callable[[], None] = lambda: None,
+) -> Callable[[], None]:
+    """Make a snapshot of the last checkpoint, as a `BackgroundRead`. Returns the function that cancels it.
 
-    The verification keeps a damaged state from replacing a healthy one. `failed` receives any error, such as a full
-    disk. After CorruptState the replica must stop.
+    Every record is verified, which keeps a damaged state from replacing a healthy one. `failed` receives any error,
+    such as a full disk. After CorruptState the replica must stop.
     """
-    verify(store, thread, lambda: copy(store, thread, done, failed), failed)
+    checkpoint, directory = store.checkpoint, store.image.path.parent
+    progress = store.copies.start(purpose, "copying", store.image.occupied_bytes, peer)
 
+    def pinned() -> None:
+        nonlocal checkpoint
+        checkpoint = store.checkpoint
+        on_pinned()
 
-def verify(
-    store: Store, thread: StateThread, done: Callable[[], None], failed: Callable[[BaseException], None]
-) -> None:
-    """The first step of `export`: verify the checksum of every record.
+    def write(pages: PageFile, check: Callable[[], None]) -> tuple[BinaryIO, bytes]:
+        with tempfile.TemporaryFile(dir=directory) as file:
+            target = copier.Target(file.fileno(), str(directory), store.copies.spare_bytes, is_compressed)
+            checksum = copier.copy(pages, target, progress.checked_by(check))
+            return open(os.dup(file.fileno()), "rb", buffering=0), checksum
 
-    It takes much longer than the copy, so it is split into jobs on the state thread, and checkpoints run between them.
-    Otherwise changes would pile up in memory for a time that grows with the state.
-    """
+    def on_written(written: tuple[BinaryIO, bytes]) -> None:
+        file, checksum = written
+        progress.finish()
+        sending = store.copies.start(purpose, "sending", os.fstat(file.fileno()).st_size, peer)
+        done(Export(file, checkpoint, checksum, thread, sending))
 
-    def verify_from(start: bytes) -> bytes | None:
-        return store.image.verify(start, VERIFIED_AT_ONCE, lambda: time.sleep(PAUSE_SECONDS))
+    def on_failed(error: BaseException) -> None:
+        progress.finish(error)
+        failed(error)
 
-    def next_step(start: bytes | None) -> None:
-        if start is None:
-            done()
-        else:
-            thread.submit(Job(run=lambda: verify_from(start), done=next_step, failed=failed))
-
-    next_step(b"\0")
-
-
-def copy(
-    store: Store, thread: StateThread, done: Callable[[Export], None], failed: Callable[[BaseException], None]
-) -> None:
-    """The second step of `export`: copy the last checkpoint. One that starts after this call is written afterwards."""
-
-    def run() -> Export:
-        image = store.image  # read when the job runs: an installed snapshot may have replaced it
-        file = tempfile.TemporaryFile(dir=image.path.parent, buffering=0)
-        try:
-            return Export(file, image.copy(file.fileno()))
-        except BaseException:
-            file.close()
-            raise
-
-    thread.submit(Job(run=run, done=done, failed=failed))
+    return BackgroundRead(store, thread, write, on_written, on_failed, pinned).cancel
 
 
 class IncomingSnapshot:
@@ -123,6 +128,7 @@ class IncomingSnapshot:
         remove_incoming(state)
         self._directory.mkdir(mode=0o700)
         self._file = open(self._directory / DATA_FILE, "wb")  # noqa: SIM115
+        self._unpacker = Unpacker(self._file.fileno(), self._directory)
         self._hash = hashlib.blake2b(digest_size=CHECKSUM_BYTES)
         self.received = 0
         """How many bytes have arrived. The next chunk must start at this offset."""
@@ -138,7 +144,10 @@ class IncomingSnapshot:
             return
         if offset != self.received or offset + len(data) > self._size:
             raise SnapshotRefused(f"{len(data)} bytes at {offset} do not follow {self.received} of {self._size}")
-        self._file.write(data)
+        try:
+            self._unpacker.write(data)
+        except zstandard.ZstdError as error:
+            raise SnapshotRefused(f"the snapshot was damaged in transit: {error}") from error
         self._hash.update(data)
         self.received += len(data)
 
@@ -166,7 +175,6 @@ class IncomingSnapshot:
             raise SnapshotRefused(f"the snapshot ends after {self.received} of {self._size} bytes")
         if self._hash.digest() != self._checksum:
             raise SnapshotRefused("the snapshot has a wrong checksum: it was damaged in transit")
-        self._file.flush()
         os.fsync(self._file.fileno())
         self._file.close()
         sync_directory(self._directory)
@@ -242,12 +250,3 @@ def remove_incoming(state: Path) -> None:
     directory = incoming_directory(state)
     if directory.exists():
         shutil.rmtree(directory)
-
-
-def _checksum(file: BinaryIO) -> bytes:
-    total = hashlib.blake2b(digest_size=CHECKSUM_BYTES)
-    offset = 0
-    while chunk := os.pread(file.fileno(), CHUNK_BYTES, offset):
-        total.update(chunk)
-        offset += len(chunk)
-    return total.digest()

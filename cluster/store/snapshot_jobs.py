@@ -1,62 +1,70 @@
 """Implements the driver's `disk.Snapshots` on the store, and pauses the applier while a snapshot is installed."""
 
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from collections.abc import Callable
+from functools import partial
 
 from konik.cluster.applier import Applier
 from konik.cluster.consensus.disk import Installation, Snapshot
 from konik.cluster.raft.membership import Membership, unpack
 from konik.cluster.store import snapshot
-from konik.cluster.store.errors import CorruptState, SnapshotRefused
+from konik.cluster.store.errors import CorruptState, ReadStopped, SnapshotRefused
 from konik.cluster.store.image import MEMBERS, Checkpoint
 from konik.cluster.store.store import Store
-from konik.cluster.store.thread import StateThread
+from konik.cluster.store.thread import Job, StateThread
 from konik.statemachine.version import UnknownVersion
 
 
-@dataclass(slots=True)
-class _Snapshot:
-    """A `disk.Snapshot` over an exported file."""
-
-    index: int
-    term: int
-    size: int
-    checksum: bytes
-    _export: snapshot.Export
-
-    def chunks(self) -> Iterator[bytes]:
-        offset = 0
-        while chunk := self._export.read(offset):
-            yield chunk
-            offset += len(chunk)
-
-    def close(self) -> None:
-        self._export.close()
-
-
-def _wrapped(export: snapshot.Export) -> _Snapshot:
-    return _Snapshot(export.checkpoint.index, export.checkpoint.term, export.size, export.checksum, export)
-
-
 class _Installation:
-    """A `disk.Installation` over an incoming file.
+    """A `disk.Installation`. The state thread does all its work on the disk, in order.
 
-    After a disk error it discards the remaining chunks, and reports the failure in `finish`.
+    After an error it discards the remaining chunks, and reports the failure in `finish`.
     """
 
-    def __init__(self, snapshots: "StoreSnapshots", incoming: snapshot.IncomingSnapshot | None) -> None:
-        """`incoming` is None if the snapshot's file could not be created."""
-        self._snapshots, self._incoming = snapshots, incoming
+    def __init__(self, snapshots: "StoreSnapshots", size: int, create: Callable[[], snapshot.IncomingSnapshot]) -> None:
+        self._snapshots = snapshots
+        self._progress = snapshots.store.copies.start("snapshot", "receiving", size)
+        self._incoming: snapshot.IncomingSnapshot | None = None
+        self._submit(partial(self._create, create))
 
-    def write(self, chunk: bytes) -> None:
-        if self._incoming is not None:
-            try:
-                self._incoming.write(self._incoming.received, chunk)
-            except OSError as error:
-                self._snapshots.on_failed(error)
-                self.abandon()
+    def write(self, chunk: bytes, written: Callable[[], None]) -> None:
+        self._submit(partial(self._write, chunk), written)
 
     def finish(self, done: Callable[[bool], None]) -> None:
+        self._submit(lambda: None, partial(self._install, done))
+
+    def abandon(self) -> None:
+        self._progress.finish("the transfer was aborted")
+        self._submit(self._delete)
+
+    def _submit(self, run: Callable[[], None], then: Callable[[], None] = lambda: None) -> None:
+        def failed(error: BaseException) -> None:
+            self._on_failed(error)
+            then()
+
+        self._snapshots.thread.submit(Job(run, lambda _: then(), failed))
+
+    def _on_failed(self, error: BaseException) -> None:
+        self._progress.finish(error)
+        self._snapshots.on_failed(error)
+
+    def _create(self, create: Callable[[], snapshot.IncomingSnapshot]) -> None:
+        self._incoming = create()
+
+    def _write(self, chunk: bytes) -> None:
+        if (incoming := self._incoming) is not None:
+            try:
+                incoming.write(incoming.received, chunk)
+            except BaseException:
+                self._delete()
+                raise
+            self._progress.advance(incoming.received)
+
+    def _delete(self) -> None:
+        incoming, self._incoming = self._incoming, None
+        if incoming is not None:
+            incoming.abandon()
+
+    def _install(self, done: Callable[[bool], None]) -> None:
         if self._incoming is None:
             done(False)
             return
@@ -69,6 +77,7 @@ class _Installation:
             except UnknownVersion as error:
                 snapshots.fatal(error)
                 return
+            self._progress.finish()
             done(True)
             snapshots.applier.resume()
 
@@ -76,18 +85,13 @@ class _Installation:
             if not isinstance(error, SnapshotRefused):
                 snapshots.fatal(error)
                 return
-            snapshots.on_failed(error)
+            self._on_failed(error)
             done(False)
             snapshots.applier.resume()
 
         snapshot.install(
             snapshots.store, snapshots.thread, self._incoming, snapshots.applier.applied, installed, failed
         )
-
-    def abandon(self) -> None:
-        if self._incoming is not None:
-            self._incoming.abandon()
-            self._incoming = None
 
 
 class StoreSnapshots:
@@ -100,6 +104,8 @@ class StoreSnapshots:
         applier: Applier,
         on_failed: Callable[[BaseException], None],
         fatal: Callable[[BaseException], None],
+        *,
+        accepts_compression: Callable[[str], bool] = lambda peer: True,
     ) -> None:
         """`on_failed` receives the reason if a snapshot cannot be made or installed.
 
@@ -108,39 +114,27 @@ class StoreSnapshots:
         """
         self.store, self.thread, self.applier = store, thread, applier
         self.on_failed, self.fatal = on_failed, fatal
+        self._accepts_compression = accepts_compression
 
     @property
     def applied(self) -> int:
         return self.applier.applied
 
-    def take(self, taken: Callable[[Snapshot | None], None]) -> None:
-        snapshot.export(self.store, self.thread, lambda made: taken(_wrapped(made)), self._failure(lambda: taken(None)))
-
-    def verify(self, verified: Callable[[bool], None]) -> None:
-        """The first step of `take`. `verified` receives False if the records could not be read."""
-        snapshot.verify(self.store, self.thread, lambda: verified(True), self._failure(lambda: verified(False)))
-
-    def copy(self, taken: Callable[[Snapshot | None], None]) -> None:
-        """The second step of `take`: makes a snapshot of the checkpoint that is the latest now."""
-        snapshot.copy(self.store, self.thread, lambda made: taken(_wrapped(made)), self._failure(lambda: taken(None)))
-
-    def _failure(self, then: Callable[[], None]) -> Callable[[BaseException], None]:
+    def take(self, peer: str, taken: Callable[[Snapshot | None], None]) -> Callable[[], None]:
         def failed(error: BaseException) -> None:
             if isinstance(error, CorruptState):
                 self.fatal(error)
                 return
-            self.on_failed(error)
-            then()
+            if not isinstance(error, ReadStopped):
+                self.on_failed(error)
+            taken(None)
 
-        return failed
+        is_compressed = self._accepts_compression(peer)
+        return snapshot.export(self.store, self.thread, taken, failed, peer=peer, is_compressed=is_compressed)
 
     def membership(self) -> Membership:
         return unpack(self.store.checkpoint.meta[MEMBERS])
 
     def install(self, index: int, term: int, size: int, checksum: bytes) -> Installation:
-        try:
-            incoming = snapshot.IncomingSnapshot(self.store.image.path, index, term, size, checksum)
-        except OSError as error:
-            self.on_failed(error)
-            return _Installation(self, None)
-        return _Installation(self, incoming)
+        create = partial(snapshot.IncomingSnapshot, self.store.image.path, index, term, size, checksum)
+        return _Installation(self, size, create)

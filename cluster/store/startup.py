@@ -1,5 +1,6 @@
-"""Opens a replica's state. Removes any unfinished snapshot or compaction first, and refuses another node's state."""
+"""Opens a replica's state. Removes unfinished copies first, and refuses another node's state."""
 
+import shutil
 from pathlib import Path
 from typing import Final
 
@@ -30,6 +31,7 @@ def open_store(
     """
     remove_incoming(path)
     remove_unfinished(path)
+    shutil.rmtree(forking_directory(path), ignore_errors=True)
     path.mkdir(mode=0o700, parents=True, exist_ok=True)
     image = Image(path, map_bytes)
     try:
@@ -47,6 +49,11 @@ def open_store(
         image.close()
         raise
     return Store(image)
+
+
+def forking_directory(state: Path) -> Path:
+    """The directory in which `state` is copied for a split."""
+    return state.with_name(state.name + ".forking")
 
 
 def is_format_0_state(image: Image) -> bool:

@@ -16,6 +16,7 @@ from operator import itemgetter
 
 from konik.cluster.store.image import HEAD, TABLES, Checkpoint, Image
 from konik.cluster.store.overlay import Change, Overlay, overlaid
+from konik.cluster.store.progress import Copies
 from konik.cluster.store.state_checksum import MODULUS, Fold, StateChecksum, pair_hash
 from konik.statemachine.storage.gaps import Gaps
 
@@ -44,6 +45,7 @@ class Store:
         """An optional callback that receives the keys of each `write`."""
         self.on_settled: Callable[[Collection[bytes]], None] | None = None
         """An optional callback that receives the keys that each checkpoint has written to the image."""
+        self.copies = Copies()
         self._begin(image)
 
     def _begin(self, image: Image) -> None:

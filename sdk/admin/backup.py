@@ -1,13 +1,14 @@
 """Takes a backup of a cluster into a file.
 
-The node decides the file's bytes. This module only writes them and checks the announced sizes and checksums.
+The node decides the file's bytes. This module only writes them and checks the announced sizes and checksums. After a
+broken connection it asks the same node for the rest. A node of an older release can neither compress nor resume.
 """
 
 import asyncio
 import hashlib
 import os
 from collections.abc import Callable, Generator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO
 
@@ -27,7 +28,15 @@ OnProgress = Callable[[int, int], None]
 BACKUP = "/konik.v1.Cluster/Backup"
 
 SILENCE_MAX_S = 180.0
-"""A node may need more than a minute for the checkpoint that a backup begins with, and then copies its state."""
+"""A node of an older release sends nothing until it has copied its state."""
+
+RESUME_MAX_S = 30.0
+"""How long a node is asked for the rest of its backup, before the next node is asked for a new one."""
+RESUME_EVERY_S = 0.5
+RELEASE_MAX_S = 2.0
+
+_BROKEN = (*ELSEWHERE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.INTERNAL)
+"""How a call ends if its connection breaks or stalls, or if a proxy resets it."""
 
 CHECKSUM_BYTES = 16
 DAMAGED = "the backup was damaged in transit: its checksum is wrong; try again"
@@ -89,20 +98,26 @@ async def take_backup(
     replace: bool = False,
     progress: OnProgress = no_progress,
     on_failover: Callable[[str], None] = lambda _: None,
+    copying: OnProgress = no_progress,
 ) -> BackupDescription:
     """Takes a backup from the first of the client's servers that can make one, and returns its description.
 
-    `progress` receives the bytes so far and the total. `on_failover` receives the reason whenever a server has failed
-    and the next one is tried. An existing file is an error unless `replace` is set. Raises NotBackedUp, or the
-    `RequestError` of the last server.
+    `copying` receives the progress of the node's copy of its state, and then `progress` that of the download.
+    `on_failover` receives the reason whenever a download resumes, or the next server is tried. An existing file is an
+    error unless `replace` is set. Raises NotBackedUp, or the `RequestError` of the last server.
     """
     with atomic_file(file, replace=replace) as output:
-        return await _from_any(client, output, progress, on_failover)
+        return await write_backup(client, output, progress, on_failover, copying)
 
 
-async def _from_any(
-    client: Client, output: BinaryIO, progress: OnProgress, on_failover: Callable[[str], None]
+async def write_backup(
+    client: Client,
+    output: BinaryIO,
+    progress: OnProgress = no_progress,
+    on_failover: Callable[[str], None] = lambda _: None,
+    copying: OnProgress = no_progress,
 ) -> BackupDescription:
+    """Like `take_backup`, but replaces the content of an open file."""
     last: RequestError | None = None
     for address in client.servers.addresses:
         if last is not None:
@@ -110,7 +125,7 @@ async def _from_any(
         output.seek(0)
         output.truncate()
         try:
-            return await _from(client, address, output, progress)
+            return await _Download(client, address, on_failover).write(output, progress, copying)
         except RequestError as error:
             if error.code not in ELSEWHERE:
                 raise
@@ -120,48 +135,88 @@ async def _from_any(
     raise last
 
 
-async def _from(client: Client, address: str, output: BinaryIO, progress: OnProgress) -> BackupDescription:
-    method = client.channel(address).unary_stream(BACKUP, BackupRequest.SerializeToString, BackupPart.FromString)
-    call = method(BackupRequest(accepts_partitions=True), metadata=await client.metadata())
-    try:
-        first = await _next(call)
-        if first is None or not first.HasField("description"):
-            raise NotBackedUp(f"{address} did not describe its backup; is it a later release of Konik?")
-        output.write(first.data)
-        await _write_copy(call, first.description, output, progress)
-    except grpc.aio.AioRpcError as error:
-        raise from_status("Backup", error.code(), f"{address}: {error.details()}") from None
-    except TimeoutError:
-        silent = f"{address} sent nothing for {SILENCE_MAX_S:.0f} s"
-        raise Unavailable("Backup", grpc.StatusCode.UNAVAILABLE, silent) from None
-    finally:
-        call.cancel()
-    return first.description
+class _Download:
+    """One backup from one node, over as many calls as it takes."""
 
+    def __init__(self, client: Client, address: str, on_resume: Callable[[str], None]) -> None:
+        self._client, self._address, self._on_resume = client, address, on_resume
+        self._call: grpc.aio.UnaryStreamCall[BackupRequest, BackupPart]
+        self._rest = BackupRequest()
+        """The request for the bytes that are missing."""
 
-async def _write_copy(
-    call: "grpc.aio.UnaryStreamCall[BackupRequest, BackupPart]",
-    description: BackupDescription,
-    output: BinaryIO,
-    progress: OnProgress,
-) -> None:
-    """Writes and verifies the snapshot of each partition. No part holds bytes of two snapshots."""
-    done = 0
-    for snapshot in description.partitions or [description]:
-        total, end = hashlib.blake2b(digest_size=CHECKSUM_BYTES), done + snapshot.size
-        while done < end and (part := await _next(call)) is not None:
-            output.write(part.data)
-            total.update(part.data)
-            done += len(part.data)
-            progress(done, description.size)
-        if done != end or total.digest() != snapshot.checksum:
+    async def write(self, output: BinaryIO, progress: OnProgress, copying: OnProgress) -> BackupDescription:
+        await self._start(BackupRequest(accepts_partitions=True, accepts_compression=True))
+        is_stored = False
+        try:
+            while (first := await self._read()) is not None and first.HasField("progress"):
+                if first.progress.total_bytes:
+                    copying(first.progress.done_bytes, first.progress.total_bytes)
+            if first is None or not first.HasField("description"):
+                raise NotBackedUp(f"{self._address} did not describe its backup; is it a later release of Konik?")
+            self._rest.resume_id = first.resume_id
+            output.write(first.data)
+            await self._write_snapshots(first.description, output, progress)
+            is_stored = True
+            return first.description
+        finally:
+            self._call.cancel()
+            await self._release(is_stored)
+
+    async def _write_snapshots(self, description: BackupDescription, output: BinaryIO, progress: OnProgress) -> None:
+        """Writes and verifies the snapshot of each partition. No part holds bytes of two snapshots."""
+        rest = self._rest
+        for snapshot in description.partitions or [description]:
+            total, end = hashlib.blake2b(digest_size=CHECKSUM_BYTES), rest.offset + snapshot.size
+            while rest.offset < end and (part := await self._read_or_resume()) is not None:
+                output.write(data := part.data)
+                total.update(data)
+                rest.offset += len(data)
+                progress(rest.offset, description.size)
+            if rest.offset != end or total.digest() != snapshot.checksum:
+                raise NotBackedUp(DAMAGED)
+        if await self._read_or_resume() is not None:
             raise NotBackedUp(DAMAGED)
-    if await _next(call) is not None:
-        raise NotBackedUp(DAMAGED)
 
+    async def _read_or_resume(self) -> BackupPart | None:
+        clock, deadline = self._client.clock, None
+        while True:
+            try:
+                return await self._read()
+            except RequestError as error:
+                if error.code is grpc.StatusCode.NOT_FOUND:  # The node has lost this backup. Others can make a new one.
+                    raise Unavailable("Backup", grpc.StatusCode.UNAVAILABLE, error.message) from None
+                if not self._rest.resume_id or error.code not in _BROKEN:
+                    raise
+                if deadline is None:
+                    deadline = clock.monotonic() + RESUME_MAX_S
+                    self._on_resume(f"{error.message} (resuming after {self._rest.offset:,} bytes)")
+                elif clock.monotonic() >= deadline:
+                    raise
+            self._call.cancel()
+            await clock.sleep(RESUME_EVERY_S)
+            await self._start(self._rest)
 
-async def _next(call: "grpc.aio.UnaryStreamCall[BackupRequest, BackupPart]") -> BackupPart | None:
-    """The next part; None at the end."""
-    async with asyncio.timeout(SILENCE_MAX_S):
-        part = await call.read()
-    return part if isinstance(part, BackupPart) else None
+    async def _release(self, is_stored: bool) -> None:
+        """Lets the node delete its copy now. Otherwise it does so after a few minutes."""
+        if id := self._rest.resume_id:
+            with suppress(KonikError):
+                request = BackupRequest(resume_id=id, offset=self._rest.offset if is_stored else 0, release=True)
+                await self._start(request, RELEASE_MAX_S)
+                await self._read()
+
+    async def _start(self, request: BackupRequest, timeout_s: float | None = None) -> None:
+        channel = self._client.channel(self._address)
+        method = channel.unary_stream(BACKUP, BackupRequest.SerializeToString, BackupPart.FromString)
+        self._call = method(request, timeout=timeout_s, metadata=await self._client.metadata())
+
+    async def _read(self) -> BackupPart | None:
+        """The next part; None at the end."""
+        try:
+            async with asyncio.timeout(SILENCE_MAX_S):
+                part = await self._call.read()
+        except grpc.aio.AioRpcError as error:
+            raise from_status("Backup", error.code(), f"{self._address}: {error.details()}") from None
+        except TimeoutError:
+            silent = f"{self._address} sent nothing for {SILENCE_MAX_S:.0f} s"
+            raise Unavailable("Backup", grpc.StatusCode.UNAVAILABLE, silent) from None
+        return part if isinstance(part, BackupPart) else None

@@ -175,6 +175,7 @@ def _as_real_node(node: Node) -> Any:
         config=config,
         services=node.services,
         store=node.store,
+        thread=node.thread,
         checkpointer=node.checkpointer,
         fresh_checkpoints=node.fresh_checkpoints,
         copies=node.copies,

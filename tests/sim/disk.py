@@ -279,8 +279,9 @@ class SimInstallation:
         self._snapshots, self._index, self._term, self._checksum = snapshots, index, term, checksum
         self._bytes = b""
 
-    def write(self, chunk: bytes) -> None:
+    def write(self, chunk: bytes, written: Callable[[], None]) -> None:
         self._bytes += chunk
+        written()
 
     def finish(self, done: Callable[[bool], None]) -> None:
         snapshots = self._snapshots
@@ -353,12 +354,13 @@ class SimSnapshots:
     def membership(self) -> Membership:
         return self.members
 
-    def take(self, taken: Callable[[SimSnapshot | None], None]) -> None:
+    def take(self, peer: str, taken: Callable[[SimSnapshot | None], None]) -> Callable[[], None]:
         if self.world.chance(self.failure_probability):
             self.time.after(self.seconds(), lambda: taken(None))
-            return
+            return lambda: None
         snapshot = SimSnapshot(self.disk.checkpoint, self.world.random.randint(1, 100))
         self.time.after(self.seconds(), lambda: taken(snapshot))
+        return lambda: None
 
     def install(self, index: int, term: int, size: int, checksum: bytes) -> SimInstallation:
         return SimInstallation(self, index, term, checksum)

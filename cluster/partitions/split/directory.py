@@ -27,8 +27,8 @@ from konik.cluster.raft.membership import Membership
 from konik.cluster.raft.messages import Entry
 from konik.cluster.replica.reserve import reserve_bytes
 from konik.cluster.store.checkpoint import PAUSE_SECONDS, deletion_growth_bytes
-from konik.cluster.store.image import MAP_BYTES, MEMBERS, PAGE_BYTES, Checkpoint, Image
-from konik.cluster.store.snapshot import DATA_FILE, incoming_directory
+from konik.cluster.store.image import DATA_FILE, MAP_BYTES, MEMBERS, PAGE_BYTES, Checkpoint, Image
+from konik.cluster.store.snapshot import incoming_directory
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
 
 Changes = Mapping[bytes, bytes | None]
@@ -68,7 +68,7 @@ class ForkDirectory:
     """One unfinished directory. All methods block on the disk, and only one may run at a time."""
 
     def __init__(self, config: Config, parent: int, child: int, id: bytes) -> None:
-        """`config` has the settings of the node. `copy` creates the directory if it does not exist."""
+        """`config` has the settings of the node. `prepare` creates the directory if it does not exist."""
         self.child, self.id = child, id
         self._path = layout.data_directory(config, parent) / f"fork-{child}-{self.id.hex()}"
         self._state = self._path / STATE_DIRECTORY
@@ -90,8 +90,8 @@ class ForkDirectory:
         with closing(Image(self._state, MAP_BYTES)) as copy:
             return copy.checkpoint() == checkpoint
 
-    def copy(self, image: Image, spare_bytes: int = SPARE_BYTES) -> None:
-        """Replaces the copy with one of the parent's image. Only this step takes longer for a larger state.
+    def prepare(self, image: Image, spare_bytes: int) -> None:
+        """Empties the directory for a copy of the parent's image.
 
         Raises OSError (ENOSPC) if less than `spare_bytes` would remain free.
         """
@@ -103,23 +103,31 @@ class ForkDirectory:
         sync_directory(self._path.parent)
         if self._path.stat().st_dev != self._target.parent.stat().st_dev:
             raise CopyRefused(f"{self._path.parent} and {self._target.parent} are on different file systems")
-        incoming = incoming_directory(self._state)
-        _remove(self._state, incoming)
+        _remove(self._state, incoming_directory(self._state))
         needed, free = image.occupied_bytes + spare_bytes, shutil.disk_usage(self._path).free
         if free < needed:
             raise OSError(errno.ENOSPC, f"the disk has {free >> 20} MiB free, and the split needs {needed >> 20} MiB")
+
+    def copy(self, image: Image) -> None:
+        """Copies the parent's image, which must not be written meanwhile. This takes longer for a larger state."""
+        self.prepare(image, SPARE_BYTES)
+        incoming = incoming_directory(self._state)
         incoming.mkdir(mode=0o700)
         with (incoming / DATA_FILE).open("xb", buffering=0) as file:
             image.copy(file.fileno())
             os.fsync(file.fileno())
-        sync_directory(incoming)
-        os.rename(incoming, self._state)
+        self.adopt(incoming)
+
+    def adopt(self, copy: Path) -> None:
+        """Moves a directory with a synced copy into the prepared directory."""
+        sync_directory(copy)
+        os.rename(copy, self._state)
         sync_directory(self._path)
 
     def follow(self, checkpoint: Checkpoint, changes: Changes) -> None:
         """Writes the parent's next checkpoint to the copy. The copy must hold the one before it."""
         with closing(Image(self._state, MAP_BYTES)) as copy:
-            _write(copy, checkpoint, changes)
+            write_checkpoint(copy, checkpoint, changes)
 
     def publish(self, index: int, term: int, changes: Changes, founders: Membership) -> None:
         """Turns the copy into the child's state after entry (`index`, `term`), and renames the directory."""
@@ -128,7 +136,7 @@ class ForkDirectory:
             assert base is not None and base.index < index, "the copy must be from before the fork"
             total = base.hash + sum(_hash(key, value) - _hash(key, copy.get(key)) for key, value in changes.items())
             forked = replace(base, cluster=self._identity.cluster, index=index, term=term, hash=total % MODULUS)
-            _write(copy, replace(forked, meta={MEMBERS: founders.pack()}), changes)
+            write_checkpoint(copy, replace(forked, meta={MEMBERS: founders.pack()}), changes)
         _remove(self._path / LOG_DIRECTORY)
         bootstrap(str(self._path / LOG_DIRECTORY), self._identity, founders, Entry(index, term, b""), term=term)
         self._rename()
@@ -153,7 +161,7 @@ class ForkDirectory:
         sync_directory(self._path.parent)
 
 
-def _write(copy: Image, checkpoint: Checkpoint, changes: Changes) -> None:
+def write_checkpoint(copy: Image, checkpoint: Checkpoint, changes: Changes) -> None:
     """Writes one transaction. The map costs only address space, so it gets enough for a copy of every page."""
     added = sum(len(key) + len(value or b"") for key, value in changes.items())
     copy.reserve(copy.usage().used_bytes + 4 * added + 128 * len(changes) + 64 * PAGE_BYTES)

@@ -16,6 +16,7 @@ import secrets
 from collections.abc import Callable, Sequence
 from functools import partial
 from math import inf
+from pathlib import Path
 from typing import NamedTuple, Protocol, TypeVar
 
 import lmdb
@@ -28,6 +29,7 @@ from konik.cluster.config import Config
 from konik.cluster.config.address import Address
 from konik.cluster.files import is_out_of_space
 from konik.cluster.partitions import layout
+from konik.cluster.partitions.split.background_copy import BackgroundCopy
 from konik.cluster.partitions.split.directory import (
     ID_BYTES,
     SPARE_BYTES,
@@ -41,9 +43,10 @@ from konik.cluster.partitions.split.standby import Probe
 from konik.cluster.raft.membership import Member, Membership
 from konik.cluster.replica.services import Services
 from konik.cluster.store.checkpoint import Checkpointer
-from konik.cluster.store.errors import StoreError
+from konik.cluster.store.errors import CorruptState, StoreError
 from konik.cluster.store.image import Checkpoint
 from konik.cluster.store.log_compaction import FreshCheckpoints
+from konik.cluster.store.prefetch import ReadAhead
 from konik.cluster.store.store import Store
 from konik.cluster.store.thread import Job, StateThread
 from konik.statemachine.entry import Forked, Result
@@ -113,6 +116,8 @@ class Forker:
         """Set on the event loop, and cleared on the state thread together with `_directory`."""
         self._is_busy = False
         """Whether a job or a checkpoint that `_check` has started is still running."""
+        self._copying: BackgroundCopy | None = None
+        self._read_ahead = ReadAhead(replica.store, replica.thread)
         self._report = ReportCopy()
         self._reported = b""
         self._report_due = 0.0
@@ -140,11 +145,15 @@ class Forker:
 
     def _check(self, split: SplitState | None) -> None:
         """Starts the next job that the applied state calls for."""
+        if split is not None and split.cursor and (split.phase, split.cursor) != (Split.PREPARING, census.END):
+            self._read_ahead.on_cursor(split.cursor)  # The census and the clean-up read on the event loop.
         if split is None or split.phase != Split.PREPARING or not self._is_asked(split):
             split = None
+            if self._copying is not None:
+                self._copying.cancel()
         else:
             self._send_report(split.plan.id)
-        if self._is_busy:
+        if self._is_busy or self._copying is not None:
             return
         if self._pending is not None:
             self._submit(self._publish, self._on_publish_failed)
@@ -184,15 +193,27 @@ class Forker:
         directory = self._directory or ForkDirectory(self._config, self._number, child, self._random_bytes(ID_BYTES))
         self._directory = directory
 
-        def on_done(was_current: bool) -> None:
-            if was_current and not report.directory:
+        spare = spare_bytes(self._config, self._store.image)
+
+        def on_prepared(is_current: bool) -> None:
+            if is_current and not report.directory:
                 self._await_standbys(split, report, directory)
+            elif not is_current and directory is self._directory:
+                adopt = partial(self._adopt, directory)
+                try:
+                    self._copying = BackgroundCopy(self._store, self._replica.thread, spare, adopt, on_finished)
+                except OSError as error:
+                    on_finished(error)
 
-        def on_failed(error: BaseException) -> None:
-            log.error("the state cannot be copied for a split", reason=str(error))
-            report.error = str(error) or type(error).__name__
+        def on_finished(error: BaseException | None) -> None:
+            self._copying = None
+            if isinstance(error, CorruptState):
+                self._fatal(error)
+            elif error is not None:
+                log.error("the state cannot be copied for a split", reason=str(error))
+                report.error = str(error) or type(error).__name__
 
-        self._submit(partial(self._prepare_copy, directory), on_failed, on_done)
+        self._submit(partial(self._prepare_copy, directory, spare), on_finished, on_prepared)
 
     def _await_standbys(self, split: SplitState, report: ReportCopy, directory: ForkDirectory) -> None:
         """Reports that the replica is ready if it has reached the child's processes, or that it has given up."""
@@ -271,27 +292,30 @@ class Forker:
 
     # -- on the state thread ----------------------------------------------------------------------------------------
 
-    def _prepare_copy(self, directory: ForkDirectory) -> bool:
-        """Calls `_update_copy` if the node has the resources for the whole split. After the fork it is too late."""
-        if directory is self._directory:
-            check_memory(self._config)
-        return self._update_copy(directory, spare_bytes(self._config, self._store.image))
+    def _prepare_copy(self, directory: ForkDirectory, spare: int) -> bool:
+        """Returns whether the copy holds the last checkpoint. Otherwise it prepares the directory for a new one.
 
-    def _update_copy(self, directory: ForkDirectory, spare: int = SPARE_BYTES) -> bool:
-        """Copies the last checkpoint, unless the copy holds it. Returns whether it did hold it."""
+        It fails unless the node has the resources for the whole split, because after the fork it is too late.
+        """
         if directory is not self._directory:
             return False  # The fork has published it meanwhile.
+        check_memory(self._config)
         is_current = directory.holds(self._store.checkpoint)
         if not is_current:
-            directory.copy(self._store.image, spare)
+            directory.prepare(self._store.image, spare)
         return is_current
+
+    def _adopt(self, directory: ForkDirectory, copy: Path) -> None:
+        if directory is self._directory and self._pending is None:
+            directory.adopt(copy)
 
     def _publish(self) -> None:
         pending, directory = self._pending, self._directory
         if pending is None or directory is None:
             return
         if self._store.checkpoint.index < pending.entry:  # Otherwise a snapshot has replaced the state.
-            self._update_copy(directory)
+            if not directory.holds(self._store.checkpoint):  # By the invariant, checkpoints must wait for this copy.
+                directory.copy(self._store.image)
             directory.publish(*pending)
             self._directory = None
             log.info("the new partition is written", new_partition=directory.child)
@@ -306,6 +330,8 @@ class Forker:
             try:
                 if directory.holds(self._store.checkpoint):
                     directory.follow(checkpoint, changes)
+                elif (copying := self._copying) is not None:
+                    copying.on_checkpoint(self._store.checkpoint, checkpoint, changes)
             except _DISK_ERRORS as error:  # The copy stays behind, so it will be made again.
                 log.warning("a checkpoint cannot be written to the copy for a split", reason=str(error))
 

@@ -15,7 +15,7 @@ from time import monotonic
 from typing import Final, NoReturn
 
 from konik.api.pb.continuous_backup_pb2 import Cut, ReadSegmentRequest
-from konik.sdk.admin.backup import OnProgress, _from_any
+from konik.sdk.admin.backup import OnProgress, write_backup
 from konik.sdk.admin.backup_locations import NotStored, Place
 from konik.sdk.admin.continuous_backup.calls import reachable_servers, read_segment
 from konik.sdk.admin.continuous_backup.catalogue import NAMES, Catalogue, Span, base_name, shown
@@ -228,7 +228,13 @@ class Archiver:
     async def _store_base(self, log: _Log) -> None:
         before = log.latest
         with self._place.scratch() as file:
-            taken = await _from_any(self._client, file, self._progress("receiving the base"), self._note)
+            taken = await write_backup(
+                self._client,
+                file,
+                self._progress("receiving the base"),
+                self._note,
+                self._progress("copying the state"),
+            )
             if taken.cluster_id != before.cluster_id:
                 raise NotStored(f"{taken.node} belongs to cluster {taken.cluster_id}, not to {before.cluster_id}")
             name = base_name(taken.time_ms)

@@ -94,11 +94,13 @@ def backup(
     if file.is_dir():
         raise UsageError(f"{file} is a directory; name a file, add --follow, or run `konik backups take {file}`")
     with Transfers("a checkpoint") as transfers:
-        receiving = transfers.phase("receiving")
+        copying, receiving = transfers.phase("copying the state"), transfers.phase("receiving")
         taken = ask(
             server,
             certificates,
-            lambda client: take_backup(client, file, replace=force, progress=receiving, on_failover=transfers.note),
+            lambda client: take_backup(
+                client, file, replace=force, progress=receiving, on_failover=transfers.note, copying=copying
+            ),
         )
     typer.echo(f"{file}: {describe_backup(taken)}, {decimal(file.stat().st_size)}")
 
@@ -137,11 +139,11 @@ def take(
         Transfers("a checkpoint") as transfers,
         kept.new(name, transfers.phase("uploading"), transfers.phase("verifying")) as file,
     ):
-        receiving = transfers.phase("receiving")
+        copying, receiving = transfers.phase("copying the state"), transfers.phase("receiving")
         taken = ask(
             server,
             certificates,
-            lambda client: take_backup(client, file, progress=receiving, on_failover=transfers.note),
+            lambda client: take_backup(client, file, progress=receiving, on_failover=transfers.note, copying=copying),
         )
         size = decimal(file.stat().st_size)
     typer.echo(f"{name}: {describe_backup(taken)}, {size}")

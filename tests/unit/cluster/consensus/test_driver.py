@@ -84,8 +84,9 @@ class ScriptedCopies:
         self.abandoned = 0
         self.applied = 0
 
-    def take(self, taken: Callable[[Any], None]) -> None:
+    def take(self, peer: str, taken: Callable[[Any], None]) -> Callable[[], None]:
         self.taken.append(taken)
+        return lambda: None
 
     def install(self, index: int, term: int, size: int, checksum: bytes) -> "ScriptedCopies":
         return self
@@ -93,8 +94,9 @@ class ScriptedCopies:
     def membership(self) -> Membership:
         return Membership.of("a", "b", "c")
 
-    def write(self, chunk: bytes) -> None:
+    def write(self, chunk: bytes, written: Callable[[], None]) -> None:
         self.written.append(chunk)
+        written()
 
     def finish(self, done: Callable[[bool], None]) -> None:
         self.finished.append(done)

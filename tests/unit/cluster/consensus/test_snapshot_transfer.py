@@ -1,4 +1,4 @@
-"""Copies of the state on their way: what is in flight is bounded, what breaks off is forgotten on both sides."""
+"""Copies of the state on their way: what is in flight is bounded, and a lost connection loses no progress."""
 
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -39,9 +39,10 @@ class Installation:
         self.done: Callable[[bool], None] | None = None
         self.abandoned = False
 
-    def write(self, chunk: bytes) -> None:
+    def write(self, chunk: bytes, written: Callable[[], None]) -> None:
         assert not self.abandoned and self.done is None
         self.bytes += chunk
+        written()
 
     def finish(self, done: Callable[[bool], None]) -> None:
         self.done = done
@@ -58,6 +59,7 @@ class Desk:
         self.happened: list[Any] = []
         self.taken: list[Callable[[Any], None]] = []
         self.installations: list[Installation] = []
+        self.cancelled: list[str] = []
         self.news = True
 
     def events(self) -> list[Any]:
@@ -82,8 +84,9 @@ class Desk:
     def snapshot_installed(self, sender: str, offer: SnapshotOffer) -> None:
         self.happened.append(("installed", sender, offer.last_index))
 
-    def take(self, taken: Callable[[Any], None]) -> None:
+    def take(self, peer: str, taken: Callable[[Any], None]) -> Callable[[], None]:
         self.taken.append(taken)
+        return lambda: self.cancelled.append(peer)
 
     def install(self, index: int, term: int, size: int, checksum: bytes) -> Installation:
         self.installations.append(Installation())
@@ -151,6 +154,7 @@ def test_a_copy_that_cannot_be_made_is_over_at_once(desk: Desk) -> None:
 def test_a_copy_that_is_ready_when_nobody_wants_it_any_more_is_closed(desk: Desk) -> None:
     desk.traffic.start("b", TERM)
     desk.traffic.stop()
+    assert desk.cancelled == ["b"]
     copy = Copy(5)
     desk.taken.pop()(copy)
     assert copy.closed and desk.events() == [("b", SnapshotWithdrawn((TERM, 1))), ("done", "b", None)]
@@ -173,8 +177,36 @@ def test_who_leads_no_longer_withdraws_its_copies(desk: Desk) -> None:
     assert copy.closed and desk.events() == [("b", SnapshotWithdrawn((TERM, 1))), ("done", "b", None)]
 
 
-def test_a_lost_connection_ends_what_was_on_its_way(desk: Desk) -> None:
-    copy = desk.send_copy(45)
+@pytest.mark.parametrize("arrived", range(6))
+@pytest.mark.parametrize("acknowledged", [True, False])
+def test_a_transfer_resumes_after_a_lost_connection(
+    desk: Desk, clock: HandClock, arrived: int, acknowledged: bool
+) -> None:
+    follower = Desk(clock)
+
+    def deliver(sender: Desk, receiver: Desk, count: int = 100) -> None:
+        for _, frame in [each for each in sender.events() if len(each) == 2][:count]:
+            receiver.traffic.on_frame("b", frame)
+
+    copy = desk.send_copy(85)
+    if arrived > 2:
+        deliver(desk, follower)
+        deliver(follower, desk)
+    deliver(desk, follower, arrived % 3)
+    deliver(follower, desk, 100 * acknowledged)
+    desk.events()
+    for side in (desk, follower):
+        side.traffic.on_connection_reset("b")
+    while desk.happened:
+        deliver(desk, follower)
+        deliver(follower, desk)
+    (installation,) = follower.installations
+    assert len(installation.bytes) == 85 and installation.done is not None and not copy.closed
+
+
+def test_a_lost_connection_ends_the_wait_for_the_result(desk: Desk) -> None:
+    copy = desk.send_copy(5)
+    desk.traffic.on_frame("b", SnapshotAck((TERM, 1), 5))
     desk.events()
     desk.traffic.on_connection_reset("c")
     assert desk.events() == []
@@ -269,12 +301,19 @@ def test_an_offer_during_an_installation_is_refused(desk: Desk) -> None:
     assert desk.events() == [("c", SnapshotResult((TERM, 9), False))] and not installation.abandoned
 
 
-@pytest.mark.parametrize(
-    "end", [lambda t: t.on_connection_reset("b"), lambda t: t.on_frame("b", SnapshotWithdrawn((TERM, 4)))]
-)
-def test_a_copy_whose_sender_is_gone_is_abandoned(desk: Desk, end: Callable[[SnapshotTransfers], None]) -> None:
+def test_a_withdrawn_snapshot_is_abandoned(desk: Desk) -> None:
     installation = desk.offer(15)
-    end(desk.traffic)
+    desk.traffic.on_frame("b", SnapshotWithdrawn((TERM, 4)))
+    assert installation.abandoned
+
+
+def test_a_snapshot_whose_sender_stays_away_is_abandoned(desk: Desk, clock: HandClock) -> None:
+    installation = desk.offer(15)
+    clock.advance(2 * STALL_SECONDS_MAX)
+    desk.traffic.expire()
+    assert not installation.abandoned
+    clock.advance(1)
+    desk.traffic.expire()
     assert installation.abandoned
 
 

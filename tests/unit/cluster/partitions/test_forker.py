@@ -5,6 +5,7 @@ import errno
 import shutil
 import subprocess
 import sys
+import threading
 from collections.abc import AsyncIterator
 from contextlib import closing
 from dataclasses import replace
@@ -25,6 +26,7 @@ from konik.cluster.journal.journal import LmdbJournal
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.split import forker
 from konik.cluster.partitions.split.directory import ForkDirectory, is_pending
+from konik.cluster.store import copier
 from konik.cluster.store.image import TABLES
 from konik.cluster.store.startup import open_store
 from konik.cluster.store.thread import Job
@@ -66,15 +68,25 @@ def phase(parent: Parent) -> int | None:
     return None if split is None else split.phase
 
 
-async def test_the_state_is_copied_once_and_before_the_fork(parent: Parent, monkeypatch: pytest.MonkeyPatch) -> None:
-    copy, copied_at = ForkDirectory.copy, []
+async def test_the_state_is_copied_once_before_the_fork_and_beside_checkpoints(
+    parent: Parent, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    copy, copied_at, may_copy = copier.copy, [], threading.Event()
 
-    def noted(directory: ForkDirectory, image: Any, spare: int) -> None:
+    def noted(*arguments: Any) -> None:
         copied_at.append(parent.node.services.applier.applied)
-        copy(directory, image, spare)
+        assert may_copy.wait(30)
+        copy(*arguments)
 
-    monkeypatch.setattr(ForkDirectory, "copy", noted)
+    monkeypatch.setattr(copier, "copy", noted)
     await parent.begin()
+    await parent.run_until(lambda: bool(copied_at))
+    node = parent.node
+    for _ in range(3):
+        await parent.run_until(lambda: node.services.applier.applied > node.store.checkpoint.index)
+        node.fresh_checkpoints.when_taken((taken := threading.Event()).set)
+        await parent.run_until(taken.is_set)
+    may_copy.set()
     await check_child(parent)
     assert len(copied_at) == 1 and copied_at[0] < parent.state_of_child()[0]
 

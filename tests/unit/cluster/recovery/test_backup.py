@@ -1,8 +1,10 @@
 """Backups of a node that runs, and a node that is made from one."""
 
 import asyncio
+import threading
 import time
 from collections.abc import AsyncIterator, Callable
+from contextlib import aclosing
 from pathlib import Path
 from typing import Any
 
@@ -10,6 +12,7 @@ import pytest
 import pytest_asyncio
 from google.protobuf.message import Message
 
+from konik.api.pb.cluster_pb2 import BackupPart, BackupRequest
 from konik.api.pb.enums_pb2 import TASK_TIMEOUT
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest
 from konik.api.pb.ids_pb2 import ExternalEventDefId, TaskDefId
@@ -19,13 +22,17 @@ from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.cluster.callers.polls import PollStream
 from konik.cluster.config import Config
 from konik.cluster.data_directory import STATE_DIRECTORY, make_data_directory
+from konik.cluster.links.partitions import ClusterPartitions
+from konik.cluster.operations import downloads, requests
+from konik.cluster.operations.administration import Administration
+from konik.cluster.operations.replica import register
+from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.recovery import backup as module
 from konik.cluster.recovery.backup import Backups
 from konik.cluster.recovery.restore import restore_data_directory
 from konik.cluster.replica.frontend import Call, Frontend
 from konik.cluster.replica.replica import Replica
-from konik.cluster.store.image import Image
-from konik.cluster.store.snapshot_jobs import StoreSnapshots
+from konik.cluster.store import copier
 from konik.cluster.store.startup import open_store
 from konik.sdk import ThreadBuilder, Workflow
 from konik.statemachine import dedup, meta
@@ -63,7 +70,7 @@ async def call(node: Replica, method: str, request: Message) -> None:
 
 
 async def taken(node: Replica, file: Path) -> Path:
-    async with Backups(node).take() as backup:
+    async with Backups(node).take(is_compressed=True) as backup:
         file.write_bytes(backup.head + b"".join(backup.chunks()))
     return file
 
@@ -124,16 +131,6 @@ async def test_it_says_what_it_is_of(node: Replica) -> None:
         assert found.size == sum(map(len, backup.chunks()))
 
 
-async def test_one_at_a_time_is_taken_of_a_node(node: Replica, tmp_path: Path) -> None:
-    backups = Backups(node)
-    async with backups.take():
-        with pytest.raises(Rejection, match="another backup is being taken from n1"):
-            async with backups.take():
-                pass
-    async with backups.take():
-        pass
-
-
 async def test_nothing_of_it_remains_on_the_disk_of_the_node(node: Replica) -> None:
     before = sorted(path.name for path in node.config.data_dir.iterdir())
     with pytest.raises(ZeroDivisionError):
@@ -142,31 +139,32 @@ async def test_nothing_of_it_remains_on_the_disk_of_the_node(node: Replica) -> N
     assert sorted(path.name for path in node.config.data_dir.iterdir()) == before
 
 
-async def test_a_copy_for_which_nobody_waits_any_more_is_closed(node: Replica, monkeypatch: pytest.MonkeyPatch) -> None:
-    closed, copying = asyncio.Event(), asyncio.Event()
+async def test_a_slow_copy_excludes_other_backups_but_no_checkpoint_and_can_be_cancelled(
+    node: Replica, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    backups, copying = Backups(node), threading.Event()
 
-    class Copy:
-        close = staticmethod(closed.set)
+    def endless(_: object, __: object, progress: Callable[[int], None]) -> None:
+        while True:
+            progress(100)
+            copying.set()
+            time.sleep(0.01)
 
-    waiting: list[Any] = []
+    async def take() -> None:
+        async with backups.take():
+            pass
 
-    def take(_: StoreSnapshots, then: Any) -> None:
-        waiting.append(then)
-        copying.set()
-
-    monkeypatch.setattr(StoreSnapshots, "take", take)
-
-    async def given_up() -> None:
-        async with Backups(node).take():
-            pytest.fail("there is no copy")
-
-    taking = asyncio.create_task(given_up())
-    async with asyncio.timeout(SECONDS_MAX):
-        await copying.wait()
-    taking.cancel()
-    await asyncio.wait([taking])
-    waiting[0](Copy())
-    assert closed.is_set()
+    with monkeypatch.context() as patch:
+        patch.setattr(copier, "copy", endless)
+        taking = asyncio.create_task(take())
+        await until(copying.is_set)
+    assert [(each.purpose, each.done_bytes) for each in node.status().transfers] == [("backup", 100)]
+    with pytest.raises(Rejection, match="another backup is being taken from n1"):
+        await take()
+    await call(node, "PutExternalEventDef", PutExternalEventDefRequest(name="first"))
+    node.fresh_checkpoints.when_taken(taking.cancel)
+    await until(lambda: not node.status().transfers)
+    await take()
 
 
 async def test_a_node_that_sees_no_leader_gives_none(node: Replica, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -196,11 +194,61 @@ async def test_a_node_that_has_no_room_for_a_copy_gives_none_and_goes_on(
         raise OSError(28, "No space left on device")
 
     with monkeypatch.context() as patch:
-        patch.setattr(Image, "copy", full)
-        with pytest.raises(Rejection, match="its data_dir has as much free space"):
+        patch.setattr(copier, "copy", full)
+        with pytest.raises(Rejection, match="n1 could not copy its state: .*No space left"):
             async with Backups(node).take():
                 pass
     await taken(node, tmp_path / "backup")
+
+
+def gateway(node: Replica, without: str = "") -> Administration:
+    register(local := LocalPartition(node))
+    local.streams.pop(without, None)
+    return Administration(ClusterPartitions(node.config, local), node.config)
+
+
+async def parts(admin: Administration, count: int = -1, **request: Any) -> list[BackupPart]:
+    """Reads a backup, and leaves after `count` parts with data."""
+    found: list[BackupPart] = []
+    async with aclosing(admin.backup(BackupRequest(**request))) as call:
+        async for part in call:
+            found += [part] if part.data else []
+            if len(found) == count:
+                break
+    return found
+
+
+@pytest.mark.parametrize("offset", [0, 10, 25, 30])
+async def test_a_download_resumes_at_any_offset(
+    node: Replica, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, offset: int
+) -> None:
+    monkeypatch.setattr(downloads, "CHUNK_BYTES", 10)
+    await call(node, "PutExternalEventDef", PutExternalEventDefRequest(name="first"))
+    head, *start = await parts(admin := gateway(node), 4, accepts_compression=True)
+    await call(node, "PutExternalEventDef", PutExternalEventDefRequest(name="second"))
+    rest = await parts(admin, resume_id=head.resume_id, offset=offset)
+    content = b"".join(each.data for each in start)[:offset] + b"".join(each.data for each in rest)
+    (file := tmp_path / "backup").write_bytes(head.data + content)
+    assert names(file, tmp_path / NEW) == {"first"} and not node.status().last_backup_ms
+    await parts(admin, resume_id=head.resume_id, offset=len(content), release=True)
+    await until(lambda: not node.status().transfers)
+    assert node.status().last_backup_ms
+
+
+async def test_an_abandoned_download_is_replaced_or_expires(node: Replica, monkeypatch: pytest.MonkeyPatch) -> None:
+    (first,) = await parts(admin := gateway(node), 1, accepts_compression=True)
+    monkeypatch.setattr(downloads, "IDLE_SECONDS_MAX", 0.0)
+    (second,) = await parts(admin, 1, accepts_compression=True)
+    await until(lambda: not node.status().transfers)
+    for head in (first, second):
+        with pytest.raises(Rejection, match="no longer holds this backup"):
+            await parts(admin, resume_id=head.resume_id)
+
+
+async def test_an_older_client_or_replica_gets_the_uncompressed_format(node: Replica) -> None:
+    for admin, accepts in ((gateway(node), False), (gateway(node, requests.RESUMABLE_BACKUP), True)):
+        head, start, *_ = await parts(admin, accepts_compression=accepts)
+        assert head.data.startswith(b"KONIKBAK\0\0\0\1") and start.data.startswith(bytes(8)) and not head.resume_id
 
 
 def has_a_task(wf: ThreadBuilder) -> None:

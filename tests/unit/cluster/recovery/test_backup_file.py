@@ -79,7 +79,7 @@ def test_a_file_with_something_behind_its_end_is_refused(more: bytes) -> None:
 
 
 def test_each_refusal_says_what_to_do() -> None:
-    later = backup_file.MAGIC + pack(">II", backup_file.PARTITIONED_FORMAT + 1, 0)
+    later = backup_file.MAGIC + pack(">II", backup_file.COMPRESSED_FORMAT + 1, 0)
     for content, advice in [
         (b"", "name a file written by `konik backup`"),
         (b"something else entirely", "name a file written by `konik backup`"),

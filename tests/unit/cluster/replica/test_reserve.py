@@ -22,7 +22,7 @@ class Disk:
         )
         self.journal = self.tail = self.driver = self.core = self.machine = self
         self.size, self.pinned, self.version = 0, None, 5
-        self.store = self.image = self.checkpointer = self.services = self.disk_alarms = self
+        self.store = self.copies = self.image = self.checkpointer = self.services = self.disk_alarms = self
         monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=self.unused, total=self.total))
         monkeypatch.setattr(reserve, "_allocate", self.allocate)
         self.reserve = Reserve(self, has_ballast=True)

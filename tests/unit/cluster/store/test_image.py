@@ -3,7 +3,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from konik.cluster.store.errors import CorruptState
-from konik.cluster.store.image import seal, unseal
+from konik.cluster.store.seals import seal, unseal
 
 
 @settings(derandomize=True)

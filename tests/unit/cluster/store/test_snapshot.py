@@ -96,17 +96,7 @@ def test_a_copy_leaves_no_file_once_it_is_closed(bench, leader) -> None:
     assert sorted(path.name for path in bench.directory.iterdir()) == ["leader"]
 
 
-def test_a_checkpoint_does_not_wait_until_all_is_verified_for_a_copy(bench, leader, monkeypatch) -> None:
-    monkeypatch.setattr("konik.cluster.store.snapshot.VERIFIED_AT_ONCE", 100)
-    copies: list = []
-    export(leader, bench.thread, copies.append, bench.fatal.append)
-    leader.put(b"t-meanwhile", b"")
-    bench.checkpoint(leader, 60, 3)
-    assert [copy.checkpoint for copy in copies] == [leader.checkpoint]
-
-
-def test_no_copy_is_made_of_a_damaged_state(bench, leader, monkeypatch) -> None:
-    monkeypatch.setattr("konik.cluster.store.snapshot.VERIFIED_AT_ONCE", 100)
+def test_no_copy_is_made_of_a_damaged_state(bench, leader) -> None:
     bench.close(leader)
     path = bench.directory / "leader" / "data.mdb"
     path.write_bytes(path.read_bytes().replace(b"%d" % 777 * 10, b"%d" % 778 * 10))

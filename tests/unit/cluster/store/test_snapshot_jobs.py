@@ -9,9 +9,8 @@ from typing import Any
 
 import pytest
 
-from konik.cluster.store import snapshot
+from konik.cluster.store import copier, snapshot
 from konik.cluster.store.errors import CorruptState, SnapshotRefused
-from konik.cluster.store.image import Image
 from konik.cluster.store.snapshot_jobs import StoreSnapshots
 from konik.cluster.store.startup import open_store
 from konik.cluster.store.thread import StateThread
@@ -59,14 +58,14 @@ class Side:
 
     def take(self) -> list[Any]:
         taken: list[Any] = []
-        self.copies.take(taken.append)
+        self.copies.take("peer", taken.append)
         return taken
 
     def receive(self, copy: Any) -> list[bool]:
         outcome: list[bool] = []
         installation = self.copies.install(copy.index, copy.term, copy.size, copy.checksum)
         for chunk in copy.chunks():
-            installation.write(chunk)
+            installation.write(chunk, lambda: None)
         installation.finish(outcome.append)
         return outcome
 
@@ -139,15 +138,15 @@ def test_an_error_while_the_state_is_replaced_ends_the_process(
 
 
 def test_a_sender_whose_own_state_is_damaged_ends(sender: Side, monkeypatch: pytest.MonkeyPatch) -> None:
-    def damaged(self: Image, *_: object) -> Any:
+    def damaged(*_: object) -> Any:
         raise CorruptState("a wrong sum")
 
-    monkeypatch.setattr(Image, "copy", damaged)
+    monkeypatch.setattr(copier, "copy", damaged)
     assert sender.take() == []
     assert len(sender.fatal) == 1 and sender.failures == []
 
 
 def test_a_copy_that_cannot_be_made_is_none(sender: Side, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Image, "copy", full_disk)
+    monkeypatch.setattr(copier, "copy", full_disk)
     assert sender.take() == [None]
     assert len(sender.failures) == 1 and sender.fatal == []

@@ -1,0 +1,122 @@
+"""Writes a packed copy of a commit to a file. A large one is written by a child process with a low priority.
+
+Packing needs the GIL throughout. In the replica's process, it would delay the event loop after each system call.
+The child prints one line of JSON for each piece, so it also ends when its parent has died.
+"""
+
+import hashlib
+import json
+import os
+import subprocess
+import sys
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Final, NamedTuple
+
+import zstandard
+
+from konik.cluster.store.copy_file import SPARE_BYTES, CopyFile
+from konik.cluster.store.errors import CorruptState, StoreError
+from konik.cluster.store.packing import pack
+from konik.cluster.store.pages import Commit, PageFile
+
+IN_PROCESS_BYTES_MAX = 4 << 20
+"""Copying this much is quicker than starting a process."""
+
+CHECKSUM_BYTES: Final = 16
+COMPRESSION_LEVEL: Final = 1
+NICENESS: Final = 5
+SWITCH_SECONDS: Final = 0.0002
+"""How long the child's writing thread waits for the GIL."""
+
+
+class Target(NamedTuple):
+    """The empty file that receives a copy."""
+
+    descriptor: int
+    directory: str
+    """A directory on the same disk. It also takes the temporary files."""
+    spare_bytes: int = SPARE_BYTES
+    is_compressed: bool = False
+
+
+def copy(source: PageFile, target: Target, progress: Callable[[int], None] = lambda _: None) -> bytes:
+    """Writes the copy, and returns the file's BLAKE2b digest. Raises OSError, CorruptState or StoreError.
+
+    `progress` receives how many of `source.packed_bytes` are done. It may raise an exception to stop the copy.
+    """
+    if source.packed_bytes <= IN_PROCESS_BYTES_MAX:
+        return _write(source, target, progress)
+    order = json.dumps([source.descriptor, source.commit.pack().hex(), target])
+    with subprocess.Popen(
+        [sys.executable, "-P", "-m", __name__, order],
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        pass_fds=(source.descriptor, target.descriptor),
+    ) as child:
+        try:
+            for line in child.stdout or ():
+                match json.loads(line):
+                    case ["progress", done]:
+                        progress(done)
+                    case ["done", digest]:
+                        return bytes.fromhex(digest)
+                    case ["damaged", message]:
+                        raise CorruptState(message)
+                    case ["failed", code, message]:
+                        raise OSError(code, message)
+            raise StoreError(f"the process that copies the state has ended with exit code {child.wait()}")
+        finally:
+            child.kill()
+
+
+def _write(source: PageFile, target: Target, progress: Callable[[int], None]) -> bytes:
+    """A second thread compresses and writes each piece while the next one is packed."""
+    file = CopyFile(target.descriptor, Path(target.directory), target.spare_bytes)
+    compressor = zstandard.ZstdCompressor(COMPRESSION_LEVEL).compressobj() if target.is_compressed else None
+    digest, done = hashlib.blake2b(digest_size=CHECKSUM_BYTES), 0
+
+    def store(data: bytes | bytearray) -> None:
+        digest.update(data)
+        file.write(data)
+
+    def on_piece(piece: bytearray) -> None:
+        nonlocal writing, done
+        writing.result()
+        writing = writer.submit(lambda: store(piece if compressor is None else compressor.compress(piece)))
+        progress(done := done + len(piece))
+
+    if hasattr(os, "posix_fadvise"):  # macOS lacks it.
+        os.posix_fadvise(source.descriptor, 0, 0, os.POSIX_FADV_SEQUENTIAL)
+    with ThreadPoolExecutor(max_workers=1) as writer:
+        writing = writer.submit(store, b"")
+        pack(source, Path(target.directory), on_piece)
+        writing.result()
+    if compressor is not None:
+        store(compressor.flush())
+    return digest.digest()
+
+
+def _report(*fields: object) -> None:
+    try:
+        os.write(sys.stdout.fileno(), json.dumps(fields).encode() + b"\n")
+    except BrokenPipeError:
+        sys.exit(1)
+
+
+def _main(order: str) -> None:
+    os.nice(NICENESS)
+    sys.setswitchinterval(SWITCH_SECONDS)
+    descriptor, commit, target = json.loads(order)
+    source = PageFile(descriptor, Commit.unpack(bytes.fromhex(commit)))
+    try:
+        _report("done", _write(source, Target(*target), lambda done: _report("progress", done)).hex())
+    except CorruptState as error:
+        _report("damaged", str(error))
+    except OSError as error:
+        _report("failed", error.errno, error.strerror)
+
+
+if __name__ == "__main__":
+    _main(sys.argv[1])

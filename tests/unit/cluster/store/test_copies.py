@@ -1,0 +1,186 @@
+"""Copies in the file's order: what they hold, how they read, and when they stop."""
+
+import errno
+import os
+import shutil
+from contextlib import closing
+from random import Random
+from types import SimpleNamespace
+
+import lmdb.verify
+import pytest
+import zstandard
+
+from konik.cluster.store import copier, pages, prefetch
+from konik.cluster.store.compaction import Compaction, Phase, compacting_directory
+from konik.cluster.store.errors import CorruptState, ReadStopped
+from konik.cluster.store.image import DATA_FILE, MAP_BYTES, PAGE_BYTES, Image
+from konik.cluster.store.snapshot import export
+
+SECRET = b"deleted!"
+
+
+def churn(bench, store, seed: int, keys: int) -> None:
+    """Writes records of all sizes, and then deletes or shortens those that hold SECRET."""
+    rng = Random(seed)
+    for _ in range(3):
+        doomed, shortened = [], []
+        for _ in range(keys):
+            key, words = b"t" + rng.randbytes(rng.choice((4, 40, 300))), rng.choice((0, 1, 9, 40, 280, 1300))
+            store.put(key, b"remains." * words + bytes(rng.randrange(2)))
+            doomed.append(key[:3] + SECRET + key[3:])
+            shortened.append(key + b"s")
+            store.write(dict.fromkeys((doomed[-1], shortened[-1]), SECRET * words))
+        bench.checkpoint(store, store.checkpoint.index + 1)
+        store.write(dict.fromkeys(doomed) | {key: b"x" * (len(store.get(key)) // 2) for key in shortened})
+        bench.checkpoint(store, store.checkpoint.index + 1)
+
+
+@pytest.fixture
+def store(bench):
+    store = bench.store()
+    churn(bench, store, 0, 60)
+    return store
+
+
+def exported(bench, store):
+    """Returns the snapshot's LMDB file, or the error."""
+    outcomes: list = []
+    export(store, bench.thread, outcomes.append, outcomes.append)
+    bench.run()
+    (outcome,) = outcomes
+    if isinstance(outcome, BaseException):
+        return outcome
+    with closing(outcome):
+        return zstandard.ZstdDecompressor().decompressobj().decompress(b"".join(outcome.chunks()))
+
+
+def check(bench, content: bytes, pairs: dict) -> None:
+    (directory := bench.directory / "copy").mkdir()
+    (directory / DATA_FILE).write_bytes(content)
+    assert lmdb.verify.verify(str(directory)) == []
+    with closing(Image(directory, MAP_BYTES)) as copy:
+        assert dict(copy.scan(b"t", b"u")) == {key: copy.get(key) for key in pairs} == pairs
+        assert copy.recount() == copy.checkpoint().hash
+        assert len(content) == copy.occupied_bytes + 2 * PAGE_BYTES
+        copy.write(copy.checkpoint(), dict.fromkeys(list(pairs)[::2]))
+    assert lmdb.verify.verify(str(directory)) == []
+
+
+def meanwhile(monkeypatch, action) -> None:
+    """Runs `action` after the state is pinned, and before it is read."""
+    copy = copier.copy
+
+    def delayed(*arguments):
+        action()
+        return copy(*arguments)
+
+    monkeypatch.setattr(copier, "copy", delayed)
+
+
+@pytest.mark.parametrize("keys", [0, 1, 2, 20, 200, pytest.param(4_000, marks=pytest.mark.thorough)])
+@pytest.mark.parametrize("piece_pages", [2, 1024])
+def test_a_copy_has_every_record_and_no_deleted_key_or_value(bench, monkeypatch, keys, piece_pages) -> None:
+    monkeypatch.setattr(pages, "PIECE_BYTES", piece_pages * PAGE_BYTES)
+    store = bench.store()
+    churn(bench, store, piece_pages, keys)
+    assert not keys or SECRET in (store.image.path / DATA_FILE).read_bytes()
+    content = exported(bench, store)
+    assert content.count(SECRET) == 0
+    check(bench, content, dict(store.scan(b"t", b"u")))
+
+
+def test_a_child_process_writes_the_same_copy(bench, store, monkeypatch) -> None:
+    content = exported(bench, store)
+    monkeypatch.setattr(copier, "IN_PROCESS_BYTES_MAX", 0)
+    monkeypatch.setattr(copier, "pack", None)
+    assert exported(bench, store) == content
+
+
+@pytest.mark.parametrize("words", [2, 2_000])
+@pytest.mark.parametrize("in_process_bytes", [0, 1 << 30])
+def test_a_damaged_value_fails_the_copy(bench, monkeypatch, words, in_process_bytes) -> None:
+    monkeypatch.setattr(copier, "IN_PROCESS_BYTES_MAX", in_process_bytes)
+    store = bench.store()
+    store.put(b"tkey", b"word" * words + b"right")
+    bench.checkpoint(store, 1)
+    path = store.image.path / DATA_FILE
+    path.write_bytes(path.read_bytes().replace(b"right", b"wrong"))
+    error = exported(bench, store)
+    assert isinstance(error, CorruptState) and "tkey" in str(error)
+
+
+def test_later_checkpoints_are_written_and_do_not_change_the_copy(bench, store, monkeypatch) -> None:
+    pairs = dict(store.scan(b"t", b"u"))
+    meanwhile(monkeypatch, lambda: churn(bench, store, 1, 60))
+    check(bench, exported(bench, store), pairs)
+    size = store.image.usage().used_bytes
+    churn(bench, store, 2, 5)
+    assert store.image.usage().used_bytes == size, "pages are reused again"
+
+
+def test_a_map_that_must_grow_stops_the_copy_and_is_not_taken_for_damage(bench, store, monkeypatch) -> None:
+    meanwhile(monkeypatch, lambda: (store.image.reserve(1 << 30), churn(bench, store, 1, 60)))
+    assert isinstance(exported(bench, store), ReadStopped)
+    assert store.copies.finished == {("snapshot", "copying", "stopped"): 1}
+
+
+def test_a_copy_gives_up_before_it_takes_the_reserve(bench, store, monkeypatch) -> None:
+    store.copies.spare_bytes = 1 << 30
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=(1 << 30) + 100))
+    assert exported(bench, store).errno == errno.ENOSPC
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=1 << 29))
+    assert isinstance(exported(bench, store), bytes), "a node whose alarm is raised can still be backed up"
+
+
+@pytest.fixture
+def reads(monkeypatch) -> list[range]:
+    """The pages of each read of a state's file."""
+    read, found = pages.PageFile.read, []
+
+    def noted(file, number, count=1):
+        found.append(range(number, number + count))
+        return read(file, number, count)
+
+    monkeypatch.setattr(pages.PageFile, "read", noted)
+    return found
+
+
+def test_a_copy_and_a_recount_need_few_reads(bench, store, reads) -> None:
+    exported(bench, store)
+    store.image.recount()
+    assert len(reads) < store.image.occupied_bytes // PAGE_BYTES // 10
+
+
+def test_a_compaction_prefetches_every_page_in_windows(bench, store, reads, monkeypatch) -> None:
+    monkeypatch.setattr(prefetch, "STATE_BYTES_MIN", 0)
+    monkeypatch.setattr(prefetch, "GAP_PAGES_MAX", 0)
+    monkeypatch.setattr(prefetch, "WINDOW_BYTES", 8 * PAGE_BYTES)
+    with closing(store.image.open_pages()) as file:
+        occupied = {number for number, mark in enumerate(file.occupied()) if mark}
+    reads.clear()
+    compaction = Compaction(store, bench.thread, bench.fatal.append)
+    bench.run()
+    assert compaction.phase is Phase.DONE and store.recount() == store.checkpoint.hash
+    assert {number for each in reads for number in each} == occupied
+
+
+def test_reading_ahead_stays_one_window_before_the_cursor(bench, store, monkeypatch) -> None:
+    starts = []
+    monkeypatch.setattr(
+        prefetch, "prefetch", lambda _, __, start, done: (starts.append(start[0]), done(bytes([start[0] + 10])))
+    )
+    ahead = prefetch.ReadAhead(store, bench.thread)
+    for cursor in (1, 2, 3, 11, 12, 50, 5):
+        ahead.on_cursor(bytes([cursor]))
+    assert starts == [1, 11, 21, 50, 5]
+
+
+def test_a_cancelled_compaction_leaves_no_copy(bench, store) -> None:
+    compaction = Compaction(store, bench.thread, bench.fatal.append)
+    while not compacting_directory(store.image.path).exists():
+        assert bench.turn()
+    compaction.cancel()
+    bench.run()
+    assert (compaction.phase, compaction.reason) == (Phase.FAILED, "it was cancelled")
+    assert os.listdir(bench.directory) == ["state.lmdb"]
