@@ -59,7 +59,7 @@ def backup(
     certificates: Certificates = None,
     force: Annotated[bool, typer.Option("--force", help="Replace the file if it exists.")] = False,
     follow: Annotated[
-        bool, typer.Option("--follow", help="Keep a continuous backup, until Ctrl-C or SIGTERM.")
+        bool, typer.Option("--follow", "-f", help="Keep a continuous backup, until Ctrl-C or SIGTERM.")
     ] = False,
     keep: Annotated[
         float | None,
