@@ -77,6 +77,7 @@ class HostedReplica:
         self._in_background(memory.follow_share(self._config, lambda: self.partitions.routing, self._limit_memory))
         reserve = Reserve(self.replica, has_ballast=self.local.number == DEFINITIONS)
         self._tasks.append(keep_running(reserve.run, "disk reserve"))
+        self._tasks.append(keep_running(self.replica.growth.run, "growth meter"))
 
     async def listen(self) -> None:
         """Accepts links from the node's other processes."""

@@ -28,6 +28,7 @@ from konik.cluster.operations.requests import ask, ask_held, held_replicas, run_
 from konik.cluster.partitions.interface import Partitions
 from konik.cluster.partitions.layout import PARTITIONS_DIRECTORY
 from konik.cluster.partitions.split.coordinator import BEGIN_OPERATION, GET_OPERATION
+from konik.cluster.replica import growth
 from konik.statemachine.entry import Result, ok
 from konik.statemachine.rejection import Code, Rejection, failed_precondition, invalid
 from konik.statemachine.topology import slots
@@ -55,6 +56,8 @@ class Administration:
             raise first
         status = NodeStatus.FromString(first)
         status.pid = os.getpid()
+        replicas = [NodeStatus.FromString(each) for each in answers.values() if isinstance(each, bytes)]
+        status.growth.CopyFrom(growth.of_node(replicas))
         if len(routing.partitions) == 1:
             return status
         sizes = Counter(map(routing.owner, range(slots.COUNT)))

@@ -20,6 +20,7 @@ from konik.cluster.recovery import cuts
 from konik.cluster.recovery.backup import Backup, Backups
 from konik.cluster.replica.backlog_metrics import BacklogMetrics
 from konik.cluster.replica.metrics import Measurements
+from konik.cluster.replica.reserve import reserve_bytes
 from konik.statemachine.entry import Result, ok
 from konik.statemachine.partitions import backups, definitions, restores
 from konik.statemachine.runs import deliveries
@@ -78,6 +79,7 @@ class _Operations:
         status, record = self._replica.status(), plans.latest(self._replica.store)
         if record is not None and record.progress.phase != Split.DONE:
             status.split.CopyFrom(record.progress)
+        status.disk_reserve_bytes = reserve_bytes(self._replica.config)
         status.has_suspended_keys = self._replica.store.get(deliveries.SUSPENDED_KEY) is not None
         status.restorable_ms = backups.restorable_ms(self._replica.store)
         status.is_paused = restores.is_paused(self._replica.store)

@@ -35,6 +35,7 @@ from konik.cluster.peers.wire import Wire
 from konik.cluster.raft.membership import FOUNDER, Member, Membership, unpack
 from konik.cluster.raft.ready import Settings
 from konik.cluster.raft.roles import Role
+from konik.cluster.replica.growth import GrowthMeter
 from konik.cluster.replica.metrics import ReplicaMetrics, last_backup
 from konik.cluster.replica.services import Services
 from konik.cluster.replica.syncobj_adapter import SyncObjAdapter
@@ -100,6 +101,7 @@ class Replica:
         self.transport.generation = lambda: generations.own(self.store)
         self._addresses = AddressBook(config, self.transport)
         found = self.store.checkpoint
+        self.growth = GrowthMeter(self.store, self._clock)
         self.services = Services(
             self._process,
             self.store,
@@ -433,6 +435,7 @@ class Replica:
             state_bytes=self.store.occupancy().used_bytes,
             disk_free_bytes=disk.free,
             disk_bytes=disk.total,
+            growth=self.growth.read(),
             cluster_id=self.config.cluster_id,
             directory=self.journal.identity.directory.hex(),
             uptime_s=now - self._started_at,

@@ -36,6 +36,7 @@ REPLICA_WITHOUT_VOTE: Final = ProblemKind("replica-without-vote", Problem.WARNIN
 REPLICA_BEHIND: Final = ProblemKind("replica-behind", Problem.WARNING, "slow-cluster")
 KEYS_SUSPENDED: Final = ProblemKind("keys-suspended", Problem.WARNING, "suspended-keys")
 DISK_LOW: Final = ProblemKind("disk-low", Problem.WARNING, "full-disk")
+DISK_FILLING: Final = ProblemKind("disk-filling", Problem.WARNING, "full-disk")
 DISK_SLOW: Final = ProblemKind("disk-slow", Problem.WARNING, "slow-cluster")
 LINK_SLOW: Final = ProblemKind("link-slow", Problem.WARNING, "slow-cluster")
 CLOCK_WRONG: Final = ProblemKind("clock-wrong", Problem.WARNING, "wrong-clock")

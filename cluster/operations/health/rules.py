@@ -6,17 +6,21 @@ from math import inf
 from statistics import median
 from typing import Final
 
-from konik.api.pb.cluster_pb2 import NodeStatus, Problem
+from konik.api.pb.cluster_pb2 import NodeStatus, Problem, StateGrowth
 from konik.cluster.clock import MARGIN_MS, LeaderClock
 from konik.cluster.maintenance.clock_offsets import OFF_SECONDS
 from konik.cluster.operations.health import crashes, kinds, replication
 from konik.cluster.operations.health.facts import Survey
+from konik.cluster.replica import growth
 from konik.statemachine.topology.routing import DEFINITIONS
 
 DAY_SECONDS: Final = 86_400
 
 CRASHES_MAX: Final = 2
 DISK_FREE_SHARE_MIN: Final = 0.1
+DISK_DAYS_MIN: Final = 7
+GROWTH_SECONDS_MIN: Final = 3_600
+"""A shorter observation would take any burst for a trend."""
 SYNC_MS_MAX: Final = 100.0
 ROUND_TRIP_SHARE_MAX: Final = 1 / 3
 """A share of the shortest election timeout. On a slower link, a single lost packet can start an election."""
@@ -96,8 +100,18 @@ def _disks(survey: Survey) -> Iterator[Problem]:
         elif status.disk_free_bytes < DISK_FREE_SHARE_MIN * status.disk_bytes:
             share, megabytes = status.disk_free_bytes / status.disk_bytes, status.disk_free_bytes // 10**6
             yield kinds.DISK_LOW(f"only {share:.1%} of the disk of {node} is free ({megabytes:,} MB)", node)
+        elif _is_filling(total := growth.of_node([each.status for each in replicas])):
+            yield kinds.DISK_FILLING(
+                f"the disk of {node} will be full in {total.days_until_full:.1f} days, if its state keeps growing by "
+                f"{total.bytes_per_day // 10**6:,} MB a day",
+                node,
+            )
         if (sync_ms := max(each.status.recent_sync_ms for each in replicas)) > SYNC_MS_MAX:
             yield kinds.DISK_SLOW(f"{node} takes {sync_ms:.0f} ms to sync its log", node)
+
+
+def _is_filling(total: StateGrowth) -> bool:
+    return total.observed_s >= GROWTH_SECONDS_MIN and total.bytes_per_day > 0 and total.days_until_full < DISK_DAYS_MIN
 
 
 def _slow_links(survey: Survey, round_trip_ms_max: float) -> Iterator[Problem]:

@@ -1,5 +1,6 @@
 """`konik status` shows a cluster's members, its leader, each member's log indexes, and its problems."""
 
+import math
 import time
 from collections.abc import Iterable
 from dataclasses import replace
@@ -11,7 +12,7 @@ from rich.filesize import decimal
 from rich.table import Table
 from rich.text import Text
 
-from konik.api.pb.cluster_pb2 import HealthReport, PartitionStatus
+from konik.api.pb.cluster_pb2 import HealthReport, NodeStatus, PartitionStatus
 from konik.api.pb.incidents_pb2 import Incident
 from konik.api.pb.splits_pb2 import Split
 from konik.sdk.admin import tolerance
@@ -21,6 +22,7 @@ from konik.sdk.cli.commands import health, incidents
 from konik.sdk.cli.connection import Certificates, Server, ask
 from konik.sdk.cli.errors import FAILED
 from konik.sdk.cli.output import Format, Output, Watch, print_one, watch
+from konik.sdk.cli.values import duration
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import Unavailable, Unimplemented
 
@@ -110,6 +112,7 @@ def as_dict(
         "failures_survived": tolerance.failures_survived(found),
         "problems": None if report is None else [health.as_dict(problem) for problem in report.problems],
         "unserved": None if unserved is None else [_unserved(each) for each in unserved],
+        "growth": [_growth(each) for each in found.reachable if each.HasField("growth")],
         "ignored": list(found.ignored),
     }
 
@@ -123,6 +126,39 @@ def _unserved(incident: Incident) -> dict[str, Any]:
         "runs": incident.wf_runs,
         "reason": incident.pattern,
     }
+
+
+def _growth(answer: NodeStatus) -> dict[str, Any]:
+    growth = answer.growth
+    return {
+        "node": answer.node,
+        "occupied_bytes": growth.occupied_bytes,
+        "bytes_per_day": growth.bytes_per_day if growth.observed_s else None,
+        "observed_s": round(growth.observed_s),
+        "days_until_full": growth.days_until_full if growth.HasField("days_until_full") else None,
+    }
+
+
+def describe_growth(answers: Iterable[NodeStatus]) -> str:
+    """Describes the node whose disk will be full first."""
+
+    def urgency(answer: NodeStatus) -> tuple[float, float]:
+        growth = answer.growth
+        return (
+            growth.days_until_full if growth.observed_s and growth.bytes_per_day > 0 else math.inf,
+            -growth.observed_s,
+        )
+
+    first = min(answers, key=urgency)
+    growth, days = first.growth, first.growth.days_until_full
+    size, period = f"The state of {first.node} takes {decimal(growth.occupied_bytes)}", duration(growth.observed_s)
+    if not growth.observed_s:
+        return f"{size}. Its growth is not measured yet."
+    if growth.bytes_per_day <= 0:
+        return f"{size}, and has not grown over the last {period}."
+    left = "more than a year" if days > 365 else duration(days * 86_400)
+    rate = f"{decimal(growth.bytes_per_day)} a day over the last {period}"
+    return f"{size}, and has grown by {rate}. At this rate its disk is full in {left}."
 
 
 def _split(split: Split) -> dict[str, Any]:
@@ -186,6 +222,8 @@ def _tables(
     if found.split is not None:
         parts.append(Text(_describe_split(found.split, found)))
     parts += [Text(f"Ignored: {each}.", "yellow") for each in found.ignored]
+    if measured := [each for each in found.reachable if each.HasField("growth")]:
+        parts.append(Text(describe_growth(measured)))
     parts.append(Text(tolerance.describe(found)))
     if report is not None:
         parts.append(health.describe(report, report.problems, "The nodes are healthy." if unserved else "No problems."))

@@ -62,6 +62,7 @@ async def test_status_asks_every_member_for_itself(nodes: Any, run: Any) -> None
         "failures_survived": 0,
         "problems": [],
         "unserved": [],
+        "growth": [],
         "ignored": [],
         "members": [
             {

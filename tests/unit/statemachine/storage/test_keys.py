@@ -50,3 +50,8 @@ def test_after_a_prefix_comes_what_does_not_begin_with_it(prefix: bytes, other: 
     stop = keys.after(prefix)
     assert prefix + other < stop
     assert other.startswith(prefix) == (prefix <= other < stop)
+
+
+def test_no_two_tables_and_no_two_parts_share_a_byte() -> None:
+    constants = {name: value for name, value in vars(keys).items() if isinstance(value, bytes) and name[0] != "_"}
+    assert len({(name.startswith("PART_"), value) for name, value in constants.items()}) == len(constants)
