@@ -244,6 +244,9 @@ comparison-setup: $(LH)/.ready ## Install the systems that Konik is compared wit
 comparison: comparison-setup ## Write the table in docs/comparison.md; needs a server (LHC_API_PORT) and Temporal's program (TEMPORAL)
 	.venv-comparison/bin/python scripts/comparison.py
 
+benchmark-state: setup ## Measure backups, snapshots and splits of a state larger than memory; needs root; OPTIONS=--help
+	$(V)/python -m scripts.benchmark_state $(OPTIONS)
+
 benchmark-dbos: comparison-setup ## Compare workflows with DBOS; POSTGRES is the folder with initdb; WRITE=--write updates docs/performance.md
 	.venv-comparison/bin/python -m scripts.benchmark_dbos "$(or $(POSTGRES),$(shell pg_config --bindir))" $(OPTIONS) $(WRITE)
 

@@ -1,0 +1,187 @@
+"""The measurements. Each starts the nodes and the load, and leaves the data directories for the next one."""
+
+import asyncio
+import os
+import shutil
+import signal
+import time
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+import psutil
+from rich.filesize import decimal
+
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.bench.state.limits import evict
+from konik.bench.state.load import JOBS, MIXED, TASKS_PER_S, WORKFLOWS, Load, Start, loaded
+from konik.bench.state.nodes import KONIK, POLL_S, Nodes
+from konik.bench.state.results import COPY_RATIO_MAX, CPU_RATIO_MAX, LATENCY_RATIO_MAX, LOST_SECONDS_MAX, Results
+from konik.sdk.admin.status import cluster_status
+from konik.sdk.client.async_client import Client
+from konik.sdk.errors import NotFound
+from konik.sdk.ids import wf_run_id
+
+NAMES: Final = "sizing", "backup", "replacement", "continuous", "absence", "split"
+"""The methods of `Parts`, in their order. A split cannot be undone, so it comes last."""
+
+SPLIT_MEMORY_BYTES: Final = 3 * 384 << 20
+"""With a lower `memory_bytes`, a node refuses a second replica."""
+
+
+@dataclass(frozen=True)
+class Parts:
+    """`state` is the file from which the nodes were made, and `seconds` the length of a steady measurement."""
+
+    nodes: Nodes
+    state: Path
+    results: Results
+    seconds: float
+    absence_s: float
+
+    async def sizing(self) -> None:
+        for kind, mix in (("job", JOBS), ("step", WORKFLOWS)):
+            async with self._serving(mix) as (client, _):
+                before, began = await self._usage_at_checkpoint(client), time.monotonic()
+                await asyncio.sleep(2 * self.seconds)
+                after, tasks = await self._usage_at_checkpoint(client), TASKS_PER_S * (time.monotonic() - began)
+                used = ", ".join(f"{(after[name] - before[name]) / tasks:,.2f} {name}" for name in before)
+                self.results.note(f"one {kind} on one node", used)
+                self.results.note(f"private memory with {kind}s", f"{self.nodes.private_bytes() >> 20} MiB")
+
+    async def backup(self) -> None:
+        file = self.nodes.directory / "single.backup"
+        async with self._serving() as (_, load):
+            async with self._operation("backup", load, await self._copy_s()):
+                await self.nodes.run("backup", *KONIK, "backup", file, "--server", self.nodes.servers)
+        self.results.note("backup: file", decimal(file.stat().st_size))
+        file.unlink()
+
+    async def replacement(self) -> None:
+        async with self._serving() as (client, load):
+            lost = self.nodes.directory / "lost"
+            async with self._operation("replacement", load, await self._copy_s()):
+                await self.nodes.stop(name := await self._follower(client), how=signal.SIGKILL)
+                (self.nodes.directory / name).rename(lost)  # Deleting it now would load the other nodes' disk.
+                await self.nodes.start(name)
+                await self.nodes.caught_up(client)
+        shutil.rmtree(lost)
+
+    async def continuous(self) -> None:
+        nodes, archive = self.nodes, self.nodes.directory / "archive"
+        async with self._serving() as (_, load):
+            plain_s = await self._cpu_s()
+            await nodes.spawn("follow", *KONIK, "backup", archive, "--follow", "--server", nodes.servers)
+            await nodes.until(lambda: any(archive.glob("base-*.backup")))
+            await asyncio.sleep(self.seconds / 3)
+            began = time.monotonic()
+            self.results.ratio("continuous backup: server CPU", await self._cpu_s(), plain_s, "s", CPU_RATIO_MAX)
+            nodes.require_alive()
+            killed = time.monotonic()
+            await nodes.stop(how=signal.SIGKILL)
+        lost = await self._lost(archive, [each for each in load.starts if each.answered >= began])
+        lost_s = killed - min((each.answered for each in lost), default=killed)
+        self.results.check(
+            "continuous backup: lost with all disks", lost_s, LOST_SECONDS_MAX, f" s ({len(lost)} starts)"
+        )
+        shutil.rmtree(archive)
+
+    async def absence(self) -> None:
+        async with self._serving() as (client, load):
+            await self.nodes.stop(name := await self._follower(client))
+            with self.nodes.state(name).open("rb") as before:  # A snapshot replaces the file.
+                left = time.monotonic()
+                await self.nodes.until(lambda: time.monotonic() > left + self.absence_s)
+                await self.nodes.start(name)
+                await self.nodes.caught_up(client)
+                is_replaced = not os.path.samestat(os.fstat(before.fileno()), self.nodes.state(name).stat())
+            missed = sum(each.id is not None and 0 < each.answered - left < self.absence_s for each in load.starts)
+            details = f" snapshots ({missed:,} starts missed, back in {time.monotonic() - left - self.absence_s:.0f} s)"
+            self.results.check(f"a follower away for {self.absence_s / 60:.3g} min", is_replaced, 0, details)
+
+    async def split(self) -> None:
+        self.nodes.memory_bytes = SPLIT_MEMORY_BYTES
+        async with self._serving() as (_, load), self._operation("split", load):
+            await self.nodes.run("split", *KONIK, "partition", "split", "0", "--yes", "--server", self.nodes.servers)
+
+    @asynccontextmanager
+    async def _serving(self, mix: Sequence[int] = MIXED) -> AsyncIterator[tuple[Client, Load]]:
+        async with self.nodes.running() as client, loaded(client, mix) as load:
+            await asyncio.sleep(self.seconds / 3)
+            yield client, load
+
+    @asynccontextmanager
+    async def _operation(self, name: str, load: Load, copy_s: float | None = None) -> AsyncIterator[None]:
+        """Measures the callers before and during the block, also if that fails or runs out of time."""
+        began, sizes = time.monotonic(), list[int]()
+
+        async def sample() -> None:
+            while True:
+                sizes.append(await asyncio.to_thread(self.nodes.private_bytes))
+                await asyncio.sleep(2 * POLL_S)
+
+        sampling = asyncio.create_task(sample())
+        try:
+            await asyncio.sleep(self.seconds)
+            (before_ms, _), began = await load.since(began), time.monotonic()
+            try:
+                yield
+            finally:
+                seconds = time.monotonic() - began
+                during_ms, failed = await load.since(began)
+                self.results.ratio(f"{name}: callers' p99", during_ms, before_ms, "ms", LATENCY_RATIO_MAX)
+                self.results.check(f"{name}: failed calls", failed, 0)
+        finally:
+            sampling.cancel()
+        self.nodes.require_alive()
+        self.results.scaling(name, seconds, max(sizes))
+        if copy_s is not None:
+            self.results.ratio(f"{name}: against copying the file", seconds, copy_s, "s", COPY_RATIO_MAX)
+
+    async def _copy_s(self) -> float:
+        """Returns how long a durable copy of the state takes within a node's limits."""
+        await asyncio.to_thread(evict, self.state)
+        copy, began = self.nodes.directory / "copy", time.monotonic()
+        await self.nodes.run("copy", "dd", f"if={self.state}", f"of={copy}", "bs=4M", "conv=fsync")
+        seconds = time.monotonic() - began
+        await asyncio.to_thread(copy.unlink)
+        await asyncio.sleep(self.seconds / 3)  # The copy's disturbance must not count as the callers' usual latency.
+        return seconds
+
+    async def _cpu_s(self) -> float:
+        before = self.nodes.cpu_s()
+        await asyncio.sleep(2 * self.seconds)
+        return self.nodes.cpu_s() - before
+
+    async def _follower(self, client: Client) -> str:
+        leader = (await cluster_status(client)).leader
+        return next(name for name in reversed(self.nodes.names) if name != leader)
+
+    async def _lost(self, archive: Path, starts: Sequence[Start]) -> list[Start]:
+        """Restores one node, and returns the acknowledged starts that it lacks."""
+        restored = Nodes(self.nodes.directory, self.nodes.logs, self.nodes.limits, "restored", count=1)
+        (name,), began, lost = restored.names, time.monotonic(), []
+        await restored.run("restore", *KONIK, "restore", archive, "--paused", "--config", restored.configure(name))
+        self.results.note("restore", f"{time.monotonic() - began:,.1f} s")
+        async with restored.running() as client:
+            for start in starts:
+                try:
+                    if start.id is not None:
+                        await client.call("GetWfRun", wf_run_id(start.id), WfRun)
+                except NotFound:
+                    lost.append(start)
+        shutil.rmtree(restored.directory / name)
+        return lost
+
+    async def _usage_at_checkpoint(self, client: Client) -> dict[str, float]:
+        """Returns the first node's counters after its next checkpoint, because only those write the state."""
+        name, limits, seen = self.nodes.names[0], self.nodes.limits, set[int]()
+        while len(seen) < 2:
+            await asyncio.sleep(POLL_S)
+            status = {each.node: each for each in (await cluster_status(client)).reachable}[name]
+            seen.add(status.checkpoints)
+        written = psutil.Process(self.nodes.pid(name)).io_counters().write_bytes
+        operations = {} if limits is None else limits.operations(name)
+        return {"kB of state": status.growth.occupied_bytes / 1000, "kB written": written / 1000, **operations}
