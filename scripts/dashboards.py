@@ -222,6 +222,16 @@ INTERNALS = [
     Panel("Log", "bytes", {REPLICA: now("log_bytes")}, "Cut after each checkpoint."),
     Panel("Changes in memory", "bytes", {REPLICA: now("overlay_bytes")}, "Written by the next checkpoint."),
     Panel("State on disk", "bytes", {REPLICA: now("state_used_bytes")}),
+    Panel(
+        "Progress of state transfers",
+        "percentunit",
+        {REPLICA + " {{purpose}} {{phase}} {{peer}}": f"{now('transfer_done_bytes')} / {now('transfer_size_bytes')}"},
+    ),
+    Panel(
+        "State transfers that have ended",
+        "short",
+        {REPLICA + " {{purpose}} {{phase}} {{outcome}}": now("transfers_total")},
+    ),
     Panel("Age of the last checkpoint", "s", {REPLICA: now("checkpoint_behind_seconds")}),
     Panel("How long the last checkpoint took", "s", {REPLICA: now("checkpoint_seconds")}),
     Panel(
