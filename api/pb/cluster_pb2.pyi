@@ -29,16 +29,18 @@ class HealthRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class HealthReport(_message.Message):
-    __slots__ = ("node", "problems", "restarting", "answered")
+    __slots__ = ("node", "problems", "restarting", "answered", "transfers")
     NODE_FIELD_NUMBER: _ClassVar[int]
     PROBLEMS_FIELD_NUMBER: _ClassVar[int]
     RESTARTING_FIELD_NUMBER: _ClassVar[int]
     ANSWERED_FIELD_NUMBER: _ClassVar[int]
+    TRANSFERS_FIELD_NUMBER: _ClassVar[int]
     node: str
     problems: _containers.RepeatedCompositeFieldContainer[Problem]
     restarting: _containers.RepeatedScalarFieldContainer[str]
     answered: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, node: _Optional[str] = ..., problems: _Optional[_Iterable[_Union[Problem, _Mapping]]] = ..., restarting: _Optional[_Iterable[str]] = ..., answered: _Optional[_Iterable[str]] = ...) -> None: ...
+    transfers: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, node: _Optional[str] = ..., problems: _Optional[_Iterable[_Union[Problem, _Mapping]]] = ..., restarting: _Optional[_Iterable[str]] = ..., answered: _Optional[_Iterable[str]] = ..., transfers: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Problem(_message.Message):
     __slots__ = ("kind", "severity", "message", "nodes", "partition", "runbook")

@@ -14,7 +14,7 @@ from typing import Final
 
 from konik.api.pb.cluster_pb2 import HealthReport, Problem
 from konik.cluster.config import Config
-from konik.cluster.operations.health import rules
+from konik.cluster.operations.health import rules, transfers
 from konik.cluster.operations.health.facts import Survey
 
 LASTING_SECONDS_MIN: Final = 3.0
@@ -92,6 +92,7 @@ class Checker:
             problems=[problem for key, problem in found.items() if key in known],
             restarting=sorted(survey.restarting),
             answered=list(survey.facts),
+            transfers=list(transfers.describe(survey)),
         )
         return self._report
 

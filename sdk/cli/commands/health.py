@@ -41,6 +41,7 @@ def health(
         "checked_by": report.node or None,
         "problems": [as_dict(each) for each in problems],
         "restarting": list(report.restarting),
+        "transfers": list(report.transfers),
     }
     print_one(output, found, lambda: describe(report, problems))
     if not is_healthy:
@@ -60,11 +61,11 @@ def as_dict(problem: Problem) -> dict[str, Any]:
 
 
 def describe(report: HealthReport, problems: Sequence[Problem], healthy: str = "No problems.") -> RenderableType:
-    """Returns the table of the problems, and a line about the nodes that are restarting."""
+    """Returns the table of the problems, and lines about restarting nodes and state transfers."""
     parts: list[RenderableType] = [_table(report.node, problems) if problems else Text(healthy, "green")]
     if report.restarting:
         parts.append(Text(f"Restarting: {', '.join(report.restarting)}. Stop no other node meanwhile.", "yellow"))
-    return Group(*parts)
+    return Group(*parts, *map(Text, report.transfers))
 
 
 def _table(checked_by: str, problems: Sequence[Problem]) -> Table:

@@ -35,7 +35,7 @@ async def test_the_leader_is_asked_and_each_problem_has_its_runbook(pair):
     found = json.loads((await konik("health", "-o", "json", "--ignore", "backup-old", servers=pair)).stdout)
     problem = {"kind": "partition-unavailable", "severity": "critical", "message": "down", "nodes": [], "partition": 0}
     problems = [problem | {"runbook": "lost-partition"}]
-    assert found == {"healthy": False, "checked_by": "b", "problems": problems, "restarting": []}
+    assert found == {"healthy": False, "checked_by": "b", "problems": problems, "restarting": [], "transfers": []}
 
 
 async def test_a_restart_fails_only_the_strict_check(pair):
