@@ -11,7 +11,7 @@ All parts must be verified against their digests before use, so that nothing is 
 """
 
 import hashlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from struct import Struct
 from typing import BinaryIO
 
@@ -87,12 +87,14 @@ def read_copy(file: BinaryIO, description: BackupDescription) -> Iterator[bytes]
         raise damaged(file)
 
 
-def verify(file: BinaryIO, description: BackupDescription) -> None:
+def verify(
+    file: BinaryIO, description: BackupDescription, progress: Callable[[int, int], None] = lambda *_: None
+) -> None:
     """Verifies all snapshots by reading them, and rewinds the file to the first. Raises as `read_copy` does."""
     start = file.tell()
     for snapshot in snapshots(description):
         for _ in read_copy(file, snapshot):
-            pass
+            progress(file.tell() - start, description.size)
     if file.read(1):
         raise damaged(file)
     file.seek(start)

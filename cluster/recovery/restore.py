@@ -81,7 +81,7 @@ def restore_data_directory(
     with path.open("rb") as file:
         description = backup_file.read_head(file)
         _check(description, config)
-        backup_file.verify(file, description)
+        backup_file.verify(file, description, phases("checking the file", True))
         config.data_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
         source = Source(path, description, segments, phases)
         place = partial(_place_states, config, source, paused, new_id)

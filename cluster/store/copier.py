@@ -7,6 +7,7 @@ The child prints one line of JSON for each piece, so it also ends when its paren
 import hashlib
 import json
 import os
+import signal
 import subprocess
 import sys
 from collections.abc import Callable
@@ -106,6 +107,7 @@ def _report(*fields: object) -> None:
 
 
 def _main(order: str) -> None:
+    signal.signal(signal.SIGINT, signal.SIG_DFL)  # Ctrl-C in the node's terminal needs no traceback.
     os.nice(NICENESS)
     sys.setswitchinterval(SWITCH_SECONDS)
     descriptor, commit, target = json.loads(order)

@@ -152,7 +152,14 @@ class ClusterStatus:
         replicas = self.partition(split.partition if split.partition < len(self.partitions) else 0).members
         if silent := [each.node for each in replicas if each.role is None and each.node in split.copying]:
             return f", waiting for {' and '.join(silent)}, which {'does' if len(silent) == 1 else 'do'} not answer"
-        return f", waiting for the copy and the new process on {', '.join(split.copying)}"
+        shares = {
+            replica.node: f" ({each.done_bytes / each.total_bytes:.0%})"
+            for replica in replicas
+            for each in (replica.answer.transfers if replica.answer else ())
+            if each.purpose == "split"
+        }
+        nodes = ", ".join(node + shares.get(node, "") for node in split.copying)
+        return f", waiting for the copy and the new process on {nodes}"
 
     def partition(self, number: int) -> "ClusterStatus":
         """Returns the status of one partition, whose members are its replicas. Raises NoSuchPartition."""

@@ -25,7 +25,7 @@ def compact(
     """Return the disk space of deleted runs to the file system, one replica at a time, while the cluster serves.
 
     A replica needs free space for a copy of the data that remains. If it lacks that, the command says how much is
-    missing, continues with the others, and exits with 1. It is safe to interrupt and to repeat.
+    missing, continues with the others, and exits with 1. Interrupting it cancels the running compaction.
     """
     if node is not None and not re.fullmatch(r"[-A-Za-z0-9.]+", node):
         raise typer.BadParameter(f"{node!r} is not a node id; `konik member list` shows them", param_hint="--node")
