@@ -18,6 +18,7 @@ LATER_FIELDS = "engine/test_later_fields.py::"
 TRANSPORT = "unit/cluster/peers/test_transport.py::"
 FILE = "unit/cluster/recovery/test_backup_file.py::"
 BACKUP = "unit/cluster/recovery/test_backup.py::"
+COPIES = "tests/unit/cluster/store/test_copies.py::"
 RESTORE = "unit/cluster/recovery/test_restore.py::"
 RECOVER = "unit/cluster/recovery/test_recover.py::"
 PARTITIONS = "unit/cluster/recovery/test_partitions.py::"
@@ -696,15 +697,36 @@ _BACKUP = (
         RESTORE + "test_a_damaged_backup_is_refused_and_nothing_is_made",
     ),
     Mutant(
+        "a copy verifies every record",
+        "konik.cluster.store.packing",
+        "crc32c(page[start : end + size]) != RESIDUE",
+        "False",
+        COPIES + "test_a_damaged_value_fails_the_copy",
+    ),
+    Mutant(
+        "a copy pins the commit that it reads",
+        "konik.cluster.store.reading",
+        "self._store.image.pin()",
+        "None",
+        COPIES + "test_later_checkpoints_are_written_and_do_not_change_the_copy",
+    ),
+    Mutant(
+        "a copy that has lost its pin is discarded",
+        "konik.cluster.store.image",
+        "pin.is_lost = True",
+        "pass",
+        COPIES + "test_a_map_that_must_grow_stops_the_copy_and_is_not_taken_for_damage",
+    ),
+    Mutant(
         "every record of a restored state is read first",
-        "konik.cluster.recovery.restore",
-        "        if Store(image).recount() != found.hash:\n",
+        "konik.cluster.recovery.base",
+        "        if image.recount(progress) != found.hash:\n",
         "        if False:\n",
         RESTORE + "test_a_state_that_was_damaged_before_it_was_copied_is_refused",
     ),
     Mutant(
         "a restored state is on the disk before its name counts",
-        "konik.cluster.recovery.restore",
+        "konik.cluster.recovery.base",
         "        os.fsync(copy.fileno())\n",
         "",
         RESTORE + "test_the_state_is_on_the_disk_before_its_name_is_and_both_before_the_log_counts",
@@ -769,7 +791,7 @@ _RECOVERY = (
     ),
     Mutant(
         "a restore needs every partition",
-        "konik.cluster.recovery.restore",
+        "konik.cluster.recovery.base",
         "len(table.partitions) != len(snapshots)",
         "False",
         PARTITIONS + "test_the_snapshot_of_partition_0_alone_is_refused",
@@ -791,7 +813,7 @@ _RECOVERY = (
     Mutant(
         "every record of what is left is read first",
         "konik.cluster.recovery.recover",
-        "        if store.recount() != found.hash:\n",
+        "        if image.recount() != found.hash:\n",
         "        if False:\n",
         RECOVER + "test_a_damaged_state_is_refused",
     ),
@@ -851,7 +873,7 @@ _FORMATS = (
     ),
     Mutant(
         "a backup of format 0 is migrated",
-        "konik.cluster.recovery.restore",
+        "konik.cluster.recovery.base",
         "        migrate_restored_state(directory)\n",
         "",
         RELEASES + "[6bd31b8-backup]",

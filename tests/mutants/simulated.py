@@ -54,7 +54,7 @@ _LOG_AND_STATE = (
     ),
     Mutant(
         "a value of the state that is not what was written is refused",
-        "konik.cluster.store.image",
+        "konik.cluster.store.seals",
         "    if crc32c(record, crc32c(key)) != RESIDUE or len(record) < SEAL_BYTES:",
         "    if False:",
         NODES,

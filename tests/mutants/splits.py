@@ -138,8 +138,8 @@ MUTANTS = (
     Mutant(
         "a fork copies the state again if the copy is not current",
         STORE + "forker",
-        "            self._update_copy(directory)\n",
-        "",
+        "directory.copy(self._store.image)",
+        "pass",
         FORKER + "test_a_fork_does_not_use_a_copy_that_has_missed_a_checkpoint",
     ),
     Mutant(
