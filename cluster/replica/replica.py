@@ -442,6 +442,7 @@ class Replica:
             last_backup_ms=int(last_backup(self.config) * 1000),
             recent_sync_ms=journal.recent_seconds() * 1000,
             time_offset_ms=services.maintenance.time.offset_ms,
+            write_stall=services.maintenance.write_stalls.reason,
         )
         for each in self.store.copies.running:
             transfer = status.transfers.add(purpose=each.purpose, phase=each.phase, peer=each.peer)

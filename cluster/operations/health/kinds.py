@@ -27,6 +27,7 @@ class ProblemKind(NamedTuple):
 PARTITION_UNAVAILABLE: Final = ProblemKind("partition-unavailable", Problem.CRITICAL, "lost-majority")
 GATEWAY_CUT_OFF: Final = ProblemKind("gateway-cut-off", Problem.CRITICAL, "unreachable-link")
 DISK_FULL: Final = ProblemKind("disk-full", Problem.CRITICAL, "full-disk")
+WRITES_STALLED: Final = ProblemKind("writes-stalled", Problem.CRITICAL, "slow-cluster")
 CRASH_LOOP: Final = ProblemKind("crash-loop", Problem.WARNING, "crash-loop")
 NODE_DOWN: Final = ProblemKind("node-down", Problem.WARNING, "unreachable-node")
 LINK_DOWN: Final = ProblemKind("link-down", Problem.WARNING, "unreachable-link")

@@ -36,6 +36,7 @@ def problems(survey: Survey, min_election_timeout_s: float) -> list[Problem]:
     """Returns the problems in the order of their kinds, except that the cause of an outage comes first."""
     found = [
         *replication.problems(survey),
+        *_write_stalls(survey),
         *_crash_loops(survey),
         *_suspended_keys(survey),
         *_disks(survey),
@@ -67,6 +68,16 @@ def _explains(survey: Survey, problem: Problem, outage: Problem) -> bool:
 def _statuses(survey: Survey) -> dict[str, NodeStatus]:
     """Returns the status of each node's replica of partition 0."""
     return {node: each.status for node, each in survey.replicas(DEFINITIONS).items()}
+
+
+def _write_stalls(survey: Survey) -> Iterator[Problem]:
+    for number in range(max(1, len(survey.table.placements))):
+        replicas = survey.replicas(number)
+        runbook = kinds.DISK_FULL.runbook if any(each.disk_trouble for each in replicas.values()) else ""
+        for node, replica in replicas.items():
+            if reason := replica.status.write_stall:
+                message = f"partition {number} completes no writes: {reason}"
+                yield kinds.WRITES_STALLED(message, node, partition=number, runbook=runbook)
 
 
 def _crash_loops(survey: Survey) -> Iterator[Problem]:

@@ -240,6 +240,17 @@ def test_suspended_keys_are_reported_on_the_word_of_the_leader(cluster):
     assert list(cluster.problems()) == ["keys-suspended 2"]
 
 
+def test_stalled_writes_are_reported_although_reads_work(cluster):
+    cluster.status("c", 2).write_stall = "the log of c is full"
+    [problem] = cluster.problems().values()
+    assert (problem.kind, problem.message) == (
+        "writes-stalled",
+        "partition 2 completes no writes: the log of c is full",
+    )
+    fill_disk(cluster, "c")
+    assert [each.runbook for each in cluster.problems().values()] == ["full-disk"] * 2
+
+
 def test_disks_clocks_links_and_certificates(cluster):
     cluster.facts["b"].replicas[1].disk_trouble = "the disk is full"
     cluster.status("c").disk_free_bytes = 9
