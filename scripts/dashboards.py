@@ -220,6 +220,9 @@ INTERNALS = [
         {f"{REPLICA} streams": now("poll_streams"), f"{REPLICA} tasks": now("polls_waiting")},
     ),
     Panel("Log", "bytes", {REPLICA: now("log_bytes")}, "Cut after each checkpoint."),
+    Panel("Log on disk", "bytes", {REPLICA: now("log_tail_bytes")}),
+    Panel("Age of the log on disk", "s", {REPLICA: now("log_tail_seconds")}, "A longer absence needs a snapshot."),
+    Panel("Stalled writes", "s", {REPLICA: now("writes_stalled_seconds")}),
     Panel("Changes in memory", "bytes", {REPLICA: now("overlay_bytes")}, "Written by the next checkpoint."),
     Panel("State on disk", "bytes", {REPLICA: now("state_used_bytes")}),
     Panel(

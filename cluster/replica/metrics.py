@@ -53,7 +53,7 @@ class ReplicaMetrics:
         """Returns the current value of each metric: seconds, bytes, or a count since the process started."""
         services = self.services
         core, applier, proposer = services.driver.core, services.applier, services.callers.proposer
-        occupancy, journal = self.store.occupancy(), self.journal.statistics
+        occupancy, journal, tail = self.store.occupancy(), self.journal.statistics, self.journal.tail
         checkpoints, data = self.checkpointer.statistics, self.config.data_dir
         waiting, updates = outbox.SPOOL.summary(self.store), definitions.LOG.summary(self.store)
         # A partition that has split off from partition 0 holds a copy of its log of updates, but never sends them.
@@ -87,6 +87,9 @@ class ReplicaMetrics:
             "leader_changes_total": services.leader_changes,
             "log_entries": core.log.last - core.log.base,
             "log_bytes": core.log.bytes,
+            "log_tail_bytes": tail.size,
+            "log_tail_seconds": 0.0 if tail.oldest is None else max(0.0, time.time() - tail.oldest.written_at),
+            "writes_stalled_seconds": services.maintenance.write_stalls.seconds,
             "overlay_keys": occupancy.live_keys + occupancy.frozen_keys,
             "overlay_bytes": occupancy.live_bytes + occupancy.frozen_bytes,
             "state_map_bytes": occupancy.map_bytes,
