@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final, NamedTuple
 
-from konik.sdk.registration.overlaps import TEXT, Overlaps
+from konik.sdk.registration.overlaps import TEXT, Overlaps, carrier_of
 from konik.sdk.registration.signatures import Signature, comparable
 from konik.sdk.values.type_tree import (
     UNKNOWN,
@@ -219,8 +219,8 @@ class _Comparison:
                 return list(self._member_problems(name, one, another))
             case RecordRef(id), RecordRef(other_id):
                 return self._class_problems(id, other_id)
-            case Opaque(name, carrier), Opaque(other_name, other_carrier) if carrier and other_carrier:
-                return self._compare(carrier, other_carrier) + _unless(name == other_name)
+            case Opaque() as sent, Opaque() as taken if sent.carrier and taken.carrier:
+                return self._compare(carrier_of(sent), carrier_of(taken)) + _unless(sent.name == taken.name)
             case Opaque(_, carrier), _ if carrier:
                 return [*self._compare(carrier, read), _MISFIT]
             case _, Opaque(_, carrier) if carrier:

@@ -4,6 +4,7 @@ A union has no tag on the wire, so such an overlap lets one of its members take 
 towards an overlap. `sdk/values/codec/unions.py` asks the same of a program's classes, not of stored descriptions.
 """
 
+import pathlib
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
@@ -116,6 +117,12 @@ class Overlaps:
         return all(one is None or other is None or self.exists(one, other) for one, other in (*pairs, rest))
 
 
+def carrier_of(opaque: Opaque) -> Type:
+    """Before 0.5.0 a path had no carrier. A signature could still name it, as in a field that was always None."""
+    is_path = opaque.carrier == "any" and opaque.name in pathlib.__all__
+    return "str" if is_path else opaque.carrier or "any"
+
+
 def _form(type: "Type | _Keys", classes: Classes) -> "Type | _Keys":
     """Reduces a type to what its documents show: `_Keys`, an array, a tuple, a union, a choice or a scalar."""
     match type:
@@ -123,8 +130,8 @@ def _form(type: "Type | _Keys", classes: Classes) -> "Type | _Keys":
             return _Keys({marking.key: "str"}, [marking.key])
         case Checked(inner):
             return _form(inner, classes)
-        case Opaque(_, carrier):
-            return _form(carrier or "any", classes)
+        case Opaque() as opaque:
+            return _form(carrier_of(opaque), classes)
         case RecordRef(id) if classes[id].form == "array":
             return TupleOf(classes[id].types)
         case RecordRef(id) if classes[id].form == "root":

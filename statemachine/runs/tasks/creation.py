@@ -15,7 +15,8 @@ from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
-from konik.statemachine.storage.tables import TASK_RUNS, task_run_part
+from konik.statemachine.storage.tables import TASK_RUNS, VARIABLES, task_run_part, variable_part
+from konik.statemachine.values import work
 from konik.statemachine.values.casts import to_text
 from konik.statemachine.values.conform import conform
 from konik.statemachine.values.errors import EvaluationError, shortened
@@ -112,7 +113,11 @@ def _fill_inputs(run: Run, task_run: TaskRun, node: TaskNode, task_def: Signatur
     for position, assignment in enumerate(given):
         name, type_def, is_masked = taken[position]
         try:
-            value = conform(evaluated.pop(0) if evaluated else evaluate(assignment, scope), type_def, scope)
+            if evaluated:
+                value = evaluated.pop(0)
+            else:
+                value = _argument(run, assignment) if run.plan.is_task else evaluate(assignment, scope)
+            value = conform(value, type_def, scope)
         except EvaluationError as error:
             message = f"Failed calculating TaskRun Input Vars: Variable {name} invalid: {error}"
             raise NodeFailure("VAR_SUB_ERROR", message) from error
@@ -120,6 +125,14 @@ def _fill_inputs(run: Run, task_run: TaskRun, node: TaskNode, task_def: Signatur
         filled.var_name = name
         filled.value.CopyFrom(value)
         filled.masked = is_masked or run.masks(assignment)
+
+
+def _argument(run: Run, assignment: VariableAssignment) -> VariableValue:
+    """Like `evaluate`, with the same work. The arguments of a standalone task are whole variables of its one thread."""
+    variable = run.context.load(VARIABLES, run.prefix + variable_part(0, assignment.variable_name))
+    assert variable is not None, "a standalone task lacks an argument"
+    run.context.spend(work.PER_PART + work.of_passing(variable.value))
+    return variable.value
 
 
 def _evaluate_all(given: list[VariableAssignment], scope: Scope) -> list[VariableValue]:

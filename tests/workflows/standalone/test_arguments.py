@@ -15,6 +15,8 @@ import pytest
 
 from konik.api.pb.overview_pb2 import RunList
 from konik.sdk import InvalidArgument, Sealed, ValueConversionError, Var, configure_values, struct, task, workflow
+from konik.sdk.registration import compatibility
+from konik.sdk.registration.signatures import Signature
 from konik.sdk.registration.tasks import register_task
 from konik.sdk.resources.searches import search_request
 from konik.statemachine import version
@@ -99,6 +101,12 @@ def test_an_argument_arrives_as_it_was_passed_to_a_job_or_by_a_workflow(kind, va
 def test_a_path_and_a_string_stay_apart():
     cluster, echo = Cluster(), echo_of(str | Path)
     assert [cluster.start(echo, each).result for each in ("a", FILE)] == ["a", FILE]
+
+
+def test_a_signature_from_before_paths_could_be_sent_is_still_compatible():
+    new = Signature.of(echo_of(list[Path | None]))
+    old = Signature.parse(new.text().replace('"Path","str"', '"Path","any"'))
+    assert old != new and not compatibility.problems(old, new)
 
 
 def test_a_default_without_an_annotation_need_not_be_json():

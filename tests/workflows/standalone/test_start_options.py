@@ -4,6 +4,7 @@ import asyncio
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 from functools import partial
+from typing import Annotated
 
 import pytest
 from sqlalchemy import MetaData, create_engine
@@ -16,9 +17,11 @@ from konik.sdk import (
     KonikError,
     Limit,
     RetryAfter,
+    Stored,
     TaskContext,
     WorkflowError,
     WorkflowSyntaxError,
+    configure_values,
     task,
     workflow,
 )
@@ -176,6 +179,17 @@ class TestUnlessWaiting:
         one, other = cluster.start_many(unserved, [(start, "a"), (start, "b")])
         assert one.id == other.id and f"{one.id.id} already exists with other values of name" in caplog.text
 
+    def test_a_stored_argument_reaches_the_job(self, tmp_path):
+        @task
+        def measure(text: Annotated[str, Stored()]) -> int:
+            return len(text)
+
+        configure_values(objects=tmp_path)
+        try:
+            assert Cluster().start(measure.options(unless_waiting="k"), "x" * 500_000).result == 500_000
+        finally:
+            configure_values()
+
     def test_the_outbox_drops_a_start(self, cluster, relay):
         for _ in range(2):
             relay(poll.options(unless_waiting="k", delay=5 * MINUTE), "a")
@@ -251,7 +265,7 @@ def test_using_an_aborted_run_warns(cluster, caplog):
     ("make", "reason"),
     [
         (lambda: poll.options(expires=60), "expires is a timedelta"),
-        (lambda: poll.options(expires=datetime(2030, 1, 1)), "time zone"),
+        (lambda: poll.options(expires=datetime.fromisoformat("2030-01-01")), "time zone"),
         (lambda: poll.options(expires=MINUTE, delay=MINUTE), "before its delay ends"),
         (lambda: poll.options(expires=datetime.now(UTC)).every(MINUTE), "for a single start"),
         (lambda: poll.options(expires=-MINUTE).every(MINUTE), "must be positive"),
