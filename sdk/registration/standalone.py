@@ -114,15 +114,17 @@ def _module_of(task: Task[Any]) -> str:
     return module_name(getattr(task.function, "__module__", None) or "")
 
 
-async def follow_rollbacks(client: MetadataClient, tasks: Sequence[Task[Any]], versions: Mapping[str, WfSpec]) -> None:
+async def follow_rollbacks(client: ApiClient, tasks: Sequence[Task[Any]], versions: Mapping[str, WfSpec]) -> None:
     """Restores the settings of a worker's limits whenever the workers with newer code have gone.
 
     The cluster does that for all other options. It cannot for these, because they need another permission.
     """
+    import asyncio  # Importing asyncio at the top would make the SDK slow to import.
+
     limited = {each.name: versions[each.name] for each in tasks if each.permits and each.name in versions}
     superseded = {name for name, each in limited.items() if each.job.is_superseded}
     while limited:
-        await client.clock.sleep(LIMITS_CHECK_S)
+        await asyncio.sleep(LIMITS_CHECK_S)  # The client's clock would make the test kit's time race ahead.
         try:
             now = {name for name, own in limited.items() if await _has_other_limits(client, own)}
             if superseded - now:

@@ -169,23 +169,23 @@ def test_a_delayed_job_takes_its_options_when_it_is_queued():
     assert finish(run.result()) == 20
 
 
-def test_a_limit_has_the_settings_of_the_newest_live_worker():
+def test_a_limit_has_the_settings_of_the_newest_live_worker(monkeypatch):
     def concurrent():
         (found,) = site.engine.get("ListLimits", ListLimitsRequest(name="smtp"), LimitList).results
         return found.limit.declared.concurrent
 
-    class Clock:
-        async def sleep(self, seconds):
-            seen.append(concurrent())
-            if len(seen) == 2:
-                new.disconnect()
-            elif len(seen) == 3:
-                raise InterruptedError
+    async def sleep(seconds):
+        seen.append(concurrent())
+        if len(seen) == 2:
+            new.disconnect()
+        elif len(seen) == 3:
+            raise InterruptedError
 
+    monkeypatch.setattr("asyncio.sleep", sleep)
     site, seen = Site(), []
     _, new, old = (Worker(site, lasting(10, limit=Limit("smtp", concurrent=count))) for count in (2, 5, 2))
     with pytest.raises(InterruptedError):
-        finish(follow_rollbacks(EngineClient(site.engine, clock=Clock()), [old.task], old.versions))
+        finish(follow_rollbacks(site.client, [old.task], old.versions))
     assert seen == [5, 5, 2]
 
 
