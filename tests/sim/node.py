@@ -170,7 +170,8 @@ class Node:
         self.journal = SimJournal(self.disk, time, world, cluster.sync_seconds, lambda *_: None, cluster.tails)
         self.store = open_store(self.state, self.belongs_to, self.name, map_bytes=MAP_BYTES)
         self.executor = SlowThread(time, cluster.thread_seconds)
-        self.thread = StateThread(lambda work, *args: time.call_soon(partial(work, *args)), self.executor)
+        background = SlowThread(time, cluster.copy_seconds)
+        self.thread = StateThread(lambda work, *args: time.call_soon(partial(work, *args)), self.executor, background)
         settings = CheckpointSettings(commands_max=cluster.checkpoint_commands, seconds_max=5.0)
         self.checkpointer = Checkpointer(
             self.store, self.thread, time, time, on_fatal=self.fail, settings=settings, pause=lambda: None

@@ -155,6 +155,10 @@ class Nodes:
         """Draws the duration of a job in the state's thread."""
         return self.world.between(0.2, 1.0) * self._sync * (self._snapshot_slowdown if self.is_faulty else 1.0)
 
+    def copy_seconds(self) -> float:
+        """Draws the duration of one step of a copy. A slow one spans several checkpoints."""
+        return self.thread_seconds() * (self.world.random.choice((1, 10)) if self.is_faulty else 1)
+
     def breaks(self) -> bool:
         """Decides whether a connection breaks now, right after a frame was sent on it."""
         return self.is_faulty and self.world.chance(self._breaks)

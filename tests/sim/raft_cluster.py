@@ -73,7 +73,7 @@ class Replica:
                 self.applier,
                 time,
                 cluster.world,
-                cluster.sync_seconds,
+                cluster.copy_seconds,
                 cluster.snapshot_failure_probability,
                 cluster.membership,
             ),
@@ -234,6 +234,10 @@ class Cluster:
         if self.is_faulty and self.world.chance(self._stall):
             return self.world.between(0.1, 1.0)
         return self.world.between(0.2, 1.0) * self._sync
+
+    def copy_seconds(self) -> float:
+        """Draws the time to make or install a snapshot. A slow one spans several checkpoints and elections."""
+        return self.world.between(0.5, 2.0) if self.is_faulty and self.world.chance(0.2) else self.sync_seconds()
 
     # the network's callbacks
 

@@ -1,7 +1,5 @@
 """Followers catch up from the tail or after one slow snapshot, and a leader that cannot write hands over."""
 
-from functools import partial
-
 import pytest
 
 from konik.cluster.journal.segments import Retention
@@ -27,6 +25,10 @@ class Busy(Cluster):
         self.make_leader(self.c)
         self.write()
         self.elected.clear()
+
+    def copy_seconds(self):
+        """Each step of a copy outlasts a checkpoint."""
+        return 1.0
 
     def load(self, entries):
         """Offers 20 entries a second to C, and returns how many it commits."""
@@ -82,6 +84,7 @@ def test_a_follower_gets_a_snapshot_if_the_tail_is_damaged(cluster):
     segments = cluster.c.disk.segments
     segments[list(segments)[2]] = b"damaged", 0.0
     cluster.a.start()
+    cluster.let_time_pass()
     cluster.agree(*cluster.nodes)
     assert cluster.counts["snapshots installed"] == 1
 
@@ -89,13 +92,6 @@ def test_a_follower_gets_a_snapshot_if_the_tail_is_damaged(cluster):
 def test_one_snapshot_is_enough_although_it_takes_longer_than_the_log_is_kept(cluster):
     leader = cluster.c
     leader.journal.tail.limit(Retention(size=0), None)
-    take = leader.copies.take
-
-    def take_slowly(*arguments):
-        *others, taken = arguments
-        return take(*others, lambda snapshot: leader.time.after(4.0, partial(taken, snapshot)))
-
-    leader.copies.take = take_slowly
     cluster.leave_a_behind()
     cluster.a.start()
     assert cluster.load(160) >= 160

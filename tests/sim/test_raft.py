@@ -51,6 +51,8 @@ def test_the_seeds_cover_the_rare_events() -> None:
         "reads",
         "records lost",
         "records misplaced",
+        "segments damaged",
+        "segments read",
         "snapshots installed",
         "harmless torn transactions",
         "transactions torn",
