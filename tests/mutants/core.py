@@ -507,7 +507,7 @@ MUTANTS = (
         "long log: an installed snapshot keeps its pin",
         "pinned_tail",
         "rules.leader",
-        "pin(state, peer, index)",
+        "pin(state, peer, peer.pin)",
         "pass",
     ),
     _core(

@@ -48,7 +48,7 @@ MUTANTS = (
     Mutant(
         "fitness: a slow entry does not depose a leader",
         FITNESS,
-        "is_prompt or self._is_working_leader()",
+        "is_prompt or (self._is_working_leader() and self._stalls.reason is None)",
         "is_prompt",
         TESTS + "a_working_leader_is_not_replaced_for_a_slow_entry",
     ),

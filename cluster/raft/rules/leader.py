@@ -127,7 +127,7 @@ def snapshot_done(state: State, leader: Leader, peer: Progress, index: int | Non
     `index` is None if the transfer failed. The peer is then probed again once it has answered a heartbeat.
     """
     if peer.mode is Mode.SNAPSHOT:
-        pin(state, peer, index)
+        pin(state, peer, peer.pin)  # also after a failure, because only the peer's confirmation may have been lost
         known = max(peer.match, state.log.base if index is None else state.oldest)
         peer.probe(max(known, index or 0) + 1, leader.number + 1)
         # A failed transfer may fail again at once, so the heartbeats set the pace of the retries.
