@@ -44,6 +44,7 @@ class Hello(NamedTuple):
     zone: str = ""  # its availability zone; empty if it is not set, or if its release has no zones
     generation: int = 0  # how often its partition had been recovered when its state was written
     replicas_max: int = 0  # how many replicas fit into its node's memory; 0 if there is no limit
+    restored_from: int = 0  # identifies the state from which its cluster was restored; 0 if it knows of none
 
 
 class LinkHello(NamedTuple):

@@ -463,6 +463,11 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
                 f"{peer} belongs to cluster {hello.cluster.hex()}, this node to {ours.cluster.hex()}: "
                 "one of them has the address or the data directory of another cluster"
             )
+        if hello.restored_from and ours.restored_from and hello.restored_from != ours.restored_from:
+            raise Refused(
+                f"{peer} was restored to another state than this node: restore all nodes from the same backup, with "
+                "the same --to and --paused"
+            )
         # A wrong address can lead to this node itself, or to another member than the one that was dialled.
         if peer == ours.node or connection.dialled not in (None, peer):
             raise Refused(

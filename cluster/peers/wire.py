@@ -153,7 +153,7 @@ _HELLO_BEFORE_ZONES = (
     *(number, identifier, node, identifier, identifier, number),
     *(address, number, address, flag, number, number),
 )
-_HELLO = (*_HELLO_BEFORE_ZONES, name, number, number)
+_HELLO = (*_HELLO_BEFORE_ZONES, name, number, number, number)
 
 
 def hello(raw: Any) -> Hello:

@@ -49,7 +49,7 @@ from konik.cluster.store.thread import StateThread
 from konik.statemachine import release as machine_release
 from konik.statemachine.dedup import NONCE_BYTES
 from konik.statemachine.entry import Process
-from konik.statemachine.partitions import generations
+from konik.statemachine.partitions import generations, restores
 from konik.statemachine.rejection import failed_precondition, invalid
 from konik.statemachine.topology.routing import REPLICAS_DEFAULT
 
@@ -256,6 +256,7 @@ class Replica:
             members_since=0,
             zone=config.zone,
             replicas_max=config.replicas_max or 0,
+            restored_from=restores.origin(self.store),
         )
         peers = {id: member.peer for id, member in config.members.items() if id != config.node}
         wire, tls = Wire(frames.FIELDS), TlsFiles.of(config.tls)

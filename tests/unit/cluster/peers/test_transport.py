@@ -310,6 +310,18 @@ async def test_a_stranger_is_refused_with_the_reason(of_b: dict[str, Any], words
     assert a.reports.empty()
 
 
+@pytest.mark.parametrize(("of_b", "is_accepted"), [(7, True), (0, True), (8, False)], ids=["same", "empty", "other"])
+async def test_nodes_that_were_restored_to_different_states_refuse_each_other(of_b: int, is_accepted: bool) -> None:
+    with capture_logs() as logs:
+        a = Member("a", {"b": NOWHERE}, restored_from=7)
+        async with running(a):
+            writer = (await asyncio.open_connection(*a.address))[1]
+            hello = Hello(PROTOCOL_VERSION, CLUSTER, "b", b"b" * 16, b"B" * 16, 1, "", 1, "", True, 0)
+            writer.write(Wire().encode(hello._replace(restored_from=of_b)))
+            await (a.until(("b", "up")) if is_accepted else complaint(logs, "was restored to another state"))
+            writer.close()
+
+
 async def test_a_member_with_another_directory_than_recorded_is_refused() -> None:
     memory = Memory()
     memory.record_directory("b", b"known before....")
