@@ -256,15 +256,16 @@ def migration_plan_key(tenant: str, id: WorkflowMigrationPlanId) -> bytes:
 
 
 @keys.cached(1024)
-@keys.cached(1024)
 def served_versions_key(tenant: str, task: str) -> bytes:
     return keys.SERVED_VERSIONS + keys.text(tenant) + keys.text(task)
 
 
+@keys.cached(64)
 def retention_rules_key(tenant: str) -> bytes:
     return keys.RETENTION_RULES + keys.text(tenant)
 
 
+@keys.cached(1024)
 def switch_rule_key(tenant: str, name: str) -> bytes:
     return keys.SWITCH_RULE + keys.text(tenant) + keys.text(name)
 
