@@ -81,7 +81,7 @@ def test_the_list_of_runs_has_the_step_or_the_cause(page, images):
     page.goto("/#/runs")
     row = rows(page).filter
     expect(row(has_text="order-1054")).to_contain_text("event paid")
-    expect(row(has_text="order-1059")).to_contain_text(re.compile("book-carrier.*retrying.*POST /shipments/1059"))
+    expect(row(has_text="order-1059")).to_contain_text(re.compile("retrying.*book-carrier.*POST /shipments/1059"))
     expect(row(has_text="order-1060")).to_contain_text(re.compile("charge.*ConnectionError: the bank"))
     expect(page.get_by_role("img", name="In the last hour 61 started, 6 completed, 34 failed, 3 with")).to_be_visible()
     take(page, images / "runs.png")

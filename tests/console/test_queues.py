@@ -24,7 +24,7 @@ def send_mail(to: str, subject: str = "Welcome") -> None:
     pass
 
 
-@task(limit=Limit("renderer", concurrent=1), timeout=600)
+@task(limit=Limit("renderer", concurrent=1), timeout=timedelta(minutes=10))
 async def render(report: str) -> None:
     await asyncio.to_thread(rendered.wait)
 
