@@ -29,6 +29,7 @@ export type RebalanceRequest_Action = "SHOW" | "START" | "STOP" | "SET_REPLICAS"
 export type Repair_Kind = "RESCUE" | "SKIP" | "MIGRATION" | "RELEASE" | "ASSIGNMENT" | "REWIND";
 export type ReplicaMove_Phase = "PLANNED" | "COPYING" | "LEAVING";
 export type ResolveIncidentRequest_Action = "UNSPECIFIED" | "RESCUE" | "SKIP" | "ABORT" | "FAIL" | "REPAIR" | "MOVE";
+export type Retention_Source = "BUILT_IN" | "TENANT" | "CODE" | "OVERRIDE";
 export type Role = "FOLLOWER" | "CANDIDATE" | "LEADER";
 export type SaveUserTaskRunProgressRequest_SaveUserTaskRunAssignmentPolicy = "FAIL_IF_CLAIMED_BY_OTHER" | "IGNORE_CLAIM";
 export type Split_Phase = "PREPARING" | "STARTING" | "CLEANING" | "DONE" | "ROLLED_BACK";
@@ -214,6 +215,7 @@ export interface BulkJob {
   bulkDeleteWfRun?: BulkDeleteWfRun;
   incidentResolution?: IncidentResolution;
   bulkMigration?: BulkMigration;
+  bulkRetention?: BulkRetention;
   subprocesses?: BulkJob_Subprocess[];
   totalSubprocesses?: number;
   reason?: string;
@@ -242,6 +244,11 @@ export interface BulkMigration {
   report?: MigrationReport;
   latest?: WfSpecId;
   latestFingerprint?: string;
+}
+
+export interface BulkRetention {
+  wfSpecName?: string;
+  retention?: Retention;
 }
 
 export interface CancelUserTaskRunRequest {
@@ -410,6 +417,7 @@ export interface CountTaskRunRequest {
 export interface CreateBulkJobRequest {
   id?: string;
   bulkDeleteWfRun?: BulkDeleteWfRun;
+  bulkRetention?: BulkRetention;
 }
 
 export interface CurrentStep {
@@ -715,6 +723,10 @@ export interface GetLimitKeyRequest {
   permit?: string;
 }
 
+export interface GetRetentionRequest {
+  wfSpecName?: string;
+}
+
 export interface GetSplitRequest {
 }
 
@@ -758,6 +770,7 @@ export interface HealthReport {
   problems?: Problem[];
   restarting?: string[];
   answered?: string[];
+  transfers?: string[];
 }
 
 export interface HealthRequest {
@@ -1093,6 +1106,12 @@ export interface ListQuotaUsageMetricsRequest {
   windowEnd?: string;
 }
 
+export interface ListRetentionChangesRequest {
+  bookmark?: string;
+  limit?: number;
+  operation?: BulkRetention;
+}
+
 export interface ListSchedulesRequest {
   bookmark?: string;
   limit?: number;
@@ -1419,6 +1438,9 @@ export interface NodeStatus {
   restorableMs?: string;
   isPaused?: boolean;
   transfers?: StateTransfer[];
+  growth?: StateGrowth;
+  diskReserveBytes?: string;
+  writeStall?: string;
 }
 
 export interface NopNode {
@@ -1668,6 +1690,11 @@ export interface PutRequestRequest {
   content?: VariableValue;
 }
 
+export interface PutRetentionRequest {
+  wfSpecName?: string;
+  retention?: Retention;
+}
+
 export interface PutStandaloneTaskRequest {
   task?: TaskNode;
   inputs?: VariableDef[];
@@ -1676,6 +1703,7 @@ export interface PutStandaloneTaskRequest {
   module?: string;
   limitsDigest?: string;
   isNamed?: boolean;
+  retentionSeconds?: number;
 }
 
 export interface PutStructDefRequest {
@@ -1993,6 +2021,21 @@ export interface ResumeClusterResponse {
 export interface ResumeWfRunRequest {
   wfRunId?: WfRunId;
   threadRunNumber?: number;
+}
+
+export interface Retention {
+  seconds?: string;
+  source?: Retention_Source;
+}
+
+export interface RetentionChange {
+  wfRunId?: WfRunId;
+  hasExpired?: boolean;
+}
+
+export interface RetentionChangeList {
+  results?: RetentionChange[];
+  bookmark?: string;
 }
 
 export interface RetryCompensationsRequest {
@@ -2428,6 +2471,14 @@ export interface StartThreadNode {
 export interface StartThreadRun {
   childThreadId?: number;
   threadSpecName?: string;
+}
+
+export interface StateGrowth {
+  occupiedBytes?: string;
+  reusableBytes?: string;
+  bytesPerDay?: string;
+  observedS?: number;
+  daysUntilFull?: number;
 }
 
 export interface StateTransfer {
@@ -3377,6 +3428,7 @@ export interface WfRun {
   wasStopped?: boolean;
   convertedInputs?: string[];
   expiresAt?: string;
+  retention?: Retention;
 }
 
 export interface WfRunId {
@@ -3410,6 +3462,7 @@ export interface WfSpec {
   sources?: SourceText[];
   fingerprint?: string;
   job?: JobVersion;
+  declaresRetention?: boolean;
 }
 
 export interface WfSpecId {
@@ -3679,6 +3732,9 @@ export interface Methods {
   "konik.v1.Runs/AwaitReply": [ExternalEventId, ThreadRun];
   "konik.v1.Runs/AwaitWorkflowEvents": [AwaitWorkflowEventsRequest, WorkflowEventBatch];
   "konik.v1.Runs/CompleteTask": [CompleteTaskRequest, Record<string, never>];
+  "konik.v1.Runs/PutRetention": [PutRetentionRequest, Record<string, never>];
+  "konik.v1.Runs/GetRetention": [GetRetentionRequest, Retention];
+  "konik.v1.Runs/ListRetentionChanges": [ListRetentionChangesRequest, RetentionChangeList];
   "konik.v1.Schedules/PauseSchedule": [ScheduledWfRunId, ScheduleState];
   "konik.v1.Schedules/ResumeSchedule": [ScheduledWfRunId, ScheduleState];
   "konik.v1.Schedules/TriggerSchedule": [ScheduledWfRunId, Firing];

@@ -123,5 +123,5 @@ def workers_of(reader: Reader, task_def: str) -> Iterator[TaskWorkerMetadata]:
     yield from heartbeats_of(reader, task_def)
     for record in presence.serving(reader, task_def):
         worker = TaskWorkerMetadata(task_worker_id=record.worker_id)
-        set_timestamp(worker.latest_heartbeat, reader.now_ms)
+        set_timestamp(worker.latest_heartbeat, reader.now_ms + reader.lag_ms)
         yield worker

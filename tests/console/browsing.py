@@ -8,7 +8,7 @@ from playwright.sync_api import Locator, Page, expect
 
 from tests.console.documents import ROOT, SEEN
 
-NAVIGATION_HEIGHT = 450
+NAVIGATION_HEIGHT = 520
 SERIOUS = ("serious", "critical")
 PATHS = (
     "runs",

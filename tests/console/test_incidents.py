@@ -36,7 +36,7 @@ def cluster(tmp_path_factory):
 
 
 def rows(page):
-    return page.locator("tbody tr")
+    return page.locator("table:not([aria-label=Queues]) tbody tr")
 
 
 def where(page, text):

@@ -81,8 +81,9 @@ def test_a_misspelt_queue_is_found_from_the_first_page_and_its_jobs_are_moved(pa
     page.goto("/#/incidents")
     expect(page.get_by_role("row", name="no worker")).to_contain_text("queue mial", timeout=INCIDENT_MS_MAX)
     look(page, "queues-incident")
-    status = client.wait_for(asyncio.to_thread(konik, "status", "--server", cluster.addresses[0])).stdout
-    assert "queue mial" in status and "No problems" not in status
+    for command, said in {"status": "The nodes are healthy.", "incidents": "no worker", "queue": "no worker"}.items():
+        shown = client.wait_for(asyncio.to_thread(konik, command, "--server", cluster.addresses[0])).stdout
+        assert "queue mial" in shown and said in shown and "No problems" not in shown
     for path in ("workers", "queues"):
         page.goto(f"/#/{path}")
         expect(page.get_by_role("heading", level=1)).to_have_text(path.title())

@@ -41,8 +41,16 @@ function wordsOf({ action, repair, queues, toQueue }: ResolveIncidentRequest, st
   return assign ? [`Set ${Object.keys(assign.variables ?? {}).join(", ")}`, "changed"] : ["Rewind", "rewound"];
 }
 
-export function workflowOf({ bulkMigration, incidentResolution, bulkDeleteWfRun }: BulkJob): string | undefined {
-  return bulkMigration?.migrate?.wfSpecId?.name ?? (incidentResolution?.request ?? bulkDeleteWfRun)?.wfSpecName;
+export function workflowOf({
+  bulkMigration,
+  incidentResolution,
+  bulkDeleteWfRun,
+  bulkRetention,
+}: BulkJob): string | undefined {
+  return (
+    bulkMigration?.migrate?.wfSpecId?.name ??
+    (incidentResolution?.request ?? bulkDeleteWfRun ?? bulkRetention)?.wfSpecName
+  );
 }
 
 /** Searching needs the permission to read all workflows. Without it, the page shows only its own jobs. */
@@ -91,7 +99,8 @@ export function Jobs({ answer = [], trouble, again }: { answer?: BulkJob[]; trou
           <li key={job.id?.id}>
             {job.bulkMigration && <Migration of={job} />}
             {job.incidentResolution && <Resolution of={job} />}
-            {job.bulkDeleteWfRun && <Deletion of={job} />}
+            {job.bulkDeleteWfRun && <Uncounted of={job} title="Deletion of runs" />}
+            {job.bulkRetention && <Uncounted of={job} title="New retention for the runs" />}
             {job.reason && <span class="detail">Reason: {job.reason}</span>}
             {isRunning(job) && (
               <Action
@@ -109,10 +118,12 @@ export function Jobs({ answer = [], trouble, again }: { answer?: BulkJob[]; trou
   );
 }
 
-function Deletion({ of }: { of: BulkJob }) {
+function Uncounted({ of, title }: { of: BulkJob; title: string }) {
   return (
     <p>
-      <b>Deletion of runs of {workflowOf(of)}</b>
+      <b>
+        {title} of {workflowOf(of)}
+      </b>
       <span role="status">{isRunning(of) ? "Running" : endOf(of)}</span>
     </p>
   );

@@ -41,7 +41,7 @@ export function QueueActions({ of, queues, changed, started }: Props) {
       {queues.some((each) => !each.isPaused) && (
         <Action
           name="Pause"
-          question={`No further call will start in ${selectionText(of)}. Running attempts continue, and new calls wait.`}
+          question={`The calls in ${selectionText(of)} will wait until you resume them. Running attempts continue.`}
           act={() => call("konik.v1.Runs/PauseQueues", { queues: of })}
           done={changed}
         />

@@ -63,7 +63,7 @@ export function Queues() {
             <tbody>
               {answer.pauses.map((each) => (
                 <tr key={selectionText(each)}>
-                  <td>No call starts in {selectionText(each)}.</td>
+                  <td>Calls wait in {selectionText(each)}.</td>
                   <td>
                     <div class="actions">
                       <Resume of={each} changed={again} />

@@ -7,6 +7,7 @@ import { useIncidents } from "../incidents/counts";
 
 /** A backlog whose oldest call is younger is only a burst. */
 const GROWING_AFTER_MS = 10_000;
+const STALLED_AFTER_MS = 60_000;
 const OLD_AFTER_MS = 15 * 60_000;
 
 export const COUNTS = {
@@ -35,7 +36,7 @@ export function conditionOf(queue: Queue): (typeof CONDITIONS)[number] {
   if (queue.reason || (queue.queued && !queue.workers)) return "NO_WORKER";
   const waitedMs = queue.waitingSince ? Date.now() - Date.parse(queue.waitingSince) : 0;
   if (waitedMs > GROWING_AFTER_MS && (queue.growthPerMinute ?? 0) > 0) return "GROWING";
-  return waitedMs > OLD_AFTER_MS ? "BEHIND" : undefined;
+  return waitedMs > (queue.emptyInSeconds ? OLD_AFTER_MS : STALLED_AFTER_MS) ? "BEHIND" : undefined;
 }
 
 export function total(queues: Queue[], ...counts: (Count | "waitingJobs")[]): number {

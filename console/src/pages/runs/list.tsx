@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import { call } from "../../api/calls";
 import { useLoaded } from "../../api/hooks";
 import { idOf, idText } from "../../api/ids";
+import { isTask } from "../../api/specs";
 import { Empty, Header, Panel, Trouble } from "../../components/layout";
 import { RunLink } from "../../components/run_link";
 import { Status, summaryStatus } from "../../components/status";
@@ -165,6 +166,7 @@ function Table({ runs, chosen, choose }: Choice & { runs: RunSummary[] }) {
                 ) : (
                   <Steps of={run} />
                 )}
+                {isTask(run.wfSpecId?.name) && <Arguments of={run} />}
               </td>
               <td>
                 <Time of={run.startTime} />
@@ -177,6 +179,16 @@ function Table({ runs, chosen, choose }: Choice & { runs: RunSummary[] }) {
         })}
       </tbody>
     </table>
+  );
+}
+
+/** The link to a job has space for only the start of its arguments. */
+function Arguments({ of: { inputs = [] } }: { of: RunSummary }) {
+  const text = inputs.map((each) => `${each.path}=${each.text}`).join(", ");
+  return (
+    <span class="detail clamp" title={text}>
+      {text}
+    </span>
   );
 }
 

@@ -91,6 +91,7 @@ function inputPaths(spec?: WfSpec): string[] {
   if (isTask(spec?.id?.name))
     return (spec?.threadSpecs?.[spec.entrypointThreadName ?? ""]?.variableDefs ?? [])
       .filter(({ varDef }) => varDef?.name !== TASK_OPTIONS && !varDef?.typeDef?.masked)
+      .filter(({ varDef }) => !varDef?.typeDef?.primitiveType?.startsWith("JSON"))
       .map(({ varDef }) => varDef!.name!);
   return (spec?.inputIndex?.fields ?? []).map((field) => field.path!);
 }
@@ -119,6 +120,11 @@ function valueFilter(spec: WfSpec, where: string): Search | Error {
       variableFilters: [{ varName: name, value: valueOf(type, type === "BOOL" ? value.toLowerCase() : value) }],
     };
   }
+  // The value of a sealed parameter must not be sent.
+  if (isTask(spec.id?.name) && !name.includes(".") && !names.includes(name))
+    return Error(
+      `Jobs cannot be found by ${name}. Use ${[...names, "parameter.key for a value inside JSON"].join(", ")}.`,
+    );
   // The cluster explains why an input cannot be searched.
   if (spec.module || isTask(spec.id?.name)) return { inputFilters: [{ path: name, value: { str: value } }] };
   return Error(`Runs of ${spec.id?.name} cannot be found by ${name}. Its variables: ${names.join(", ") || "none"}.`);
