@@ -8,6 +8,8 @@ from collections import Counter
 from collections.abc import Hashable
 from functools import partial
 
+from structlog.testing import capture_logs
+
 from konik.cluster.consensus.driver import Driver, core_from_disk
 from konik.cluster.consensus.network import Frame, PeerFrame
 from konik.cluster.journal.records import CorruptLog
@@ -384,7 +386,8 @@ def run(seed: int, seconds: float) -> Cluster:
     """Runs one simulation. On a failure it prints the end of the trace, and raises Violation with the seed."""
     cluster = Cluster(seed)
     try:
-        cluster.simulate(seconds)
+        with capture_logs():
+            cluster.simulate(seconds)
     except Exception as error:
         print(*cluster.world.trace, sep="\n")
         raise Violation(f"seed {seed}: {type(error).__name__}: {error}") from error
