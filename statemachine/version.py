@@ -25,6 +25,9 @@ FIRST: Final = 1
 KNOWN: Final = 5
 """The latest version that this code supports. All changes of one release share a version."""
 
+assert KNOWN < 256, "`is_active` reads only the last byte, because every command asks it many times"
+_FIRST_STORED: Final = keys.number(FIRST)
+
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Change:
@@ -33,7 +36,7 @@ class Change:
     version: int
 
     def is_active(self, state: Readable) -> bool:
-        return active(state) >= self.version
+        return (state.get(KEY) or _FIRST_STORED)[-1] >= self.version
 
     def is_in(self, version: int) -> bool:
         """Like `is_active`, for a version that is not read from the state, such as that of an entry."""

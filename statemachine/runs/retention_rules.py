@@ -5,17 +5,22 @@ A run gets its retention when it finishes. `bulk_retention.py` applies a changed
 
 from typing import Final
 
-from konik.api.pb.retention_pb2 import Retention
+from konik.api.pb.retention_pb2 import Retention, RetentionRules
+from konik.statemachine import version
 from konik.statemachine.context import Reader
 from konik.statemachine.storage.tables import RETENTION_RULES, retention_rules_key
 
 DEFAULT: Final = ""
 """The name under which the tenant's default is stored."""
 
+_NO_RULES: Final = RetentionRules()
+
 
 def choose(reader: Reader, name: str, declared: Retention) -> Retention:
     """Applies the tenant's rules to what a WfSpec declares. The result is shared, so do not change it."""
-    if (rules := reader.definition(RETENTION_RULES, retention_rules_key(reader.tenant))) is None:
+    key = retention_rules_key(reader.tenant)
+    rules = reader.definition(RETENTION_RULES, key) or reader.plans.put(key, _NO_RULES)
+    if rules is _NO_RULES or not version.RETENTION_RULES.is_active(reader.txn):
         return declared
     if name in rules.by_name:
         return rules.by_name[name]

@@ -244,10 +244,7 @@ class Run:
 
     def next_retention(self) -> Retention:
         """Returns the retention that the WfRun would get if it finished now."""
-        context, plan = self.context, self.plan
-        if not version.RETENTION_RULES.is_active(context.txn):
-            return plan.retention
-        return self.fitted(retention_rules.choose(context, plan.name, plan.retention))
+        return self.fitted(retention_rules.choose(self.context, self.plan.name, self.plan.retention))
 
     def fitted(self, retention: Retention) -> Retention:
         """Returns the retention, unless it is the tenant's default and the parent deletes this WfRun with itself."""

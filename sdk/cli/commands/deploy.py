@@ -126,7 +126,9 @@ def deploy(
 
     with redirect_stdout(sys.stdout if output is Format.TABLE else sys.stderr):
         plan, of_jobs = ask_cluster(server, certificates, show)
-        plans.refuse(list(dict.fromkeys(text for each in (plan, *of_jobs) for text in each.refusals)), force)
+        plans.refuse(
+            list(dict.fromkeys([*plan.refusals, *(text for each in of_jobs for text in each.refusals)])), force
+        )
         names = [each.name for each in plan.changes if each.is_changed]
         changed = ", ".join(names + [f"the task {each.task.name}" for each in of_jobs if each.signature])
         to, shown = plans.destinations(plan, reached), None

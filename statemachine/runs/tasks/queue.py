@@ -103,7 +103,7 @@ def poll(context: Context, process: Process, tickets: Iterable[Ticket]) -> None:
                 _take(context, found, process, ticket)
 
 
-def _attempts_for(context: Context, ticket: Ticket, count: int) -> Iterator[task_sets.Pair]:
+def _attempts_for(context: Context, ticket: Ticket, count: int) -> Iterator[revisions.Pair]:
     if ticket.shared.worker:
         return islice(task_sets.oldest_attempts(context, ticket.shared), count)
     if queue_pauses.is_paused(context, ticket.task_def, ticket.queue):
@@ -112,7 +112,7 @@ def _attempts_for(context: Context, ticket: Ticket, count: int) -> Iterator[task
     return revisions.oldest_attempts(context, ticket.task_def, prefix, ticket.task_def_revision, count)
 
 
-def _take(context: Context, queued: task_sets.Pair, process: Process, ticket: Ticket) -> None:
+def _take(context: Context, queued: revisions.Pair, process: Process, ticket: Ticket) -> None:
     attempt = TASK_QUEUE.parse(queued[1])
     task = _scheduled(context, attempt)
     context.txn.delete(queued[0])

@@ -125,6 +125,7 @@ class Lane(NamedTuple):
 
 
 _FIRST_LANE: Final = Lane(FIRST, False)
+_lane: Final = cache(Lane)
 
 
 @cache
@@ -136,7 +137,7 @@ def lane_of(state: Readable, task_run: TaskRun) -> Lane:
     """Returns the lane in which the call's next attempt waits."""
     is_job = is_task_name(task_run.source.wf_spec_id.name) and version.JOB_DEPLOYS.is_active(state)
     revision = task_run.task_def_revision
-    return Lane(revision or FIRST, is_job) if revision or is_job else _FIRST_LANE
+    return _lane(revision or FIRST, is_job) if revision or is_job else _FIRST_LANE
 
 
 def task_def_of(reader: Reader, name: str) -> TaskDef | None:
@@ -205,7 +206,10 @@ def place(queue: bytes, key: bytes) -> bytes:
 
 def lane_in(queue: bytes, key: bytes) -> Lane:
     """Returns the lane in the key of an attempt. For a ticket's key, it has the worker's revision."""
-    rest = key[len(queue) :]
-    if not rest.startswith(_LATER):
-        return _FIRST_LANE
-    return Lane(int.from_bytes(rest[len(_LATER) : _PART_BYTES], "big"), rest.startswith(_JOB, _PART_BYTES))
+    start = len(queue)
+    return _later_lane(key[start : start + _PART_BYTES + 1]) if key.startswith(_LATER, start) else _FIRST_LANE
+
+
+@cache
+def _later_lane(part: bytes) -> Lane:
+    return Lane(int.from_bytes(part[len(_LATER) : _PART_BYTES], "big"), part.endswith(_JOB))
