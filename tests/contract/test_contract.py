@@ -31,6 +31,7 @@ ADDITIONS = {
     "calls_pb2",
     "changes_pb2",
     "cluster_pb2",
+    "continuous_backup_pb2",
     "courier_pb2",
     "feed_pb2",
     "forks_pb2",

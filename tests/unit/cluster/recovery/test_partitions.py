@@ -19,6 +19,7 @@ from konik.cluster.config import load
 from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY, has_data_directory
 from konik.cluster.journal.identity import DirectoryRefused
 from konik.cluster.operations.administration import Administration
+from konik.cluster.operations.backups import NUMBER_LEAD
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.split import forker
 from konik.cluster.recovery import backup_file
@@ -99,7 +100,7 @@ async def has_all_runs_and_takes_definitions(replicas) -> None:
 
 def test_each_backup_has_one_snapshot_of_each_partition_at_the_next_number(old):
     for number, name in enumerate(("first", "second"), 1):
-        assert [each.backup_number for each, _ in snapshots_in(old / name)] == [number] * COUNT
+        assert [each.backup_number for each, _ in snapshots_in(old / name)] == [number * NUMBER_LEAD] * COUNT
 
 
 @pytest.mark.asyncio

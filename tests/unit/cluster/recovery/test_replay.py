@@ -77,7 +77,7 @@ async def following(replicas, folder: Path, before_base=lambda: asyncio.sleep(0)
     notes, client = [], SimpleNamespace(servers=Servers(["unused:1"]))
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(archiver, "read_segment", read_segment)
-        patch.setattr(archiver, "_from_any", write_backup)
+        patch.setattr(archiver, "write_backup", write_backup)
         patch.setattr(archiver, "reachable_servers", lambda client: asyncio.sleep(0, []))
         for name in ("CUT_EVERY_S", "IDLE_CUT_EVERY_S", "RETRY_S", "BASE_PAUSE_S"):
             patch.setattr(archiver, name, 0)
@@ -203,6 +203,7 @@ async def test_the_log_continues_during_a_base_and_the_old_base_expires(old, fol
         await until(lambda: first not in catalogue(folder).bases)
 
 
+@pytest.mark.thorough
 @pytest.mark.asyncio
 @pytest.mark.parametrize("cause", ["another log", "a lost segment"])
 async def test_a_gap_starts_a_new_base(old, folder, new, cause):

@@ -198,7 +198,7 @@ async def test_a_slow_backup_shows_its_progress(nodes: Any, run: Any, monkeypatc
     assert (await run("--force")).stderr == "", "this one is quick"
     monkeypatch.setattr(backup_command, "QUIET_S", 0.0)
     monkeypatch.setattr(backup_command, "LINE_EVERY_S", 0.01)
-    assert "11/11 bytes" in (await run("--force")).stderr
+    assert "11 bytes of 11 bytes" in (await run("--force")).stderr
     monkeypatch.delenv("FORCE_COLOR")
     assert (await run("--force")).stderr.endswith("receiving: 11 bytes of 11 bytes\n"), (
         "a log gets lines instead of a bar"
