@@ -745,10 +745,24 @@ _BACKUP = (
         RESTORE + "test_killed_at_any_step_it_leaves_what_no_node_starts_on_and_what_can_be_restored_into",
     ),
     Mutant(
+        "a replay does not compare the state checksum",
+        "konik.cluster.recovery.replay",
+        "if state.index == cut.index and",
+        "if False and",
+        "tests/unit/cluster/recovery/test_replay.py::test_a_replay_that_gives_another_state_is_refused",
+    ),
+    Mutant(
+        "a continuous backup continues in another log",
+        "konik.cluster.recovery.cuts",
+        "if after.entry_digest and",
+        "if False and",
+        "tests/unit/cluster/recovery/test_replay.py::test_only_the_same_log_continues_a_cut",
+    ),
+    Mutant(
         "a restored cluster begins in terms that the old one has not come to",
         "konik.cluster.recovery.restore",
-        "snapshot.term + LINEAGE_TERMS",
-        "snapshot.term",
+        "last.term + LINEAGE_TERMS",
+        "last.term",
         RESTORE + "test_all_nodes_begin_with_the_state_of_the_backup_and_a_log_of_its_last_entry",
     ),
     Mutant(
