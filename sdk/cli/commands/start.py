@@ -39,7 +39,7 @@ Inputs = Annotated[
     list[str] | None, typer.Argument(metavar="[NAME=VALUE]…", help="The inputs. Lists, objects and structs are JSON.")
 ]
 Content = Annotated[str | None, typer.Argument(help="The event's content: a string, or a value as JSON.")]
-NewId = Annotated[str | None, typer.Option(help="The run's id (default: a random one).")]
+NewId = Annotated[str | None, typer.Option(help="The run's id (default: a generated one).")]
 Delay = Annotated[
     str | None,
     typer.Option(metavar="DURATION|TIME", help="Begin later: 1h30m, or 2026-12-31T18:00. `konik abort` cancels that."),
