@@ -34,7 +34,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     add("--size", type=parse_bytes, nargs="+", default=[5 * 10**8, 5 * 10**9], help="default: 500MB 5GB")
     add("--part", choices=NAMES, nargs="*", default=NAMES, help="default: all; without any, the states are only built")
     add("--directory", type=Path, default=Path("build/states"), help="keeps the states for reuse, and the logs")
-    add("--seconds", type=parse_seconds, default="30s", help="how long the callers are measured before an operation")
+    add("--seconds", type=parse_seconds, default="60s", help="the length of each baseline; 60 s include a checkpoint")
     add("--absence", type=parse_seconds, default="20m", help="how long the follower is away")
     add("--timeout", type=parse_seconds, default="2h", help="a part fails after this, and reports what it has measured")
     add("--unlimited", action="store_true", help="do not limit memory and reads")
@@ -51,9 +51,9 @@ def built(directory: Path, size: int) -> Path:
 
 async def measure(options: argparse.Namespace, state: Path, limits: Limits | None, results: Results) -> None:
     """Runs the parts on one size. After a failure, the next part gets new nodes."""
-    logs = Path(tempfile.mkdtemp(prefix="logs-", dir=state.parent))
     remaining = [name for name in NAMES if name in options.part]
     while remaining:
+        logs = Path(tempfile.mkdtemp(prefix="logs-", dir=state.parent))
         with tempfile.TemporaryDirectory(prefix="nodes-", dir=state.parent) as directory:
             nodes = Nodes(Path(directory), logs, limits)
             announce(f"copying the state to the nodes, whose logs are in {logs}")

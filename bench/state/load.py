@@ -5,14 +5,14 @@ import itertools
 import random
 import time
 from collections.abc import AsyncIterator, Sequence
-from contextlib import asynccontextmanager
+from contextlib import AbstractContextManager, asynccontextmanager, nullcontext
 from datetime import timedelta
 from typing import Final, NamedTuple
 
 from konik.bench.load import STEPS, Background
 from konik.bench.report import percentiles_ms
 from konik.bench.workloads import Line, Order, next_order, orders
-from konik.sdk import Client, Worker, task
+from konik.sdk import Client, Interceptor, TaskContext, Worker, task
 from konik.sdk.errors import KonikError
 
 TASKS_PER_S: Final = 50
@@ -49,14 +49,19 @@ class Start(NamedTuple):
     """None if the call has failed."""
 
 
-class Load:
-    """The calls so far, in the order of their answers."""
+class Load(Interceptor):
+    """The calls so far, in the order of their answers, and the number of tasks that the worker has got."""
 
     def __init__(self, client: Client) -> None:
         self._client = client
         self.starts: list[Start] = []
+        self.tasks = 0
         self.calls = Background()
         self._unanswered: set[float] = set()
+
+    def around_task(self, context: TaskContext) -> AbstractContextManager[object]:
+        self.tasks += 1
+        return nullcontext()
 
     async def run(self, mix: Sequence[int]) -> None:
         times = itertools.count(time.monotonic(), sum(mix) / len(mix) / TASKS_PER_S)
@@ -90,7 +95,8 @@ class Load:
 async def loaded(client: Client, mix: Sequence[int] = MIXED) -> AsyncIterator[Load]:
     """Starts runs and serves their tasks during the block. A failure of the worker ends the block."""
     await orders.register(client)
-    load, worker = Load(client), Worker(client, [mail, next_order], concurrency=32, grace_s=1)
+    load = Load(client)
+    worker = Worker(client, [mail, next_order], concurrency=32, grace_s=1, interceptors=[load])
     async with asyncio.TaskGroup() as group:
         tasks = group.create_task(worker.run()), group.create_task(load.run(mix))
         try:

@@ -16,7 +16,7 @@ from rich.filesize import decimal
 
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.bench.state.limits import evict
-from konik.bench.state.load import JOBS, MIXED, TASKS_PER_S, WORKFLOWS, Load, Start, loaded
+from konik.bench.state.load import JOBS, MIXED, WORKFLOWS, Load, Start, loaded
 from konik.bench.state.nodes import KONIK, POLL_S, Nodes
 from konik.bench.state.results import COPY_RATIO_MAX, CPU_RATIO_MAX, LATENCY_RATIO_MAX, LOST_SECONDS_MAX, Results
 from konik.sdk.admin.status import cluster_status
@@ -24,7 +24,7 @@ from konik.sdk.client.async_client import Client
 from konik.sdk.errors import NotFound
 from konik.sdk.ids import wf_run_id
 
-NAMES: Final = "sizing", "backup", "replacement", "continuous", "absence", "split"
+NAMES: Final = "jobs", "steps", "backup", "replacement", "continuous", "absence", "split"
 """The methods of `Parts`, in their order. A split cannot be undone, so it comes last."""
 
 SPLIT_MEMORY_BYTES: Final = 3 * 384 << 20
@@ -41,15 +41,11 @@ class Parts:
     seconds: float
     absence_s: float
 
-    async def sizing(self) -> None:
-        for kind, mix in (("job", JOBS), ("step", WORKFLOWS)):
-            async with self._serving(mix) as (client, _):
-                before, began = await self._usage_at_checkpoint(client), time.monotonic()
-                await asyncio.sleep(2 * self.seconds)
-                after, tasks = await self._usage_at_checkpoint(client), TASKS_PER_S * (time.monotonic() - began)
-                used = ", ".join(f"{(after[name] - before[name]) / tasks:,.2f} {name}" for name in before)
-                self.results.note(f"one {kind} on one node", used)
-                self.results.note(f"private memory with {kind}s", f"{self.nodes.private_bytes() >> 20} MiB")
+    async def jobs(self) -> None:
+        await self._size("job", JOBS)
+
+    async def steps(self) -> None:
+        await self._size("step", WORKFLOWS)
 
     async def backup(self) -> None:
         file = self.nodes.directory / "single.backup"
@@ -75,7 +71,7 @@ class Parts:
             plain_s = await self._cpu_s()
             await nodes.spawn("follow", *KONIK, "backup", archive, "--follow", "--server", nodes.servers)
             await nodes.until(lambda: any(archive.glob("base-*.backup")))
-            await asyncio.sleep(self.seconds / 3)
+            await asyncio.sleep(self.seconds / 6)
             began = time.monotonic()
             self.results.ratio("continuous backup: server CPU", await self._cpu_s(), plain_s, "s", CPU_RATIO_MAX)
             nodes.require_alive()
@@ -109,7 +105,7 @@ class Parts:
     @asynccontextmanager
     async def _serving(self, mix: Sequence[int] = MIXED) -> AsyncIterator[tuple[Client, Load]]:
         async with self.nodes.running() as client, loaded(client, mix) as load:
-            await asyncio.sleep(self.seconds / 3)
+            await asyncio.sleep(self.seconds / 6)
             yield client, load
 
     @asynccontextmanager
@@ -126,13 +122,16 @@ class Parts:
         try:
             await asyncio.sleep(self.seconds)
             (before_ms, _), began = await load.since(began), time.monotonic()
+            earlier = load.tasks
             try:
                 yield
             finally:
-                seconds = time.monotonic() - began
+                seconds, tasks = time.monotonic() - began, load.tasks - earlier
                 during_ms, failed = await load.since(began)
                 self.results.ratio(f"{name}: callers' p99", during_ms, before_ms, "ms", LATENCY_RATIO_MAX)
-                self.results.check(f"{name}: failed calls", failed, 0)
+                self.results.check(
+                    f"{name}: failed calls", failed, 0, f" in {seconds:.0f} s, at {tasks / seconds:.0f} tasks a second"
+                )
         finally:
             sampling.cancel()
         self.nodes.require_alive()
@@ -147,12 +146,12 @@ class Parts:
         await self.nodes.run("copy", "dd", f"if={self.state}", f"of={copy}", "bs=4M", "conv=fsync")
         seconds = time.monotonic() - began
         await asyncio.to_thread(copy.unlink)
-        await asyncio.sleep(self.seconds / 3)  # The copy's disturbance must not count as the callers' usual latency.
+        await asyncio.sleep(self.seconds / 6)  # The copy's disturbance must not count as the callers' usual latency.
         return seconds
 
     async def _cpu_s(self) -> float:
         before = self.nodes.cpu_s()
-        await asyncio.sleep(2 * self.seconds)
+        await asyncio.sleep(self.seconds)
         return self.nodes.cpu_s() - before
 
     async def _follower(self, client: Client) -> str:
@@ -174,6 +173,15 @@ class Parts:
                     lost.append(start)
         shutil.rmtree(restored.directory / name)
         return lost
+
+    async def _size(self, kind: str, mix: Sequence[int]) -> None:
+        """Measures the figures of the manual's sizing table."""
+        async with self._serving(mix) as (client, load):
+            before, earlier = await self._usage_at_checkpoint(client), load.tasks
+            after, tasks = await self._usage_at_checkpoint(client), load.tasks - earlier
+            used = ", ".join(f"{(after[name] - before[name]) / tasks:,.2f} {name}" for name in before)
+            self.results.note(f"each of {tasks:,} {kind}s on one node", used)
+            self.results.note(f"private memory with {kind}s", f"{self.nodes.private_bytes() >> 20} MiB")
 
     async def _usage_at_checkpoint(self, client: Client) -> dict[str, float]:
         """Returns the first node's counters after its next checkpoint, because only those write the state."""
