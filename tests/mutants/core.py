@@ -447,8 +447,8 @@ MUTANTS = (
         "long log: a peer in the tail gets no snapshot",
         "tail",
         "rules.replication",
-        "base = state.oldest",
-        "base = state.log.base",
+        "fetch(state, peer, progress)",
+        "progress.mode = Mode.SNAPSHOT",
     ),
     _core("long log: one fetch runs for each peer", "tail", "rules.replication", "progress.is_fetching = True", "pass"),
     _core(
