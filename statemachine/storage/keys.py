@@ -266,7 +266,7 @@ def wf_run_text(wf_run_id: WfRunId) -> str:
 
 def wf_run(tenant: str, wf_run_id: WfRunId) -> bytes:
     """Returns the prefix of all keys that belong to one WfRun."""
-    return _wf_run(tenant, wf_run_text(wf_run_id))
+    return _wf_run(tenant, wf_run_text(wf_run_id) if wf_run_id.HasField("parent_wf_run_id") else wf_run_id.id)
 
 
 @cached(maxsize=1024)

@@ -27,8 +27,8 @@ it is ordered by process, so dropping a process costs only as much as that proce
 among its WfRun's keys, so that it leaves the queue when the WfRun is deleted.
 """
 
-from collections.abc import Collection, Iterable, Iterator
-from itertools import groupby, islice, zip_longest
+from collections.abc import Collection, Iterable
+from itertools import groupby, zip_longest
 from operator import attrgetter
 from struct import Struct
 
@@ -103,13 +103,16 @@ def poll(context: Context, process: Process, tickets: Iterable[Ticket]) -> None:
                 _take(context, found, process, ticket)
 
 
-def _attempts_for(context: Context, ticket: Ticket, count: int) -> Iterator[revisions.Pair]:
+def _attempts_for(context: Context, ticket: Ticket, count: int) -> list[revisions.Pair]:
     if ticket.shared.worker:
-        return islice(task_sets.oldest_attempts(context, ticket.shared), count)
-    if queue_pauses.is_paused(context, ticket.task_def, ticket.queue):
-        return iter(())
+        return revisions.oldest(task_sets.lanes_for(context, ticket.shared), count)
     prefix = queue_prefix(keys.TASK_QUEUE, context.tenant, queue_name(ticket.task_def, ticket.queue))
-    return revisions.oldest_attempts(context, ticket.task_def, prefix, ticket.task_def_revision, count)
+    lanes = revisions.lanes_for(context, ticket.task_def, prefix, ticket.task_def_revision)
+    return (
+        []
+        if not lanes or queue_pauses.is_paused(context, ticket.task_def, ticket.queue)
+        else revisions.oldest(lanes, count)
+    )
 
 
 def _take(context: Context, queued: revisions.Pair, process: Process, ticket: Ticket) -> None:
@@ -138,9 +141,9 @@ def _on_rematch(context: Context, left: RemainingKeys) -> None:
     is_lost = ticket.shared.worker and not presence.is_known(context, ticket.shared.worker)
     if is_lost:
         following = first[0] + b"\0"
-    elif (found := next(_attempts_for(context, ticket, 1), None)) is not None:
+    elif found := _attempts_for(context, ticket, 1):
         withdraw(context, process, TicketRef(stream=ticket.stream, number=ticket.number))
-        _take(context, found, process, ticket)
+        _take(context, found[0], process, ticket)
         following = first[0]
     context.send(_on_rematch, RemainingKeys(start=following, stop=left.stop))
 
@@ -305,9 +308,27 @@ def undelivered(context: Context, process: Process) -> list[Delivery]:
 
 def offer_at(task: Task, attempt: AttemptRef) -> None:
     """Like `offer`, for an attempt that has its place in line."""
-    context, task_def = task.context, queue_name(task.task_def, task.task_run.queue)
-    prefix = queue_prefix(keys.TICKET, context.tenant, task_def)
-    lane = revisions.lane_of(context.txn, task.task_run)
+    context, queue = task.context, task.task_run.queue
+    name, lane = queue_name(task.task_def, queue), revisions.lane_of(context.txn, task.task_run)
+    prefix = queue_prefix(keys.TASK_QUEUE, context.tenant, name)
+    # Jobs often come in bursts, and no ticket waits while their lane has a backlog.
+    has_backlog = lane.is_job and context.txn.first(*lane.span(prefix)) is not None
+    found = None if has_backlog else _oldest_ticket(task, name, lane)
+    if found is None or queue_pauses.is_paused(context, task.task_def, queue):
+        key = prefix + lane.key_part + attempt.place
+        context.txn.put(key, attempt.SerializeToString(deterministic=True))
+        context.txn.put(_pointer_key(task), key)
+        context.effects.append(QueueChanged(prefix))
+        return
+    waiting = TICKETS.parse(found[1])
+    context.txn.delete(found[0])
+    assignment = _assign(task, attempt, (waiting.node, waiting.nonce), waiting.ticket)
+    context.txn.delete(keys.TICKET_PLACE + assignment[1:])
+
+
+def _oldest_ticket(task: Task, name: str, lane: revisions.Lane) -> revisions.Pair | None:
+    context = task.context
+    prefix = queue_prefix(keys.TICKET, context.tenant, name)
     found = context.txn.first(prefix + revisions.key_part(lane.revision), keys.after(prefix))
     if found is not None and lane.is_job:  # If the lowest revision is incompatible, so are all others.
         revision = revisions.lane_in(prefix, found[0]).revision
@@ -315,16 +336,7 @@ def offer_at(task: Task, attempt: AttemptRef) -> None:
     for shared in task_sets.first_tickets(context, task.task_def, task.task_run.queue, lane):
         if found is None or shared[0][-POSITION.size :] < found[0][-POSITION.size :]:
             found = shared
-    if found is None or queue_pauses.is_paused(context, task.task_def, task.task_run.queue):
-        key = queue_prefix(keys.TASK_QUEUE, context.tenant, task_def) + lane.key_part + attempt.place
-        context.txn.put(key, attempt.SerializeToString(deterministic=True))
-        context.txn.put(_pointer_key(task), key)
-        _signal_change(task)
-        return
-    waiting = TICKETS.parse(found[1])
-    context.txn.delete(found[0])
-    assignment = _assign(task, attempt, (waiting.node, waiting.nonce), waiting.ticket)
-    context.txn.delete(keys.TICKET_PLACE + assignment[1:])
+    return found
 
 
 def _assign(task: Task, assigned: AttemptRef, process: tuple[str, bytes], ticket: Ticket) -> bytes:

@@ -9,6 +9,7 @@ serve with one read. Tickets have the first two forms:
     queue + LATER + revision + JOB + position   jobs
 """
 
+import heapq
 from collections.abc import Iterator, Sequence
 from functools import cache
 from itertools import islice
@@ -176,32 +177,31 @@ def servable(state: View, task_def: TaskDef | None, queue: bytes, revision: int)
     return [state.scan(*lane.span(queue)) for lane in lanes]
 
 
-def oldest_attempts(reader: Reader, name: str, queue: bytes, revision: int, count: int) -> Iterator[Pair]:
-    """Yields up to `count` attempts that a worker with this revision can serve, the longest-waiting one first.
-
-    The caller must delete each from the queue before it asks for the next.
-    """
-    found = [each for each in heads(reader.txn, queue, revision) if serves(reader, name, revision, each[0])]
-    if len(found) > 1:
-        yield from islice(iter(lambda: oldest_attempt(reader, name, queue, revision), None), count)
-    elif found:
-        lane, first = found[0]
-        yield from [first] if count == 1 else list(islice(reader.txn.scan(first[0], lane.span(queue)[1]), count))
+Placed = tuple[bytes, Pair]
+"""A queued attempt after its place, by which those of all queues are ordered."""
 
 
-def oldest_attempt(reader: Reader, name: str, queue: bytes, revision: int, first: Pair | None = None) -> Pair | None:
-    """Returns the first of `oldest_attempts`. `first` is as for `heads`."""
-    oldest = None
-    for lane, head in heads(reader.txn, queue, revision, first):
-        if serves(reader, name, revision, lane) and (not oldest or place(queue, head[0]) < place(queue, oldest[0])):
-            oldest = head
-    return oldest
+def lanes_for(
+    reader: Reader, name: str, queue: bytes, revision: int, first: Pair | None = None
+) -> list[Iterator[Placed]]:
+    """Returns the attempts of each lane that a worker with this revision can serve. `first` is as for `heads`."""
+    found = heads(reader.txn, queue, revision, first)
+    return [
+        _placed(reader.txn, head, *lane.span(queue)) for lane, head in found if serves(reader, name, revision, lane)
+    ]
 
 
-def place(queue: bytes, key: bytes) -> bytes:
-    """Returns the place of a queued attempt, by which those of all queues are ordered."""
-    rest = key[len(queue) :]
-    return rest[_PART_BYTES:].removeprefix(_JOB) if rest.startswith(_LATER) else rest
+def _placed(state: View, head: Pair, start: bytes, stop: bytes) -> Iterator[Placed]:
+    """Most polls take only the head, and need no scan."""
+    offset = len(start)
+    yield head[0][offset:], head
+    for pair in state.scan(head[0] + b"\0", stop):
+        yield pair[0][offset:], pair
+
+
+def oldest(lanes: Sequence[Iterator[Placed]], count: int) -> list[Pair]:
+    """Returns up to `count` attempts of these lanes, the longest-waiting one first."""
+    return [pair for _, pair in islice(heapq.merge(*lanes), count)] if lanes else []
 
 
 def lane_in(queue: bytes, key: bytes) -> Lane:

@@ -8,7 +8,6 @@ same set and the same exclusions wait in one line. An index leads from each queu
     TICKET + SHARED + tenant + digest + excluded + position
 """
 
-import heapq
 from bisect import bisect_right
 from collections.abc import Iterator, Mapping
 from hashlib import blake2b
@@ -20,7 +19,7 @@ from konik.api.pb.task_requests_pb2 import SharedPoll, TaskSet
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.runs.tasks import queue_pauses, revisions
-from konik.statemachine.runs.tasks.revisions import Lane, Pair
+from konik.statemachine.runs.tasks.revisions import Lane, Pair, Placed
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.transaction import Transaction
 
@@ -110,8 +109,8 @@ def first_tickets(context: Context, task_def: str, queue: str, lane: Lane) -> li
     if not (few := list(islice(txn.scan(start, keys.after(start)), LINES_COMPARED_MAX + 1))):
         return []
     waiting = queue_prefix(keys.TASK_QUEUE, tenant, queue_name(task_def, queue))
-    if txn.first(*lane.span(waiting)) is not None:
-        return []  # Such a ticket would have taken that attempt.
+    if not lane.is_job and txn.first(*lane.span(waiting)) is not None:
+        return []  # Such a ticket would have taken that attempt. For a job, the caller has checked this.
     sets: Iterator[Pair] = iter(few)
     if len(few) > LINES_COMPARED_MAX:  # Begin at any set, so that each gets its turn.
         middle = start + blake2b(POSITION.pack(context.index, context.counter), digest_size=4).digest()
@@ -133,26 +132,10 @@ def _first_tickets(context: Context, task_def: str, sets: Iterator[Pair], lane: 
             start = keys.after(its_line)
 
 
-def oldest_attempts(context: Context, poll: SharedPoll) -> Iterator[Pair]:
-    """Yields the attempts that such a ticket can serve, the longest-waiting one first.
-
-    The caller must delete each from its queue before it asks for the next.
-    """
-    queues = _queues_of(context, poll.worker[:DIGEST_BYTES])
-    heads: list[tuple[bytes, bytes, int, Pair]] = []
-
-    def add_head(prefix: bytes, revision: int, first: Pair | None = None) -> None:
-        if (
-            attempt := revisions.oldest_attempt(context, queues.task_defs[prefix], prefix, revision, first)
-        ) is not None:
-            heapq.heappush(heads, (revisions.place(prefix, attempt[0]), prefix, revision, attempt))
-
-    for found in queues.nonempty(context, int.from_bytes(poll.excluded, "little")):
-        add_head(*found)
-    while heads:
-        _, prefix, revision, attempt = heapq.heappop(heads)
-        yield attempt
-        add_head(prefix, revision)
+def lanes_for(context: Context, poll: SharedPoll) -> list[Iterator[Placed]]:
+    """Returns the attempts that such a ticket can serve, lane by lane."""
+    found = _queues_of(context, poll.worker[:DIGEST_BYTES]).nonempty(context, int.from_bytes(poll.excluded, "little"))
+    return [lane for queue in found for lane in revisions.lanes_for(context, *queue)]
 
 
 class _Queues:
@@ -164,19 +147,18 @@ class _Queues:
             for number, each in enumerate(tasks.queues)
         )
         self._prefixes = [prefix for prefix, _, _ in self._queues]
-        self.task_defs = {prefix: tasks.queues[number].task_def for prefix, number, _ in self._queues}
         self.job_versions = {each.task_def: each.job_version for each in tasks.queues if each.HasField("job_version")}
         self.names = [(each.task_def, each.queue) for each in tasks.queues]
 
-    def nonempty(self, reader: Reader, excluded: int) -> Iterator[tuple[bytes, int, Pair]]:
-        """Yields the prefix, the revision and the first pair of each. One read skips any number of empty queues."""
+    def nonempty(self, reader: Reader, excluded: int) -> Iterator[tuple[str, bytes, int, Pair]]:
+        """Yields the task, prefix, revision and first pair of each. One read skips any number of empty queues."""
         txn, prefixes, at = reader.txn, self._prefixes, 0
         while at < len(prefixes) and (first := txn.first(prefixes[at], keys.after(prefixes[-1]))) is not None:
             at = bisect_right(prefixes, first[0])
             prefix, number, revision = self._queues[at - 1]
             if first[0].startswith(prefix) and not excluded >> number & 1:
                 if not queue_pauses.is_paused(reader, *self.names[number]):
-                    yield prefix, revision, first
+                    yield self.names[number][0], prefix, revision, first
 
 
 def _queues_of(reader: Reader, digest: bytes) -> _Queues:
