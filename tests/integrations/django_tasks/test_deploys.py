@@ -143,6 +143,8 @@ def test_without_a_list_of_queues_the_declared_ones_are_served(shop):
     with shop.worker() as worker:
         names = shop.ask("value(bill.enqueue()), value(name.using(queue_name='e-mail').enqueue())")
         assert names == ("e-mail--shop-tasks-bill", "e-mail")
+        listed = shop.run(f"konik list {shop.prefix}-e-mail --where function=shop.tasks.name")
+        assert "function=shop.tasks.name" in listed
         assert "does not serve the queue 'e_mail'" in worker.output and "does not serve the queue '?'" in worker.output
 
 
