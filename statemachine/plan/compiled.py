@@ -151,7 +151,7 @@ class Plan:
         declared = self.entrypoint.types if spec.module else {}
         self.string_inputs = [name for name, each in declared.items() if each.primitive_type == STR]
         """The variables of a WfSpec with a module for which a start's value can be converted to a STR."""
-        identifying = [name for name, each in declared.items() if self.is_task and _identifies(name, each)]
+        identifying = [name for name, each in declared.items() if self.is_task and _identifies(each)]
         self.indexed_arguments = identifying[: limits.ARGUMENTS_INDEXED_MAX]
         """The parameters by which the runs of a standalone task are indexed."""
         self.variables: dict[str, ThreadVarDef] = {}
@@ -223,9 +223,8 @@ def _thread(wf_spec_id: WfSpecId, name: str, spec: ThreadSpec) -> ThreadPlan:
     return plan
 
 
-def _identifies(name: str, declared: TypeDefinition) -> bool:
-    is_id = declared.primitive_type == INT and (name == "id" or name.endswith(("_id", "Id")))
-    return not declared.masked and (is_id or declared.is_any or declared.primitive_type == STR)
+def _identifies(declared: TypeDefinition) -> bool:
+    return not declared.masked and (declared.is_any or declared.primitive_type in (STR, INT))
 
 
 def fresh_task_run(node: TaskNode, wf_spec_id: WfSpecId) -> TaskRun:

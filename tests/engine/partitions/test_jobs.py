@@ -14,7 +14,7 @@ from tests.engine.partitions.merged import Gateway, in_simulated_time
 
 
 @task
-def reindex(shelf: str, parity: int) -> None:
+def reindex(shelf: str, parity: float) -> None:
     pass
 
 
