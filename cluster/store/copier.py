@@ -11,7 +11,7 @@ import signal
 import subprocess
 import sys
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -77,6 +77,7 @@ def _write(source: PageFile, target: Target, progress: Callable[[int], None]) ->
     file = CopyFile(target.descriptor, Path(target.directory), target.spare_bytes)
     compressor = zstandard.ZstdCompressor(COMPRESSION_LEVEL).compressobj() if target.is_compressed else None
     digest, done = hashlib.blake2b(digest_size=CHECKSUM_BYTES), 0
+    writing: Future[None]
 
     def store(data: bytes | bytearray) -> None:
         digest.update(data)

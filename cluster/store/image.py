@@ -13,7 +13,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from itertools import islice
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import lmdb
 import msgpack
@@ -127,10 +127,8 @@ class Image:
     def _open(self) -> None:
         try:
             size = _whole_pages(self.map_bytes)
-            major = None if (self.path / DATA_FILE).exists() else LMDB_MAJOR
-            self._environment = lmdb.open(
-                str(self.path), map_size=size, readahead=False, meminit=False, lib_version=major
-            )
+            new: dict[str, Any] = {} if (self.path / DATA_FILE).exists() else {"lib_version": LMDB_MAJOR}
+            self._environment = lmdb.open(str(self.path), map_size=size, readahead=False, meminit=False, **new)
             self._begin_reading()
         except lmdb.Error as error:
             raise StoreError(f"{self.path} cannot be opened: {error}") from error

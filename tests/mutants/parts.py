@@ -18,7 +18,7 @@ LATER_FIELDS = "engine/test_later_fields.py::"
 TRANSPORT = "unit/cluster/peers/test_transport.py::"
 FILE = "unit/cluster/recovery/test_backup_file.py::"
 BACKUP = "unit/cluster/recovery/test_backup.py::"
-COPIES = "tests/unit/cluster/store/test_copies.py::"
+COPIES = "unit/cluster/store/test_copies.py::"
 RESTORE = "unit/cluster/recovery/test_restore.py::"
 RECOVER = "unit/cluster/recovery/test_recover.py::"
 PARTITIONS = "unit/cluster/recovery/test_partitions.py::"
@@ -692,7 +692,7 @@ _BACKUP = (
     Mutant(
         "a backup is verified before anything is made",
         "konik.cluster.recovery.restore",
-        "        backup_file.verify(file, description)\n",
+        '        backup_file.verify(file, description, phases("checking the file", True))\n',
         "",
         RESTORE + "test_a_damaged_backup_is_refused_and_nothing_is_made",
     ),

@@ -184,3 +184,14 @@ def test_a_cancelled_compaction_leaves_no_copy(bench, store) -> None:
     bench.run()
     assert (compaction.phase, compaction.reason) == (Phase.FAILED, "it was cancelled")
     assert os.listdir(bench.directory) == ["state.lmdb"]
+
+
+def test_the_long_free_list_that_a_copy_leaves_is_read_by_the_next(bench, store) -> None:
+    pin = store.image.pin()
+    for number in range(12):
+        store.put(b"tlarge", bytes(PAGE_BYTES * (100 if number else 300)))
+        bench.checkpoint(store, store.checkpoint.index + 1)
+    pin.release()
+    with closing(store.image.open_pages()) as file:
+        assert file.commit.free_list.depth > 1 and file.commit.free_list.overflow_pages
+    check(bench, exported(bench, store), dict(store.scan(b"t", b"u")))

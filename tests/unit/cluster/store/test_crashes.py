@@ -62,16 +62,17 @@ while True:
 """
 
 INSTALL = """
+from hashlib import blake2b
 leader = open_store(directory / "leader", b"cluster-of-tests", "b")
 write(leader, 20, b"new")
 with open(directory / "copy", "wb") as file:
     leader.image.copy(file.fileno())
 with open(directory / "copy", "rb", buffering=0) as file:
-    copy = snapshot.Export(file, leader.checkpoint)
-    incoming = snapshot.IncomingSnapshot(follower.image.path, 20, 1, copy.size, copy.checksum)
-    incoming.write(0, copy.read(0, 10_000))
+    copy = file.read()
+    incoming = snapshot.IncomingSnapshot(follower.image.path, 20, 1, len(copy), blake2b(copy, digest_size=16).digest())
+    incoming.write(0, copy[:10_000])
     %s
-    incoming.write(10_000, copy.read(10_000, copy.size))
+    incoming.write(10_000, copy[10_000:])
 incoming.put_in_place(b"cluster-of-tests", "a", 10)
 die()
 """
