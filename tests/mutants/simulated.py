@@ -86,7 +86,7 @@ _LOG_AND_STATE = (
         "        self._transfers.on_connection_reset(peer)\n",
         "",
         REPLICAS,
-        650,
+        10_341,
     ),
     Mutant(
         "the log is cut no further than the checkpoint",
