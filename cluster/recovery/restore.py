@@ -39,7 +39,7 @@ from konik.cluster.partitions.placement.planner import first_placements
 from konik.cluster.raft.messages import Entry
 from konik.cluster.recovery import backup_file
 from konik.cluster.recovery.replay import Segment
-from konik.cluster.recovery.source import Phases, Source
+from konik.cluster.recovery.source import Phases, RestoreSource
 from konik.cluster.store.image import MAP_BYTES, MEMBERS, PAGE_BYTES, Checkpoint, Image
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
 from konik.statemachine import meta, version
@@ -83,7 +83,7 @@ def restore_data_directory(
         _check(description, config)
         backup_file.verify(file, description, phases("checking the file", True))
         config.data_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
-        source = Source(path, description, segments, phases)
+        source = RestoreSource(path, description, segments, phases)
         place = partial(_place_states, config, source, paused, new_id)
         try:
             _create_log(config, config.data_dir, source.last_entries[DEFINITIONS], new_id, place)
@@ -112,7 +112,7 @@ def _create_log(config: Config, directory: Path, last: Entry, new_id: NewId, bef
     bootstrap(str(directory / LOG_DIRECTORY), identity, founders(config), last, term=term, before=before)
 
 
-def _place_states(config: Config, source: Source, paused: bool, new_id: NewId) -> None:
+def _place_states(config: Config, source: RestoreSource, paused: bool, new_id: NewId) -> None:
     """Builds the state of partition 0 and the directories of the node's other partitions.
 
     They are renamed into place once all are complete and durable. Nothing is left behind if one is refused.

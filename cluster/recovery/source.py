@@ -13,7 +13,7 @@ Phases = Callable[[str, bool], OnProgress]
 """Returns the callback for a phase, given its description and whether it counts bytes."""
 
 
-class Source:
+class RestoreSource:
     """The states of all partitions at one cut."""
 
     def __init__(self, path: Path, description: BackupDescription, segments: Sequence[Segment], phases: Phases) -> None:

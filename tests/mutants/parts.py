@@ -749,14 +749,14 @@ _BACKUP = (
         "konik.cluster.recovery.replay",
         "if state.index == cut.index and",
         "if False and",
-        "tests/unit/cluster/recovery/test_replay.py::test_a_replay_that_gives_another_state_is_refused",
+        "unit/cluster/recovery/test_replay.py::test_a_replay_that_gives_another_state_is_refused",
     ),
     Mutant(
         "a continuous backup continues in another log",
         "konik.cluster.recovery.cuts",
         "if after.entry_digest and",
         "if False and",
-        "tests/unit/cluster/recovery/test_replay.py::test_only_the_same_log_continues_a_cut",
+        "unit/cluster/recovery/test_replay.py::test_only_the_same_log_continues_a_cut",
     ),
     Mutant(
         "a restored cluster begins in terms that the old one has not come to",

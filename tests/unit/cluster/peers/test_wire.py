@@ -61,7 +61,7 @@ FRAMES: dict[type[Any], st.SearchStrategy[Any]] = {
     Hello: st.builds(
         Hello,
         *(numbers, ids, nodes, ids, ids, numbers, addresses, numbers, addresses, flags),
-        *(numbers, numbers, nodes, numbers, numbers),
+        *(numbers, numbers, nodes, numbers, numbers, numbers),
     ),
     SnapshotOffer: st.builds(SnapshotOffer, transfers, numbers, numbers, numbers, st.binary(max_size=64)),
     SnapshotChunk: st.builds(SnapshotChunk, transfers, numbers, st.binary(max_size=200)),
