@@ -1,7 +1,7 @@
 """Lists and counts the unfinished calls of each queue by their state, in the transaction that changes a call.
 
     COUNT + group                   the number of its calls, and two earlier readings of that number
-    INDEX + group + time + id       the call's id
+    INDEX + group + time + id       the call's id; the time is when it was queued, or else when it was made
     WfRun + PART_LISTED_CALL + guid the key of that entry
 
 A call that runs in the default queue is not listed, so one that finds a worker at once costs no write. The index of
@@ -16,13 +16,10 @@ from konik.api.pb.calls_pb2 import OpenCall
 from konik.api.pb.enums_pb2 import TASK_PENDING, TASK_RUNNING, TASK_SCHEDULED
 from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.task_run_pb2 import TaskRun
-from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import version
 from konik.statemachine.indexing.indexes import CACHED_GROUPS
-from konik.statemachine.names import is_task_name
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
-from konik.statemachine.storage.tables import WF_RUNS, Table
 from konik.statemachine.storage.transaction import Transaction
 from konik.statemachine.values.value import MASK
 
@@ -44,8 +41,6 @@ class CallWriter(Protocol):
     tenant: str
     txn: Transaction
     now_ms: int
-
-    def load(self, table: Table[WfRun], key: bytes) -> WfRun | None: ...
 
 
 class CallGroup(NamedTuple):
@@ -113,14 +108,13 @@ def update(context: CallWriter, key: bytes, task_run: TaskRun | None, *, is_new:
     elif version.CALL_STATES.is_active(context.txn):
         wf_spec, traits = task_run.source.wf_spec_id.name, (state, task_run.task_def_revision, bool(task_run.permits))
         to = group(context.tenant, task_run.task_def_id.name, queue_of(task_run), wf_spec, *traits)
-        # A job keeps its time when its delay ends, so that a bulk job which has started before still finds it.
-        job = context.load(WF_RUNS, key[:part] + keys.PART_WF_RUN) if is_task_name(wf_spec) else None
-        put(context, pointer, to, task_run.id, milliseconds(task_run.scheduled_at if job is None else job.start_time))
+        since = task_run.attempts[-1].schedule_time if state == OpenCall.QUEUED else task_run.scheduled_at
+        put(context, pointer, to, task_run.id, milliseconds(since))
 
 
-def put(context: CallWriter, pointer: bytes, to: bytes, id: TaskRunId, made_ms: int) -> None:
+def put(context: CallWriter, pointer: bytes, to: bytes, id: TaskRunId, since_ms: int) -> None:
     """Lists a call in the group `to`, and in no other."""
-    entry = keys.INDEX + to + keys.long(made_ms) + keys.rare_text(f"{keys.wf_run_text(id.wf_run_id)}/{id.task_guid}")
+    entry = keys.INDEX + to + keys.long(since_ms) + keys.rare_text(f"{keys.wf_run_text(id.wf_run_id)}/{id.task_guid}")
     if (listed := context.txn.get(pointer)) != entry:
         if listed is not None:
             remove(context, pointer)

@@ -22,7 +22,7 @@ from konik.statemachine.runs.queues import backfill, groups
 from konik.statemachine.runs.tasks import presence, queue_pauses, task_sets
 from konik.statemachine.storage import counts, keys
 from konik.statemachine.storage.encoding import milliseconds
-from konik.statemachine.storage.tables import TASK_DEFS, TASK_QUEUE
+from konik.statemachine.storage.tables import TASK_DEFS
 
 _RUNNING_COUNTED_MAX: Final = 10_000
 _TREND_MS_MIN: Final = 5_000
@@ -123,17 +123,8 @@ def _of_group(reader: Reader, group: CallGroup) -> QueueSummary:
         part.waiting_jobs = group.calls - part.running
     if part.limited or part.queued:
         part.growth_per_minute = _growth_per_minute(group, reader.now_ms + reader.lag_ms)
-        part.waiting_since.CopyFrom(min((each.since for each in _with_head(reader, oldest)), key=milliseconds))
+        part.waiting_since.CopyFrom(oldest.since)
     return part
-
-
-def _with_head(reader: Reader, oldest: OpenCall) -> Iterator[OpenCall]:
-    """The oldest call may be a retry that has just joined the end of its queue, so the queue's head counts too."""
-    yield oldest
-    name = task_sets.queue_name(oldest.task, "" if oldest.queue == DEFAULT_QUEUE else oldest.queue)
-    prefix = task_sets.queue_prefix(keys.TASK_QUEUE, reader.tenant, name)
-    if (head := reader.first(prefix, keys.after(prefix))) is not None:
-        yield calls.describe(reader, TASK_QUEUE.parse(head[1]).task_run_id)
 
 
 def _growth_per_minute(group: CallGroup, now_ms: int) -> float:

@@ -10,8 +10,8 @@ from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.calls_pb2 import OpenCall, QueueSelection
 from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.incidents_pb2 import Incident, IncidentTotals, ResolveIncidentRequest
-from konik.api.pb.internal_pb2 import BulkBatchResult, IncidentAction, IncidentOutcome
-from konik.statemachine import limits, messages
+from konik.api.pb.internal_pb2 import BulkBatchResult, IncidentAction, IncidentOutcome, RemainingKeys
+from konik.statemachine import limits, messages, meta
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.indexing import call_lists
 from konik.statemachine.indexing.call_lists import CallGroup
@@ -51,15 +51,36 @@ def _selected(reader: Reader, request: ResolveIncidentRequest, begin: bytes = b"
 def run_batch(context: Context, job: BulkJob, begin: bytes) -> BulkBatchResult:
     """Acts on this partition's next calls. Those that were made after the job's creation are left alone."""
     request = job.incident_resolution.request
-    end = keys.long(max(milliseconds(job.created_at), request.totals.last_joined_ms) + 1)
-    ranges = ((max(each.prefix, begin), each.prefix + end) for each in _selected(context, request, begin))
-    found = (pair for start, stop in ranges for pair in context.scan(start, stop))
-    batch = list(islice(found, limits.BULK_RESOLVED_PER_BATCH))
-    for _, raw in batch:
-        id = TaskRunId.FromString(raw)
+    until_ms = max(milliseconds(job.created_at), request.totals.last_joined_ms)
+    batch = list(islice(_remaining(context, request, begin), limits.BULK_RESOLVED_PER_BATCH))
+    ids = [id for _, id in batch if _made_ms(context, id) <= until_ms]
+    for id in ids:
         action = IncidentAction(job=job.id, wf_run_id=id.wf_run_id, request=request, task_guid=id.task_guid)
         context.send(_on_action, action)
-    return BulkBatchResult(reached=len(batch), next=batch[-1][0] + b"\0" if batch else None)
+    return BulkBatchResult(reached=len(ids), next=batch[-1][0] if batch else None)
+
+
+def _remaining(context: Context, request: ResolveIncidentRequest, cursor: bytes) -> Iterator[tuple[bytes, TaskRunId]]:
+    """Yields each call with the next cursor. A group ends at the time at which the job has reached it."""
+    left = RemainingKeys.FromString(cursor)
+    for group in _selected(context, request, left.start):
+        stop = (
+            left.stop if left.stop.startswith(group.prefix) else group.prefix + keys.long(meta.now_ms(context.txn) + 1)
+        )
+        for key, id in context.scan(max(group.prefix, left.start), stop):
+            yield (
+                RemainingKeys(start=key + b"\0", stop=stop).SerializeToString(deterministic=True),
+                TaskRunId.FromString(id),
+            )
+
+
+def _made_ms(context: Context, id: TaskRunId) -> int:
+    """A job counts from its start, although a delayed one gets its TaskRun later."""
+    run = wf_runs.find(context, id.wf_run_id)
+    if run is None:
+        return 0
+    is_own_call = run.plan.is_task or not id.task_guid
+    return milliseconds(run.wf_run.start_time if is_own_call else groups.task_run_of(context, id).scheduled_at)
 
 
 def _on_refused(context: Context, action: IncidentAction, reason: str) -> None:

@@ -6,7 +6,7 @@ from typing import Annotated
 import pytest
 
 from konik.api.pb.calls_pb2 import ListCallsRequest, OpenCallList
-from konik.api.pb.incidents_pb2 import IncidentList
+from konik.api.pb.incidents_pb2 import IncidentList, ResolveIncidentRequest
 from konik.api.pb.internal_pb2 import RaiseVersion
 from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerRequest
 from konik.sdk import FailedPrecondition, Limit, NotFound, Var, WorkflowError, parallel, task, workflow
@@ -248,6 +248,16 @@ def test_an_abort_ends_only_the_jobs_that_wait(cluster):
     aborted = cluster.abort_queue(queue="bulk")
     assert (aborted.total, aborted.succeeded) == (25, 25)
     assert counts(cluster, mail) == {("bulk", "running"): 1, ("bulk", "queued"): 3, ("default", "queued"): 1}
+
+
+def test_an_abort_reaches_a_job_that_falls_due_meanwhile_and_no_later_one(cluster):
+    cluster.start(mail.options(delay=timedelta(milliseconds=5)), "due")
+    cluster.engine.call("ResolveIncident", ResolveIncidentRequest(action="ABORT", queues={"task": "mail"}))
+    cluster.engine.wait(0.01)
+    cluster.start(mail, "later")
+    assert counts(cluster, mail) == {("default", "queued"): 2}
+    pass_time(cluster, 3)
+    assert recipients(Worker(cluster, "mail").poll(2)) == ["later"]
 
 
 def test_a_move_takes_every_waiting_call_along_in_its_order(cluster):
