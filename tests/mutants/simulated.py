@@ -101,7 +101,7 @@ _LOG_AND_STATE = (
         "if index > state.commit and state.log.term_at(index) == state.term:",
         "if index > state.commit:",
         REPLICAS,
-        1895,
+        7_350,
     ),
     Mutant(
         "a new directory has acknowledged nothing",
