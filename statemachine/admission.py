@@ -85,7 +85,7 @@ _FIELDS_BY_LIMIT: Final = {
         WorkRequest.process WorkRequest.shared_polls[] SharedPoll.worker SharedPoll.excluded
         TaskSet.Queue.task_def TaskSet.Queue.queue QueueSelection.task QueueSelection.queue
         ResolveIncidentRequest.to_queue ListTaskQueuesRequest.task ListCallsRequest.worker_id
-        PartitionCut.entry_digest PartitionCut.state_checksum PartitionCut.computed_by
+        PartitionCut.entry_digest PartitionCut.state_checksum PartitionCut.computed_by BackupRequest.resume_id
         HeldAttempts.process TransferLeadershipRequest.node AddMemberRequest.node RemoveMemberRequest.node
     """,
     CRON_BYTES_MAX: "ScheduleWfRequest.cron_expression",

@@ -20,7 +20,7 @@ import zstandard
 from konik.cluster.store.copy_file import SPARE_BYTES, CopyFile
 from konik.cluster.store.errors import CorruptState, StoreError
 from konik.cluster.store.packing import pack
-from konik.cluster.store.pages import Commit, PageFile
+from konik.cluster.store.pages import MetaPage, PageFile
 
 IN_PROCESS_BYTES_MAX = 4 << 20
 """Copying this much is quicker than starting a process."""
@@ -32,7 +32,7 @@ SWITCH_SECONDS: Final = 0.0002
 """How long the child's writing thread waits for the GIL."""
 
 
-class Target(NamedTuple):
+class CopyTarget(NamedTuple):
     """The empty file that receives a copy."""
 
     descriptor: int
@@ -42,7 +42,7 @@ class Target(NamedTuple):
     is_compressed: bool = False
 
 
-def copy(source: PageFile, target: Target, progress: Callable[[int], None] = lambda _: None) -> bytes:
+def copy(source: PageFile, target: CopyTarget, progress: Callable[[int], None] = lambda _: None) -> bytes:
     """Writes the copy, and returns the file's BLAKE2b digest. Raises OSError, CorruptState or StoreError.
 
     `progress` receives how many of `source.packed_bytes` are done. It may raise an exception to stop the copy.
@@ -72,7 +72,7 @@ def copy(source: PageFile, target: Target, progress: Callable[[int], None] = lam
             child.kill()
 
 
-def _write(source: PageFile, target: Target, progress: Callable[[int], None]) -> bytes:
+def _write(source: PageFile, target: CopyTarget, progress: Callable[[int], None]) -> bytes:
     """A second thread compresses and writes each piece while the next one is packed."""
     file = CopyFile(target.descriptor, Path(target.directory), target.spare_bytes)
     compressor = zstandard.ZstdCompressor(COMPRESSION_LEVEL).compressobj() if target.is_compressed else None
@@ -112,9 +112,9 @@ def _main(order: str) -> None:
     os.nice(NICENESS)
     sys.setswitchinterval(SWITCH_SECONDS)
     descriptor, commit, target = json.loads(order)
-    source = PageFile(descriptor, Commit.unpack(bytes.fromhex(commit)))
+    source = PageFile(descriptor, MetaPage.unpack(bytes.fromhex(commit)))
     try:
-        _report("done", _write(source, Target(*target), lambda done: _report("progress", done)).hex())
+        _report("done", _write(source, CopyTarget(*target), lambda done: _report("progress", done)).hex())
     except CorruptState as error:
         _report("damaged", str(error))
     except OSError as error:

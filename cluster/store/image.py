@@ -21,7 +21,7 @@ import msgpack
 from konik.cluster import data_formats
 from konik.cluster.store import copier
 from konik.cluster.store.errors import CorruptState, StoreError, UnknownStateFormat
-from konik.cluster.store.pages import Commit, PageFile
+from konik.cluster.store.pages import MetaPage, PageFile
 from konik.cluster.store.seals import seal, unseal
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
 
@@ -347,13 +347,13 @@ class Image:
     def open_pages(self) -> PageFile:
         """Open the pages of the last commit. Runs on the state thread. The caller closes them."""
         with (self.path / DATA_FILE).open("rb") as file:
-            commit = Commit.latest(file.fileno())
+            commit = MetaPage.latest(file.fileno())
             return PageFile(os.dup(file.fileno()), commit)
 
     def copy(self, descriptor: int) -> None:
         """Write a packed copy of the last commit to a file, as `copier.copy` does. Nothing may be written meanwhile."""
         with closing(self.open_pages()) as pages:
-            copier.copy(pages, copier.Target(descriptor, str(self.path)))
+            copier.copy(pages, copier.CopyTarget(descriptor, str(self.path)))
 
     def recount(self, progress: Callable[[float], None] = lambda _: None) -> int:
         """Verify every record in the file's order, and compute the state checksum. Nothing may be written meanwhile.

@@ -22,7 +22,7 @@ from konik.cluster.store.pages import (
     META_PAGES,
     NODE,
     NUMBER,
-    Commit,
+    MetaPage,
     Overflow,
     PageFile,
     PageNotes,
@@ -75,7 +75,9 @@ class _Packer:
         # A root that is a branch is written last. Without branches, the pages keep their order.
         root = count - 1 if old.records.depth > 1 else META_PAGES + occupied.count(1, 0, old.records.root)
         for number in range(META_PAGES):
-            commit = Commit(number, count, Tree(self._page_bytes, old.free_list.flags), old.records._replace(root=root))
+            commit = MetaPage(
+                number, count, Tree(self._page_bytes, old.free_list.flags), old.records._replace(root=root)
+            )
             self._piece += commit.pack().ljust(self._page_bytes, b"\0")
 
     def _write_plain_leaves(self, occupied: bytearray) -> None:

@@ -51,7 +51,7 @@ class Tree(NamedTuple):
     root: int = NO_ROOT
 
 
-class Commit(NamedTuple):
+class MetaPage(NamedTuple):
     """The content of a meta page."""
 
     transaction: int
@@ -60,14 +60,14 @@ class Commit(NamedTuple):
     records: Tree
 
     @classmethod
-    def latest(cls, descriptor: int) -> "Commit":
+    def latest(cls, descriptor: int) -> "MetaPage":
         """Reads the last commit of a file that is not being written."""
         size = HEADER.size + _META.size
         first = cls.unpack(os.pread(descriptor, size, 0))
         return max(first, cls.unpack(os.pread(descriptor, size, first.free_list.page_bytes)))
 
     @classmethod
-    def unpack(cls, page: bytes) -> "Commit":
+    def unpack(cls, page: bytes) -> "MetaPage":
         format, _, free_list, records, last, transaction = _META.unpack_from(page, HEADER.size)
         if format != _FORMAT:
             raise UnknownStateFormat("the state's file does not have the 64-bit little-endian format of LMDB 0.9")
@@ -82,7 +82,7 @@ class Commit(NamedTuple):
 class PageFile:
     """The pages of one commit. If the file is being written, a read transaction must keep that commit alive."""
 
-    def __init__(self, descriptor: int, commit: Commit) -> None:
+    def __init__(self, descriptor: int, commit: MetaPage) -> None:
         self.descriptor, self.commit = descriptor, commit
         self.page_bytes, tree = commit.free_list.page_bytes, commit.records
         self.packed_bytes = (META_PAGES + tree.branch_pages + tree.leaf_pages + tree.overflow_pages) * self.page_bytes

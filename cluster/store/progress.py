@@ -25,19 +25,19 @@ class Copies:
     def __init__(self) -> None:
         self.spare_bytes = SPARE_BYTES
         """The disk space that making a snapshot or a backup must leave free."""
-        self.running: list[Progress] = []
+        self.running: list[CopyProgress] = []
         self.finished: Counter[tuple[str, ...]] = Counter()
         """How many phases have ended, by purpose, phase and outcome."""
 
-    def start(self, purpose: Purpose, phase: Phase, total_bytes: int, peer: str = "") -> "Progress":
-        progress = Progress(self, purpose, phase, peer, total_bytes)
+    def start(self, purpose: Purpose, phase: Phase, total_bytes: int, peer: str = "") -> "CopyProgress":
+        progress = CopyProgress(self, purpose, phase, peer, total_bytes)
         self.running.append(progress)
         log.info("a state transfer has started", **progress.fields())
         return progress
 
 
 @dataclass(slots=True, eq=False)
-class Progress:
+class CopyProgress:
     """One phase of one copy."""
 
     _copies: Copies

@@ -38,7 +38,7 @@ from konik.cluster.store.copy_file import Unpacker
 from konik.cluster.store.errors import SnapshotRefused, StoreError
 from konik.cluster.store.image import DATA_FILE, MAP_BYTES, PAGE_BYTES, Checkpoint, Image
 from konik.cluster.store.pages import PageFile
-from konik.cluster.store.progress import Progress, Purpose
+from konik.cluster.store.progress import CopyProgress, Purpose
 from konik.cluster.store.reading import BackgroundRead
 from konik.cluster.store.store import Store
 from konik.cluster.store.thread import Job, StateThread
@@ -53,7 +53,7 @@ class Export:
     """A `disk.Snapshot`. Its file is unlinked, so it disappears when closed or after a crash."""
 
     def __init__(
-        self, file: BinaryIO, checkpoint: Checkpoint, checksum: bytes, thread: StateThread, progress: Progress
+        self, file: BinaryIO, checkpoint: Checkpoint, checksum: bytes, thread: StateThread, progress: CopyProgress
     ) -> None:
         self._file, self._thread, self._progress = file, thread, progress
         self.checkpoint, self.index, self.term = checkpoint, checkpoint.index, checkpoint.term
@@ -101,7 +101,7 @@ def export(
 
     def write(pages: PageFile, check: Callable[[], None]) -> tuple[BinaryIO, bytes]:
         with tempfile.TemporaryFile(dir=directory) as file:
-            target = copier.Target(file.fileno(), str(directory), store.copies.spare_bytes, is_compressed)
+            target = copier.CopyTarget(file.fileno(), str(directory), store.copies.spare_bytes, is_compressed)
             checksum = copier.copy(pages, target, progress.checked_by(check))
             return open(os.dup(file.fileno()), "rb", buffering=0), checksum
 
