@@ -381,8 +381,8 @@ _TENANTS_AND_SUMS = (
     Mutant(
         "a bulk job goes on until all is deleted that it is for",
         BULK_JOBS,
-        "next=cursor",
-        "next=None",
+        "result = BulkBatchResult(reached=len(found), next=cursor)",
+        "result = BulkBatchResult(reached=len(found), next=None)",
         NODES,
         4,
     ),

@@ -93,7 +93,7 @@ MUTANTS = (
     Mutant(
         "a partition reports the tasks that start to wait",
         "konik.statemachine.runs.tasks.queue",
-        "        context.txn.put(_pointer_key(task), key)\n        _signal_change(task)\n",
+        "        context.txn.put(_pointer_key(task), key)\n        context.effects.append(QueueChanged(prefix))\n",
         "        context.txn.put(_pointer_key(task), key)\n",
         SIMULATION,
     ),

@@ -36,7 +36,8 @@ def finish(api: Api):
     if "billing" in wf_spec_names(api):
         wait_for_bulk_jobs(api)
         for incident in api.results("ListIncidents", wf_spec_name="billing"):
-            api.call("ResolveIncident", wf_spec_name="billing", id=incident["id"], action="RESCUE")
+            if "unserved" not in incident:
+                api.call("ResolveIncident", wf_spec_name="billing", id=incident["id"], action="RESCUE")
         wait_for_bulk_jobs(api)
     task_defs = task_def_names(api)
     for _ in range(ROUNDS_MAX):

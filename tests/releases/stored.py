@@ -138,6 +138,9 @@ def assert_same_answers(api, commit, answers):
         while "bookmark" in found and "bookmark" not in answer:  # A busy node ends a page early.
             page = api.call(method, request | {"bookmark": found["bookmark"]})
             found = page | {"results": found.get("results", []) + page.get("results", [])}
+        if method == "ListIncidents" and "results" in found:  # No worker runs here, which no release reports.
+            stored = [each for each in found.pop("results") if "unserved" not in each]
+            found |= {"results": stored} if stored else {}
         found = _without_new_fields(commit, method, found)
         if method == "GetLimitKey" and "rate" not in answer["settings"]:
             for each in (found, answer):  # The review after a restore renews this time, which only a rate uses.

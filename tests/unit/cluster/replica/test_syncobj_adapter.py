@@ -229,7 +229,7 @@ async def test_no_thread_runs_but_the_journals(tmp_path: Path) -> None:
     before = set(threading.enumerate())
     async with alone(tmp_path) as member:
         await member.until(lambda: member.replica.core.role is Role.LEADER)
-        assert [thread.name for thread in set(threading.enumerate()) - before] == ["konik-journal"]
+        assert sorted(each.name for each in set(threading.enumerate()) - before) == ["konik-journal", "konik-tail_0"]
         assert not member.replica.tick_thread_alive()
 
 
