@@ -56,6 +56,7 @@ class Load(Interceptor):
         self._client = client
         self.starts: list[Start] = []
         self.tasks = 0
+        self.last_error = ""
         self.calls = Background()
         self._unanswered: set[float] = set()
 
@@ -76,8 +77,8 @@ class Load(Interceptor):
                 id = (await self._client.start(mail, f"{token()}@example.org", f"Order {token()}")).id
             else:
                 id = (await self._client.start(orders, token(), random_order())).id
-        except KonikError:
-            id = None
+        except KonikError as error:
+            id, self.last_error = None, str(error)
         self.starts.append(Start(due, time.monotonic(), id))
         self._unanswered.remove(due)
 

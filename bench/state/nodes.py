@@ -21,6 +21,9 @@ from konik.sdk.errors import KonikError
 KONIK: Final = sys.executable, "-m", "konik.sdk.cli"
 POLL_S: Final = 0.25
 
+_ENDS_WITH_PARENT: Final = "setpriv", "--pdeathsig", "KILL"
+"""Each process has its own session, so it would otherwise survive a benchmark that is killed."""
+
 
 class Nodes:
     """The files and processes of a cluster. The output of each process goes to a file in `logs`."""
@@ -70,7 +73,13 @@ class Nodes:
         wrapper = [] if self.limits is None else self.limits.wrapper(name)
         with (self.logs / f"{name}.log").open("ab") as log:
             self._processes[name] = await asyncio.create_subprocess_exec(
-                *wrapper, *command, stdout=log, stderr=log, env=own_packages_only(), start_new_session=True
+                *wrapper,
+                *_ENDS_WITH_PARENT,
+                *command,
+                stdout=log,
+                stderr=log,
+                env=own_packages_only(),
+                start_new_session=True,
             )
 
     async def run(self, name: str, *command: str | Path) -> None:

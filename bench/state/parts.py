@@ -132,6 +132,8 @@ class Parts:
                 self.results.check(
                     f"{name}: failed calls", failed, 0, f" in {seconds:.0f} s, at {tasks / seconds:.0f} tasks a second"
                 )
+                if failed:
+                    self.results.note(f"{name}: last error", load.last_error)
         finally:
             sampling.cancel()
         self.nodes.require_alive()
