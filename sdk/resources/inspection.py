@@ -3,10 +3,11 @@
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
+from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_TIMEOUT
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.node_run_pb2 import LogLine, NodeRun
 from konik.api.pb.queries_pb2 import ListVariablesRequest, VariableList
-from konik.api.pb.task_run_pb2 import TaskRun
+from konik.api.pb.task_run_pb2 import TaskAttempt, TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
@@ -69,6 +70,19 @@ def dropped_attempts(task: TaskRun) -> int:
     """If there are any, the first item of `attempts` is a placeholder for them."""
     first = task.attempts[0]
     return 0 if first.HasField("schedule_time") else first.log_output.int
+
+
+def last_failed_attempt(task: TaskRun) -> TaskAttempt | None:
+    """Skips an attempt that was cancelled before it started, which the cluster also records as failed."""
+    kept = task.attempts[bool(dropped_attempts(task)) :]
+    if task.cancelled and kept and not kept[-1].HasField("start_time"):
+        kept = kept[:-1]
+    return next(filter(_has_failed, reversed(kept)), None)
+
+
+def _has_failed(attempt: TaskAttempt) -> bool:
+    """An attempt that no worker started has an error, unlike one that really timed out."""
+    return attempt.status == TASK_FAILED or (attempt.status == TASK_TIMEOUT and not attempt.HasField("error"))
 
 
 def attempt_count(task: TaskRun) -> int:

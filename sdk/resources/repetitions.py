@@ -30,12 +30,17 @@ def on_started(request: RunWfRequest, run: WfRun) -> None:
             request.id,
         )
     if names := [name for name in run.differing_inputs if name not in given or not any(envelopes_in(given[name]))]:
-        log.warning(
-            "The run %s already exists with other values of %s, so the new ones are ignored. "
-            "Use another id to start another run",
-            run.id.id,
-            ", ".join(names),
-        )
+        if request.unless_waiting:
+            message = (
+                "The start was dropped, because the job %s is waiting with the same key of unless_waiting. "
+                "That job keeps its own values of %s. If both must run, make those values part of the key"
+            )
+        else:
+            message = (
+                "The run %s already exists with other values of %s, so the new ones are ignored. "
+                "Use another id to start another run"
+            )
+        log.warning(message, run.id.id, ", ".join(names))
     if run.event_content_differs:
         on_other_content(request.event_def_id.name, request.event_guid, request.event_content)
 

@@ -24,7 +24,7 @@ from konik.sdk.errors import NotFound, PermissionDenied, RunFailed, Unimplemente
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.primitives import Request, WorkflowEvent
 from konik.sdk.language.streams import Stream
-from konik.sdk.resources import masked_values, migrations, owners, repairs
+from konik.sdk.resources import job_states, masked_values, migrations, owners, repairs
 from konik.sdk.resources.failures import Namespace, message_of, read_sealed_compensations, run_failed
 from konik.sdk.resources.inspection import main_variables, values_of
 from konik.sdk.resources.long_polls import (
@@ -372,7 +372,7 @@ class Run(Generic[R]):
                 return await repairs.rescue_after_cleanup(self._client, run, consents)
         await self._check()
         request = RescueThreadRunRequest(wf_run_id=self._id, skip_current_node=skip)
-        await self._client.call("RescueThreadRun", request, WfRun)
+        await job_states.rescue(self._client, request)
 
     async def fail(self) -> None:
         """Lets a held run fail, so that its `finally` blocks and compensations run. Does not wait for them.
@@ -405,6 +405,8 @@ class Run(Generic[R]):
     async def _failed(self, run: WfRun) -> RunFailed:
         if run.HasField("failure"):
             await read_sealed_compensations(self._client, run)
+            if job_states.has_expired(run) and (error := await job_states.last_attempts_error(self._client, run)):
+                run.failure.message += f". Last error: {error}"
             return await self._converted(partial(run_failed, self.id, run, namespace_of(self._workflow)))
         thread = run.thread_runs[0]
         at = NodeRunId(wf_run_id=self._id, thread_run_number=0, position=thread.current_node_position)

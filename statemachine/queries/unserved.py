@@ -13,6 +13,7 @@ from konik.api.pb.incidents_pb2 import Incident, IncidentRun
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing.call_lists import DEFAULT_QUEUE, CallGroup
 from konik.statemachine.limits import PAGE_RESULTS_MAX
+from konik.statemachine.names import is_task_name
 from konik.statemachine.queries import calls
 from konik.statemachine.queries.tasks import heartbeats_of
 from konik.statemachine.runs.incidents import records, steps
@@ -90,13 +91,19 @@ def _runs(reader: Reader, group: CallGroup) -> int:
 def _reason(reader: Reader, call: OpenCall) -> str:
     served = sorted({queue or DEFAULT_QUEUE for _, queue in task_sets.served_queues(reader, call.task)})
     if not served:
-        return f"No live worker has a task named {call.task}. Start one, or abort the runs if the task was renamed"
+        return (
+            f"No live worker has a task named {call.task}. Start one. "
+            f'If its function was renamed, keep the old name with @task(name="{call.task}")'
+        )
     if call.queue not in served:
         return (
             f"No live worker of {call.task} serves the queue {call.queue}; they serve "
             f"{', '.join(served[:_QUEUES_NAMED_MAX])}. Start a worker for it, or use `konik queue move`"
         )
+    otherwise = "abort the runs"
+    if is_task_name(call.wf_spec_name):
+        otherwise = "give each job's arguments to the new version with `konik rerun RUN`, and then abort this incident"
     return (
         f"No live worker of {call.task} has a signature that fits these calls. "
-        "Start a worker with their caller's version of the task, or abort the runs"
+        f"Start a worker with their caller's version of the task, or {otherwise}"
     )

@@ -27,6 +27,7 @@ from konik.sdk.cli.requests import id_of, method_for
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError, NotFound
 from konik.sdk.ids import wf_run_id
+from konik.sdk.resources import job_states
 from konik.sdk.resources.runs import Run
 
 Id = Annotated[str, typer.Argument(metavar="RUN", help="The run's id.")]
@@ -133,7 +134,7 @@ def rescue(
         typer.echo(f"The compensations have started. `konik show {shlex.quote(run)}` has their outcomes.")
         return
     request = RescueThreadRunRequest(wf_run_id=wf_run_id(run), thread_run_number=thread, skip_current_node=skip)
-    ask_cluster(server, certificates, lambda client: client.call("RescueThreadRun", request, WfRun))
+    ask_cluster(server, certificates, lambda client: job_states.rescue(client, request))
 
 
 def fail(run: Id, server: Server = None, certificates: Certificates = None) -> None:

@@ -101,7 +101,9 @@ def abort(
     where, act = _selection(task, queue), partial(Client.abort_queue, task=task, queue=queue, reason=reason)
     if not (total := ask_cluster(server, certificates, partial(act, dry_run=True)).total):
         typer.echo(f"no job waits in {where}")
-    elif approved(f"abort {counted(total, 'waiting job')} in {where}", yes=yes, dry_run=dry_run):
+        return
+    later = _due_later(ask_cluster(server, certificates, lambda client: _find(client, task, queue)), total)
+    if approved(f"abort {counted(total, 'waiting job')}{later} in {where}", yes=yes, dry_run=dry_run):
         follow_job("aborted", lambda client, show: act(client, on_progress=show), server, certificates, "job")
 
 
@@ -137,6 +139,20 @@ def _selection(task: str | None, queue: str | None) -> str:
     return printable(f"{f'the queue {queue}' if queue else 'all queues'} of {task or 'all tasks'}")
 
 
+def _waiting(queue: Queue) -> int:
+    return queue.delayed + queue.limited + queue.queued + queue.retrying + queue.paused
+
+
+def _due_later(queues: list[Queue], jobs: int) -> str:
+    """Says how many of the waiting jobs are delayed or retrying. A retrying call may belong to a workflow instead."""
+    delayed = sum(each.delayed for each in queues)
+    retrying = min(sum(each.retrying for each in queues), jobs - delayed)
+    parts = [f"{delayed:,} delayed"] if delayed else []
+    if retrying > 0:
+        parts.append(f"{'up to ' if sum(map(_waiting, queues)) > jobs else ''}{retrying:,} retrying")
+    return f" ({', '.join(parts)})" if parts else ""
+
+
 def _warn_if_unused(task: str | None, queue: str | None, server: Server, certificates: Certificates) -> None:
     """A queue needs no declaration, so the cluster accepts a misspelt name."""
     with suppress(PermissionDenied):
@@ -154,8 +170,9 @@ async def _view(client: Client, task: str | None, queue: str | None) -> Renderab
     pauses = (await client.call("ListTaskQueues", request, TaskQueueList)).paused
     shown = {(each.task, each.name) for each in found}
     incidents = [each for each in await unserved(client) or () if (each.unserved.task, each.unserved.queue) in shown]
+    with_incident = {(each.unserved.task, each.unserved.queue) for each in incidents}
     return Group(
-        _table(found) if found else "no such queue has calls or workers",
+        _table(found, with_incident) if found else "no such queue has calls or workers",
         *(Text(f"Paused: {_selection(each.task, each.queue)}.", "yellow") for each in pauses),
         *unserved_lines(incidents),
     )
@@ -168,7 +185,7 @@ def _as_dict(queue: Queue) -> dict[str, Any]:
     }
 
 
-def _table(queues: list[Queue]) -> Table:
+def _table(queues: list[Queue], with_incident: set[tuple[str, str]]) -> Table:
     """It has no borders, so that its columns fit a narrow terminal."""
     states = [state for state in STATES if state != "paused" or any(each.paused for each in queues)]
     table = Table(
@@ -182,14 +199,15 @@ def _table(queues: list[Queue]) -> Table:
     for each in sorted(queues, key=lambda queue: -queue.queued - queue.limited):
         since, counts = each.waiting_since, (f"{getattr(each, state):,}" for state in states)
         age = duration(max(0, round((datetime.now(UTC) - since).total_seconds()))) if since else ""
-        table.add_row(Text(each.task), Text(each.name), *counts, age, f"{len(each.workers):,}", _outlook(each))
+        outlook = _outlook(each, has_incident=(each.task, each.name) in with_incident)
+        table.add_row(Text(each.task), Text(each.name), *counts, age, f"{len(each.workers):,}", outlook)
     return table
 
 
-def _outlook(queue: Queue) -> Text:
+def _outlook(queue: Queue, *, has_incident: bool) -> Text:
     if queue.is_paused:
         return Text("paused", "yellow")
-    if queue.queued and not queue.workers:
+    if has_incident or (_waiting(queue) and not queue.workers):
         return Text("no worker", "red")
     if queue.empty_in is not None:
         return Text(f"empty in {duration(queue.empty_in.total_seconds())}")

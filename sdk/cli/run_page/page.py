@@ -7,19 +7,19 @@ from typing import Any, TypeVar
 
 from google.protobuf.message import Message
 
-from konik.api.pb.calls_pb2 import OpenCall
-from konik.api.pb.enums_pb2 import RUNNING
+from konik.api.pb.calls_pb2 import OpenCall, QueueSelection, QueueSummary
+from konik.api.pb.enums_pb2 import RUNNING, TASK_SCHEDULED
 from konik.api.pb.external_event_pb2 import ExternalEvent, ExternalEventDef
 from konik.api.pb.ids_pb2 import ExternalEventDefId
+from konik.api.pb.incidents_pb2 import IncidentList, ListIncidentsRequest
 from konik.api.pb.limits_pb2 import Claim, ClaimList, GetLimitKeyRequest, LimitKeyDetails, ListClaimsRequest
 from konik.api.pb.node_run_pb2 import LogLine, NodeRun
-from konik.api.pb.overview_pb2 import RunList
+from konik.api.pb.overview_pb2 import ListTaskQueuesRequest, TaskQueueList
 from konik.api.pb.permits_pb2 import Permit
 from konik.api.pb.queries_pb2 import (
     ExternalEventList,
     ListExternalEventsRequest,
     ListVariablesRequest,
-    SearchWfRunRequest,
     VariableList,
 )
 from konik.api.pb.repairs_pb2 import StepVariables
@@ -43,10 +43,9 @@ from konik.sdk.cli.run_page.history import (
 )
 from konik.sdk.cli.values import shortened
 from konik.sdk.client.async_client import Client
-from konik.sdk.errors import FailedPrecondition, InvalidArgument, NotFound, PermissionDenied
-from konik.sdk.ids import wf_run_id_text
-from konik.sdk.names import TASK_OPTIONS, TASK_PREFIX, is_generated_variable, step_label
-from konik.sdk.resources import repairs
+from konik.sdk.errors import FailedPrecondition, InvalidArgument, NotFound, PermissionDenied, Unimplemented
+from konik.sdk.names import TASK_OPTIONS, is_generated_variable, step_label
+from konik.sdk.resources import job_states, repairs
 from konik.sdk.resources.failures import read_sealed_compensations
 from konik.sdk.resources.searches import every_page
 
@@ -75,6 +74,10 @@ class Step:
     """The permit that it waits for."""
     limit: LimitKeyDetails | None = None
     """The key of that permit, unless it is masked."""
+    queue: QueueSummary | None = None
+    """The queue in which its call waits."""
+    unserved: str = ""
+    """Why no worker can serve calls of that queue, once that is an incident."""
 
     @property
     def label(self) -> str:
@@ -149,7 +152,7 @@ async def read_page(client: Client, run: WfRun) -> Page:
         origin_step=None if origin is None else await reader.step(origin.step),
         rescues=[rescue_command(*each) for each in await find_rescues(client, history)],
         switches=[(each, await reader.carried(each)) for each in history.switches[-SWITCHES_MAX:]],
-        job_state=await reader.job_state(),
+        job_state=await job_states.call_state(client, run),
     )
 
 
@@ -212,14 +215,15 @@ class _Reader:
         own = (each for each in listed.results if each.id.thread_run_number == 0 and each.value.WhichOneof("value"))
         return [each for each in own if not is_generated_variable(each.id.name) and each.id.name != TASK_OPTIONS]
 
-    async def job_state(self) -> OpenCall.State:
-        run = self._run
-        if run.status == RUNNING and run.wf_spec_id.name.startswith(TASK_PREFIX):
-            request = SearchWfRunRequest(wf_spec_name=run.wf_spec_id.name, id_prefix=wf_run_id_text(run.id), limit=1)
-            with suppress(InvalidArgument):  # The task has been deleted.
-                found = await self.get("ListRuns", request, RunList) or RunList()
-                return next((each.call_state for each in found.results if each.id == run.id), OpenCall.NONE)
-        return OpenCall.NONE
+    async def _read_queue(self, step: Step, task: TaskRun) -> None:
+        wanted = QueueSelection(task=task.task_def_id.name, queue=task.queue or "default")
+        with suppress(Unimplemented, InvalidArgument, FailedPrecondition):  # The cluster has an earlier release.
+            tasks = await self.get("ListTaskQueues", ListTaskQueuesRequest(task=wanted.task), TaskQueueList)
+            queues = (queue for each in (tasks or TaskQueueList()).results for queue in each.queues)
+            step.queue = next((each for each in queues if each.name == wanted.queue), None)
+            request = ListIncidentsRequest(wf_spec_name=self._run.wf_spec_id.name)
+            incidents = await self.get("ListIncidents", request, IncidentList) or IncidentList()
+            step.unserved = next((each.pattern for each in incidents.results if each.unserved == wanted), "")
 
     async def carried(self, switch: NodeRun) -> StepVariables:
         with suppress(NotFound, PermissionDenied, FailedPrecondition):
@@ -230,7 +234,7 @@ class _Reader:
         return list(await asyncio.gather(*map(self.step, node_runs)))
 
     async def waits(self, node_runs: list[NodeRun]) -> list[Step]:
-        """Like `steps`, with the permits that they wait for."""
+        """Like `steps`, with the permits that they wait for and the queues that they wait in."""
         steps, claims = await self.steps(node_runs), None
         for step in filter(_awaits_permit, steps):
             if claims is None:
@@ -240,6 +244,9 @@ class _Reader:
             if step.permit is not None and not step.permit.masked:
                 position = GetLimitKeyRequest(id=step.permit.limit, permit=step.permit.id)
                 step.limit = await self.get("GetLimitKey", position, LimitKeyDetails)
+        for step in steps:
+            if step.task is not None and step.task.status == TASK_SCHEDULED:
+                await self._read_queue(step, step.task)
         return steps
 
     async def step(self, node_run: NodeRun) -> Step:

@@ -12,12 +12,13 @@ from konik.sdk.cli.output import COLOURS
 from konik.sdk.cli.run_page.history import FAILED, as_written, is_held, is_program
 from konik.sdk.cli.run_page.page import Page
 from konik.sdk.cli.run_page.switches import past_switches, pending_switch
-from konik.sdk.cli.run_page.waits import explanation
+from konik.sdk.cli.run_page.waits import explanation, last_error
 from konik.sdk.cli.values import moment, shown, upcoming
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.sealed_errors import opened_log
 from konik.sdk.names import TASK_PREFIX, step_label
 from konik.sdk.resources.failures import cause_of, message_of
+from konik.sdk.resources.job_states import has_expired
 
 LOG_LINES_MAX = 100
 EVENTS_MAX = 20
@@ -196,6 +197,9 @@ def _after_failure(page: Page, id: str) -> str:
     if page.rescues:
         commands = " and ".join(f"`{each}`" for each in page.rescues)
         return f"Once the cause is fixed, repeat the failed step and continue the run with {commands}."
+    if has_expired(run):
+        error = next((last_error(each.task, run) for each in reversed(page.steps) if each.task is not None), "")
+        return (error and f"Last error: {error}\n") + f"It has expired, so it cannot be rescued. {rerun}"
     if run.failure.failure_name in ENDED_BY_A_USER:
         return f"It was {run.failure.failure_name}{' before it began' * run.is_delayed}. {rerun}"
     if page.history.is_undone or run.compensations:

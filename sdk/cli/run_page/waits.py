@@ -4,18 +4,19 @@ import shlex
 
 from google.protobuf.timestamp_pb2 import Timestamp
 
-from konik.api.pb.enums_pb2 import RUNNING, TASK_FAILED, TASK_PENDING, TASK_SCHEDULED, TASK_TIMEOUT
+from konik.api.pb.calls_pb2 import QueueSummary
+from konik.api.pb.enums_pb2 import RUNNING, TASK_PENDING, TASK_SCHEDULED, TASK_TIMEOUT
 from konik.api.pb.limits_pb2 import LimitKeyDetails
 from konik.api.pb.node_run_pb2 import WaitForThreadsRun
 from konik.api.pb.permits_pb2 import Permit
-from konik.api.pb.task_run_pb2 import TaskAttempt, TaskRun
+from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.cli.run_page.page import MASK, Step
 from konik.sdk.cli.values import duration, moment, shortened, upcoming
 from konik.sdk.client.open_forms import FormId
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.sealed_errors import opened
-from konik.sdk.resources.inspection import attempt_count, dropped_attempts
+from konik.sdk.resources.inspection import attempt_count, last_failed_attempt
 
 AHEAD_MAX = 10_000
 """The cluster counts no further waiters."""
@@ -25,10 +26,10 @@ def explanation(step: Step, run: WfRun) -> list[str]:
     """The wait's sentence, followed by its details."""
     node_run, id = step.node_run, shlex.quote(wf_run_id_text(run.id))
     if step.permit is not None:
-        running = _task(step.task, run) if step.task is not None and step.permit.block else []
+        running = _task(step, step.task, run) if step.task is not None and step.permit.block else []
         return running + _permit(step, step.permit) + _limit(step, run, is_expected=False)
     if step.task is not None:
-        return _task(step.task, run) + _limit(step, run, is_expected=False)
+        return _task(step, step.task, run) + _limit(step, run, is_expected=False)
     match node_run.WhichOneof("node_type"):
         case "sleep":
             return [
@@ -76,7 +77,7 @@ def _permit(step: Step, permit: Permit) -> list[str]:
     return lines
 
 
-def _task(task: TaskRun, run: WfRun) -> list[str]:
+def _task(step: Step, task: TaskRun, run: WfRun) -> list[str]:
     name, attempt = task.task_def_id.name, task.attempts[-1]
     if task.cancelled:
         return [f"It waits for the cancelled task {name} to stop."]
@@ -92,14 +93,7 @@ def _task(task: TaskRun, run: WfRun) -> list[str]:
         due = f"at {upcoming(attempt.due_time)}" if attempt.HasField("due_time") else "after its backoff"
         lines = [f"{name} is being retried: {attempt_of(task)} starts {due}."]
     elif task.status == TASK_SCHEDULED:
-        lines = [
-            f"No worker has asked for {name} yet: {attempt_of(task)} is queued since {moment(attempt.schedule_time)}."
-        ]
-        if task.queue:
-            lines.append(f"Only a worker that serves the queue {task.queue} can take it.")
-        if task.task_def_revision:
-            lines.append("Only a worker that has the task's changed signature can take it.")
-        lines.append(f"`konik queue {name}` shows its workers, its backlog and any pause.")
+        lines = [*_queued(step, task), f"`konik queue {name}` shows its workers, its backlog and any pause."]
     elif attempt.is_lost:
         lines = [
             f"{name} has lost its worker {attempt.task_worker_id}, which may still run {attempt_of(task)}. It has no "
@@ -120,6 +114,24 @@ def _task(task: TaskRun, run: WfRun) -> list[str]:
     return [*lines, f"Last error: {error}"] if error else lines
 
 
+def _queued(step: Step, task: TaskRun) -> list[str]:
+    name, queue = task.task_def_id.name, step.queue or QueueSummary()
+    since = f"{attempt_of(task)} is queued since {moment(task.attempts[-1].schedule_time)}."
+    if queue.is_paused:
+        return [f"The queue {queue.name} of {name} is paused: {since}", "`konik queue resume` ends a pause."]
+    if queue.workers:
+        lines = [f"{name} waits for a free worker whose signature fits the call: {since}"]
+    else:
+        lines = [f"No worker has asked for {name} yet: {since}"]
+    if step.unserved:
+        return [*lines, f"Its queue has an incident. {step.unserved}."]
+    if task.queue:
+        lines.append(f"Only a worker that serves the queue {task.queue} can take it.")
+    if task.task_def_revision and not queue.workers:
+        lines.append("Only a worker whose signature fits the call can take it.")
+    return lines
+
+
 def attempt_of(task: TaskRun) -> str:
     """The latest attempt with the maximum, such as `attempt 2 of 4`."""
     return f"attempt {attempt_count(task):,} of " + (
@@ -129,7 +141,7 @@ def attempt_of(task: TaskRun) -> str:
 
 def last_error(task: TaskRun, run: WfRun) -> str:
     """The first line of the latest failed attempt's error. Empty if no attempt has failed."""
-    failed = next(filter(_has_failed, reversed(task.attempts[bool(dropped_attempts(task)) :])), None)
+    failed = last_failed_attempt(task)
     if failed is None:
         return ""
     if failed.status == TASK_TIMEOUT and failed.HasField("completion_deadline"):
@@ -142,11 +154,6 @@ def last_error(task: TaskRun, run: WfRun) -> str:
     whole = opened(error.text if error.classes else error.message, error.attributes)
     text = MASK if run.masked else whole.strip().partition("\n")[0]
     return shortened(": ".join(filter(None, (*error.classes[:1], text)))) or "the worker gave no reason"
-
-
-def _has_failed(attempt: TaskAttempt) -> bool:
-    """An attempt that no worker started has an error, unlike one that really timed out."""
-    return attempt.status == TASK_FAILED or (attempt.status == TASK_TIMEOUT and not attempt.HasField("error"))
 
 
 def _event(step: Step, run: str) -> str:

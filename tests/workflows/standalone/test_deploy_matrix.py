@@ -61,6 +61,7 @@ EDITS = {
     "removed parameter": Edit(INCOMPATIBLE, ("a: int, b: int = 2", "a: int")),
     "swap": Edit(INCOMPATIBLE, ("a: int, b: int", "b: int, a: int"), ("1, 2", "2, 1")),
     "type and queue": Edit(INCOMPATIBLE, ("a: int", "a: str"), ("1", "'x'"), {"queue": "heavy"}),
+    "first type hint": Edit(INCOMPATIBLE, ("a", "a: str"), ("1", "'x'")),
     "enum": Edit(INCOMPATIBLE, ("a: RedFirst", "a: GreenFirst"), ("RedFirst.RED", "GreenFirst.RED")),
 }
 TIMEOUTS = 1_000, 2_000

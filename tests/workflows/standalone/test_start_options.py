@@ -177,7 +177,7 @@ class TestUnlessWaiting:
     def test_other_arguments_cause_a_warning(self, cluster, caplog):
         start = unserved.options(unless_waiting="k")
         one, other = cluster.start_many(unserved, [(start, "a"), (start, "b")])
-        assert one.id == other.id and f"{one.id.id} already exists with other values of name" in caplog.text
+        assert one.id == other.id and f"{one.id.id} is waiting" in caplog.text and "values of name" in caplog.text
 
     def test_a_stored_argument_reaches_the_job(self, tmp_path):
         @task

@@ -7,7 +7,7 @@ import { TASK_PREFIX } from "../../api/specs";
 import { Action } from "../../components/dialog";
 import { counted } from "../../components/run_link";
 import type { BulkJob, QueueSelection, ResolveIncidentRequest } from "../../contract";
-import { type Queue, readQueues, selectionText, total } from "./summaries";
+import { type Queue, readQueues, selectionText, total, waitingCalls } from "./summaries";
 
 interface Props {
   of: QueueSelection;
@@ -19,15 +19,7 @@ interface Props {
 
 export function QueueActions({ of, queues, changed, started }: Props) {
   const [reason, give] = useState("");
-  const calls = (to = "") =>
-    total(
-      queues.filter((each) => each.name !== to),
-      "delayed",
-      "limited",
-      "queued",
-      "retrying",
-      "paused",
-    );
+  const calls = (to = "") => waitingCalls(queues.filter((each) => each.name !== to));
   const jobs = total(queues, "waitingJobs");
   const abort: ResolveIncidentRequest = {
     queues: of,

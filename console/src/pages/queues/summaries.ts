@@ -33,7 +33,7 @@ const CONDITIONS = ["NO_WORKER", "GROWING", "BEHIND", "PAUSED", undefined] as co
 
 export function conditionOf(queue: Queue): (typeof CONDITIONS)[number] {
   if (queue.isPaused) return "PAUSED";
-  if (queue.reason || (queue.queued && !queue.workers)) return "NO_WORKER";
+  if (queue.reason || (waitingCalls([queue]) && !queue.workers)) return "NO_WORKER";
   const waitedMs = queue.waitingSince ? Date.now() - Date.parse(queue.waitingSince) : 0;
   if (waitedMs > GROWING_AFTER_MS && (queue.growthPerMinute ?? 0) > 0) return "GROWING";
   return waitedMs > (queue.emptyInSeconds ? OLD_AFTER_MS : STALLED_AFTER_MS) ? "BEHIND" : undefined;
@@ -41,6 +41,10 @@ export function conditionOf(queue: Queue): (typeof CONDITIONS)[number] {
 
 export function total(queues: Queue[], ...counts: (Count | "waitingJobs")[]): number {
   return queues.flatMap((queue) => counts.map((count) => Number(queue[count] ?? 0))).reduce((a, b) => a + b, 0);
+}
+
+export function waitingCalls(queues: Queue[]): number {
+  return total(queues, "delayed", "limited", "queued", "retrying", "paused");
 }
 
 export function selects({ task, queue }: QueueSelection, candidate: Queue): boolean {

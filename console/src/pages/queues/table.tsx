@@ -4,7 +4,7 @@ import { Fact, Panel } from "../../components/layout";
 import { Status } from "../../components/status";
 import { duration, Elapsed } from "../../components/time";
 import { link } from "../../routes";
-import { conditionOf, type Count, COUNTS, type Queue, total, useQueues } from "./summaries";
+import { conditionOf, type Count, COUNTS, type Queue, total, useQueues, waitingCalls } from "./summaries";
 
 const BACKLOGS_SHOWN = 5;
 
@@ -43,10 +43,11 @@ export function QueueTable({ of }: { of: Queue[] }) {
               <Elapsed from={queue.waitingSince} />
             </td>
             <td class="number">
-              {queue.workers?.length ?? <span class={queue.queued ? "trouble" : "faint"}>none</span>}
+              {queue.workers?.length ?? <span class={waitingCalls([queue]) ? "trouble" : "faint"}>none</span>}
             </td>
             <td class="nowrap" title={queue.reason}>
-              <Condition of={queue} /> <span class="faint">{trendOf(queue)}</span>
+              <Condition of={queue} />{" "}
+              {conditionOf(queue) !== "NO_WORKER" && <span class="faint">{trendOf(queue)}</span>}
             </td>
           </tr>
         ))}
