@@ -114,7 +114,7 @@ def test_the_preview_counts_what_is_then_deleted_and_changes_nothing(site):
         site.start(plain)
         site.skip(DAY)
     site.konik("set --default --keep 5d")
-    assert "plain: keep 12 runs for 5 days; 8 finished longer ago" in site.konik("apply --dry-run")
+    assert "plain: 12 runs to be kept for 5 days; this deletes up to 8 of them now" in site.konik("apply --dry-run")
     assert site.stored() == 12
     site.konik("apply plain --yes")
     assert site.stored() == 4

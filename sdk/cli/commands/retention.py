@@ -86,8 +86,9 @@ def apply(
         typer.echo("all finished runs have their current retention")
         return
     for operation, changed, expired in previews:
-        kept = f"keep {counted(changed)} {_period(operation.retention)}"
-        typer.echo(printable(f"{operation.wf_spec_name}: {kept}; {expired:,} finished longer ago"))
+        kept = f"{counted(changed)} to be kept {_period(operation.retention)}"
+        deletes = f"deletes up to {expired:,} of them now" if expired else "deletes none now"
+        typer.echo(printable(f"{operation.wf_spec_name}: {kept}; this {deletes}"))
     runs, expired = counted(sum(each.changed for each in previews)), sum(each.expired for each in previews)
     deletion = f", and permanently delete up to {expired:,} of them now, with their awaited children" if expired else ""
     if approved(f"change the retention of {runs}{deletion}", yes=yes, dry_run=dry_run):
