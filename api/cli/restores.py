@@ -3,6 +3,7 @@
 import shutil
 from collections.abc import Generator
 from contextlib import contextmanager, suppress
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
@@ -86,6 +87,13 @@ def _time(text: str, config: Config, catalogue: Catalogue) -> int:
         time_ms = milliseconds(parse_time(text, is_end=True))
     except ValueError as error:
         raise UsageError(f"--to: {error}") from None
+    # The backup's own times are valid even if this machine's clock is behind.
+    if time_ms > max(milliseconds(now := datetime.now(UTC)), catalogue.end_ms):
+        raise UsageError(
+            f"--to {text} is in the future: it means {shown(time_ms)}, and it is now {shown(milliseconds(now))}. A "
+            f"time without a zone is read in this machine's zone, {now.astimezone():%Z (%z)}, and a date means the "
+            "end of that day. Give the time with its zone, or leave out --to for the latest cut"
+        )
     if len(config.members) > 1 and is_relative(text) and time_ms < catalogue.end_ms:
         raise UsageError(f"{text!r} would be another time on each node; use --to {shown(time_ms)} on all of them")
     return time_ms

@@ -62,6 +62,10 @@ class Place(Protocol):
     def fetch(self, name: str, to: Path, progress: OnProgress = no_progress, *, replace: bool = False) -> None:
         """Copies a backup into a file, which appears only when it is complete."""
 
+    def first_bytes(self, name: str, count: int) -> bytes:
+        """Reads up to `count` bytes from the start of a file."""
+        ...
+
     def remove(self, name: str) -> None:
         """Deletes a backup, if it exists."""
 
@@ -123,6 +127,10 @@ class Directory:
         source = self._path / name
         with source.open("rb") as kept, atomic_file(to, replace=replace) as output:
             output.writelines(_chunks(kept, source.stat().st_size, progress))
+
+    def first_bytes(self, name: str, count: int) -> bytes:
+        with (self._path / name).open("rb") as file:
+            return file.read(count)
 
     def remove(self, name: str) -> None:
         (self._path / name).unlink(missing_ok=True)
@@ -187,6 +195,10 @@ class Bucket:
     def fetch(self, name: str, to: Path, progress: OnProgress = no_progress, *, replace: bool = False) -> None:
         with atomic_file(to, replace=replace) as output:
             output.writelines(self._download(name, progress))
+
+    def first_bytes(self, name: str, count: int) -> bytes:
+        with self._translating_errors():
+            return bytes(self._store.get_range(name, start=0, end=count))
 
     def remove(self, name: str) -> None:
         with self._translating_errors(), suppress(FileNotFoundError):

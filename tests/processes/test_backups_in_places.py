@@ -90,6 +90,6 @@ def test_what_is_not_there_is_said(tmp_path: Path, bucket: dict[str, str]) -> No
 
 
 def test_the_new_backup_is_kept_even_if_others_have_later_names(cluster: Cluster, tmp_path: Path) -> None:
-    (tmp_path / "konik-29990101T000000000000Z.backup").touch()
+    done("backup", tmp_path / "konik-29990101T000000000000Z.backup", "--server", cluster.nodes[0].client)
     said = done("backups", "take", tmp_path, "--keep", 1, "--server", cluster.nodes[0].client)
     assert [file.name for file in tmp_path.iterdir()] == [said.split(":")[0]]

@@ -15,7 +15,7 @@ from time import monotonic
 from typing import Final, NoReturn
 
 from konik.api.pb.continuous_backup_pb2 import Cut, ReadSegmentRequest
-from konik.sdk.admin.backup import OnProgress, write_backup
+from konik.sdk.admin.backup import OnProgress, no_progress, write_backup
 from konik.sdk.admin.backup_locations import NotStored, Place
 from konik.sdk.admin.continuous_backup.calls import reachable_servers, read_segment
 from konik.sdk.admin.continuous_backup.catalogue import NAMES, Catalogue, Span, base_name, shown
@@ -30,6 +30,8 @@ IDLE_CUT_EVERY_S: Final = 20.0
 RETRY_S = 0.5
 SILENCE_S_MIN, SILENCE_S_MAX = 4.0, 64.0
 """How long a server may send nothing. It starts short to leave a frozen node, and doubles for a slow cluster."""
+FINISH_S: Final = 6.0
+"""How long the final segment may take. Docker kills a process 10 s after SIGTERM."""
 
 BASE_PAUSE_S = 10.0
 BASE_PAUSE_S_MAX: Final = 600.0
@@ -89,6 +91,10 @@ class Archiver:
         """None at the start of a backup, and after a gap."""
         self._stored_at: float | None = None
         """When this process last stored a segment."""
+        self._stored_from: str | None = None
+        """The server that provided that segment."""
+        self._restorable_ms = 0
+        """The latest restorable time that this process has stored, or 0."""
         self._has_new_segment = asyncio.Event()
         self._is_stopping = threading.Event()
 
@@ -104,6 +110,18 @@ class Archiver:
             raise failures.exceptions[0] from None
         finally:
             self._is_stopping.set()
+
+    async def finish(self) -> None:
+        """Stores a final segment after `run` was cancelled, and reports the latest time that can be restored."""
+        if self._stored_from is None:
+            self._note("stopped before the first segment")
+            return
+        if (failure := await self._store_final_segment(self._stored_from)) is not None:
+            self._note(f"the final segment was not stored: {failure}")
+        if self._restorable_ms:
+            self._note(f"stopped; the backup can restore up to {shown(self._restorable_ms)}")
+        else:
+            self._note("stopped before a base was stored; `konik backups list` shows any earlier restorable times")
 
     # -- the destination --------------------------------------------------------------------------------------------
 
@@ -160,7 +178,7 @@ class Archiver:
         while True:
             started = monotonic()
             try:
-                await self._store_segment(address, silence_s)
+                await self._store_segment(address, silence_s, self._progress("storing a segment"))
             except NotFound as gap:
                 self._note(f"the log has a gap, and starts again: {gap.message}")
                 self._log, pause_s = None, RETRY_S
@@ -179,7 +197,20 @@ class Archiver:
                 silence_s, reported_at, pause_s = SILENCE_S_MIN, None, started + CUT_EVERY_S - monotonic()
             await asyncio.sleep(pause_s)
 
-    async def _store_segment(self, address: str, silence_s: float) -> None:
+    async def _store_final_segment(self, first: str) -> str | None:
+        """Asks each server once. Returns the reason if it fails."""
+        failure = f"it took longer than {FINISH_S:g} s"
+        with suppress(TimeoutError):
+            async with asyncio.timeout(FINISH_S):
+                for address in self._client.servers.order(first):
+                    try:
+                        await self._store_segment(address, FINISH_S / 2, no_progress)
+                        return None
+                    except _FAILURES as error:
+                        failure = str(error)
+        return failure
+
+    async def _store_segment(self, address: str, silence_s: float, progress: OnProgress) -> None:
         log = self._log
         request = ReadSegmentRequest(
             after=None if log is None else log.latest,
@@ -192,11 +223,13 @@ class Archiver:
             if cut is None or cut.time_ms <= request.after.time_ms:
                 return
             name = Span(request.after.time_ms or cut.time_ms, cut.time_ms).name
-            await asyncio.to_thread(self._place.put, name, file, self._progress("storing a segment"))
+            await asyncio.to_thread(self._place.put, name, file, progress)
         if self._stored_at is None:
             self._note(f"following cluster {cut.cluster_id}; the log is stored up to {shown(cut.time_ms)}")
         self._log = log or _Log(cut)
-        self._log.latest, self._stored_at = cut, monotonic()
+        self._log.latest, self._stored_at, self._stored_from = cut, monotonic(), address
+        if self._log.base is not None:
+            self._restorable_ms = max(self._restorable_ms, cut.time_ms)
         self._has_new_segment.set()
 
     # -- bases ------------------------------------------------------------------------------------------------------
@@ -240,6 +273,7 @@ class Archiver:
             name = base_name(taken.time_ms)
             await asyncio.to_thread(self._place.put, name, file, self._progress("storing the base"))
         log.base = before
+        self._restorable_ms = max(taken.time_ms, log.latest.time_ms)
         self._on_stored(f"{name}: times from {shown(taken.time_ms)} on can be restored")
         with suppress(KonikError):  # Members may have been replaced since the start.
             self._client.servers.add(await reachable_servers(self._client))

@@ -1,6 +1,6 @@
 """Fetches and verifies the segments that lead to a time, before a restore spends any time on the base."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
@@ -8,7 +8,7 @@ from typing import Final
 
 from konik.sdk.admin.backup import OnProgress, no_progress
 from konik.sdk.admin.backup_locations import Place
-from konik.sdk.admin.continuous_backup.catalogue import Catalogue, Chain, NotRestorable, Span, shown
+from konik.sdk.admin.continuous_backup.catalogue import CUTS_APART_MS_MAX, Catalogue, Chain, NotRestorable, Span, shown
 from konik.sdk.admin.continuous_backup.segment_file import SegmentFile
 
 CONCURRENT_DOWNLOADS: Final = 16
@@ -39,6 +39,21 @@ def retrieve(
     if chain.end_ms < until_ms and (gap := catalogue.gap_after(chain.end_ms)) is not None:
         raise only_until(chain.end_ms, _missing(catalogue, gap))
     return chain, [files[each] for each in chain.segments]
+
+
+def missing_parts(catalogue: Catalogue) -> Iterator[str]:
+    """Says why times between the first and the last file cannot be restored."""
+    if catalogue.segments:
+        start_ms, end_ms = catalogue.segments[0].end_ms, min(catalogue.bases, default=catalogue.end_ms)
+        # Every log starts shortly before its first base.
+        if not catalogue.bases or end_ms - start_ms > CUTS_APART_MS_MAX:
+            yield (
+                f"the log from {shown(start_ms)} to {shown(end_ms)} cannot be restored: its base-TIME.backup is "
+                "missing, or was not finished"
+            )
+    for period in catalogue.periods():
+        if (gap := catalogue.gap_after(period.end_ms)) is not None:
+            yield f"{_missing(catalogue, gap)}. The latest good time before that is {shown(period.end_ms)}"
 
 
 def _missing(catalogue: Catalogue, gap: Span) -> str:

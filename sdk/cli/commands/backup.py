@@ -1,6 +1,7 @@
 """`konik backup` writes a cluster's state to a file, and `konik backups` keeps such files in a directory or bucket."""
 
 import asyncio
+import os
 import signal
 import threading
 from contextlib import suppress
@@ -18,9 +19,11 @@ from rich.text import Text
 from konik.api.pb.cluster_pb2 import BackupDescription
 from konik.sdk.admin import backup_locations
 from konik.sdk.admin.backup import OnProgress, take_backup
+from konik.sdk.admin.backup_header import HEADER_BYTES_MAX, cluster_of
 from konik.sdk.admin.continuous_backup.archiver import Archiver
 from konik.sdk.admin.continuous_backup.calls import forget_continuous_backup
 from konik.sdk.admin.continuous_backup.catalogue import NAMES, Catalogue, shown
+from konik.sdk.admin.continuous_backup.retrieval import missing_parts
 from konik.sdk.cli.arguments import duration
 from konik.sdk.cli.connection import Certificates, Server, ask
 from konik.sdk.cli.errors import UsageError
@@ -93,6 +96,8 @@ def backup(
         )
     if file.is_dir():
         raise UsageError(f"{file} is a directory; name a file, add --follow, or run `konik backups take {file}`")
+    if destination.endswith(("/", os.sep)):
+        typer.echo(f"writing a file named {file}; for a directory, use `konik backups take` or --follow", err=True)
     with Transfers("a checkpoint") as transfers:
         copying, receiving = transfers.phase("copying the state"), transfers.phase("receiving")
         taken = ask(
@@ -115,6 +120,7 @@ async def _follow(place: backup_locations.Place, keep_s: float, base_every_s: fl
         asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, running.cancel)
     with suppress(asyncio.CancelledError):
         await running
+    await archiver.finish()
 
 
 def describe_backup(taken: BackupDescription) -> str:
@@ -148,19 +154,42 @@ def take(
         size = decimal(file.stat().st_size)
     typer.echo(f"{name}: {describe_backup(taken)}, {size}")
     # The new backup always stays, even if a wrong clock has given others later names.
-    for old in backup_locations.too_many([other for other in kept.names() if other != name], keep - 1):
+    others = [other for other in kept.names() if other != name]
+    if len(others) < keep:
+        return
+    for old in backup_locations.too_many(_own_backups(kept, others, taken.cluster_id), keep - 1):
         kept.remove(old)
         typer.echo(f"{old}: deleted")
+
+
+def _own_backups(place: backup_locations.Place, names: list[str], cluster_id: str) -> list[str]:
+    """Returns the backups whose headers name the cluster, and reports the rest."""
+    own = []
+    for name in names:
+        try:
+            owner = cluster_of(place.first_bytes(name, HEADER_BYTES_MAX))
+            reason = "its header is damaged" if owner is None else f"it belongs to cluster {owner}"
+        except (backup_locations.NotStored, OSError) as error:
+            owner, reason = None, f"it cannot be read: {error}"
+        if owner == cluster_id:
+            own.append(name)
+        else:
+            typer.echo(printable(f"{name}: kept, because {reason}"), err=True)
+    return own
 
 
 @app.command(name="list")
 def list_backups(place: Place, output: Output = Format.TABLE) -> None:
     """List the backups, and the times that a continuous backup can restore, oldest first."""
     kept = backup_locations.place(place)
+    catalogue = Catalogue.of(kept.names(NAMES))
     found = [{"name": name} for name in kept.names()]
-    found += [{"from": shown(start), "to": shown(end)} for start, end in Catalogue.of(kept.names(NAMES)).periods()]
+    found += [{"from": shown(start), "to": shown(end)} for start, end in catalogue.periods()]
+    for line in missing_parts(catalogue):
+        typer.echo(line, err=True)
     if not found:
-        typer.echo(f"there are no backups in {place}", err=True)
+        if not catalogue.segments:
+            typer.echo(f"there are no backups in {place}", err=True)
         return
     lines = (each.get("name") or f"restorable from {each['from']} to {each['to']}" for each in found)
     print_all(output, found, lambda: Text("\n".join(lines)))
@@ -182,6 +211,10 @@ def fetch(
     """Copy a backup into a file."""
     kept = backup_locations.place(place)
     names = kept.names()
+    if (not names or NAMES.fullmatch(name or "")) and kept.names(NAMES):
+        raise backup_locations.NotStored(
+            f"{place} has a continuous backup, which needs no fetching; run `konik restore {place}` on each node"
+        )
     if name is None and not names:
         raise backup_locations.NotStored(f"there is no backup in {place}")
     if name is not None and name not in names:

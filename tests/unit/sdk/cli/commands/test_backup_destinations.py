@@ -1,0 +1,105 @@
+"""What the backup commands delete, store and report in a directory or bucket."""
+
+import asyncio
+import itertools
+import os
+import signal
+from types import SimpleNamespace
+from unittest.mock import AsyncMock
+
+import pytest
+from typer.testing import CliRunner
+
+from konik.api.cli.restores import restore_node
+from konik.api.pb.cluster_pb2 import BackupDescription
+from konik.api.pb.continuous_backup_pb2 import Cut
+from konik.cluster.recovery import backup_file
+from konik.sdk.admin import backup_locations
+from konik.sdk.admin.continuous_backup import archiver
+from konik.sdk.admin.continuous_backup.catalogue import Span, shown
+from konik.sdk.cli.commands import backup
+from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.main import app
+from tests.unit.sdk.admin.test_continuous_backup import log, write
+
+SERVER = "--server", "127.0.0.1:1"
+"""It is never called."""
+
+
+def konik(*arguments, code=0):
+    result = CliRunner().invoke(app, list(map(str, arguments)))
+    assert result.exit_code == code, result.output
+    return result
+
+
+@pytest.fixture
+def cluster_b(monkeypatch):
+    async def take_backup(client, file, **options):
+        file.write_bytes(backup_file.head(taken := BackupDescription(cluster_id="b")))
+        return taken
+
+    monkeypatch.setattr(backup, "take_backup", take_backup)
+
+
+@pytest.mark.parametrize("url", [None, "memory:///"])
+def test_keep_counts_and_deletes_only_backups_of_the_same_cluster(url, cluster_b, tmp_path, monkeypatch):
+    place = backup_locations.place(url or str(tmp_path))
+    monkeypatch.setattr(backup_locations, "place", lambda _: place)
+    a, b = (backup_file.head(BackupDescription(cluster_id=each)) for each in "ab")
+    for day, content in enumerate([b + bytes(100_000), b, a, b[:-1], b""], 1):
+        with place.new(f"konik-2020010{day}T000000000000Z.backup") as file:
+            file.write_bytes(content)
+    before = place.names()
+    said = konik("backups", "take", "place", "--keep", 2, *SERVER).stderr
+    assert place.names()[:-1] == before[1:]
+    assert f"{before[2]}: kept, because it belongs to cluster a" in said and said.count(": kept") == 3
+
+
+def test_a_file_with_a_trailing_slash_gets_a_warning(cluster_b, tmp_path):
+    assert "writing a file named" in konik("backup", f"{tmp_path}/new/", *SERVER).stderr
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
+@pytest.mark.parametrize(("failures", "last_ms"), [(0, 40), (1, 40), (2, 30)])
+def test_a_stopped_backup_stores_a_final_segment(number, failures, last_ms, tmp_path, monkeypatch):
+    write(tmp_path, [15], log(10, 20))
+    answers = [Cut(time_ms=30), *itertools.repeat(OSError("down"), failures), Cut(time_ms=40)]
+    monkeypatch.setattr(archiver, "read_segment", AsyncMock(side_effect=answers))
+    monkeypatch.setattr(archiver, "reachable_servers", AsyncMock(return_value=["127.0.0.1:2"]))
+
+    async def stop_after_a_segment(self):
+        await self._has_new_segment.wait()
+        os.kill(os.getpid(), number)
+        await asyncio.Future()
+
+    monkeypatch.setattr(archiver.Archiver, "_maintain", stop_after_a_segment)
+    said = konik("backup", tmp_path, "--follow", *SERVER).stderr
+    assert f"can restore up to {shown(last_ms)}" in said
+    assert ("the final segment was not stored: down" in said) == (last_ms == 30)
+    listed = konik("backups", "list", tmp_path)
+    assert f"to {shown(last_ms)}" in listed.stdout and not listed.stderr
+
+
+@pytest.mark.parametrize("to", ["2999-01-01 10:00", "9999-12-31", "in 1h"])
+def test_a_future_time_is_not_restored(to, tmp_path):
+    write(tmp_path, [15], log(10, 20))
+    with pytest.raises(UsageError, match=r"in the future.* zone, .*[-+]\d{4}"):
+        restore_node(SimpleNamespace(), str(tmp_path), to, paused=False)
+
+
+def test_the_list_names_a_missing_segment(tmp_path):
+    write(tmp_path, [15], [*log(10, 20), Span(30, 40)])
+    said = konik("backups", "list", tmp_path).stderr
+    assert f"{Span(20, 30).name} is missing" in said and f"before that is {shown(20)}" in said
+
+
+@pytest.mark.parametrize("bases", [[], [80_000]])
+def test_the_list_names_a_missing_base(bases, tmp_path):
+    write(tmp_path, bases, log(10, 40_000, 90_000))
+    said = konik("backups", "list", tmp_path).stderr
+    assert "base-TIME.backup is missing" in said and "no backups" not in said
+
+
+def test_fetch_points_to_restore_for_a_continuous_backup(tmp_path):
+    write(tmp_path, [15], log(10, 20))
+    assert f"konik restore {tmp_path}" in konik("backups", "fetch", tmp_path, tmp_path / "file", code=1).stderr
