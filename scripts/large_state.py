@@ -56,7 +56,7 @@ class Model:
         before = cluster.engine.view.snapshot()
         id = cluster.start(*start).read().id.id.encode()
         added = [(key, value) for key, value in cluster.engine.view.items() if key not in before]
-        self.counts = {key: counts.number(value) for key, value in added if key.startswith(keys.COUNT)}
+        self.counts = {key: counts.of_row(value) for key, value in added if key.startswith(keys.COUNT)}
         self._packed: bytes = msgpack.packb([(key, value) for key, value in added if id in key])
         self._old, self._tokens = [id, *_encodings(_FIRST_MS), *map(str.encode, tokens)], len(tokens)
 

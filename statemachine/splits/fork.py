@@ -83,7 +83,7 @@ def _divide_counts(state: View, moving: Counter[bytes]) -> Changes:
     """Subtracts the moving objects from each count, and returns the child's counts."""
     child: Changes = {}
     for key, raw in list(state.scan(keys.COUNT, keys.after(keys.COUNT))):
-        state.write({key: _count(counts.number(raw) - moving[key])})
+        state.write({key: _count(counts.of_row(raw) - moving[key])})
         child[key] = _count(moving[key])
     return child
 

@@ -80,5 +80,10 @@ def _add(context: Writer, key: bytes, by: int) -> None:
 
 
 def number(stored: bytes | None) -> int:
-    """Decodes a stored count. Further bytes can follow it."""
-    return int.from_bytes(stored[:8], "big") if stored else 0
+    """Decodes a stored number of any size."""
+    return int.from_bytes(stored or b"", "big")
+
+
+def of_row(stored: bytes) -> int:
+    """Decodes any row of COUNT. In those of `call_lists`, earlier readings follow the count."""
+    return number(stored[:8])

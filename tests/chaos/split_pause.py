@@ -43,7 +43,7 @@ def stored_runs(runs: int) -> Iterator[Iterator[many_runs.Pair]]:
     for numbers in many_runs.portions(runs):
         yield many_runs.copies(pairs, lambda number: {model.encode(): b"stored-%07d" % number}, numbers)
     counted = engine.view.scan(keys.COUNT, keys.after(keys.COUNT))
-    yield ((key, keys.long(counts.number(raw) * runs)) for key, raw in counted)
+    yield ((key, keys.long(counts.of_row(raw) * runs)) for key, raw in counted)
 
 
 async def longest_call(client: Client, moves: bool, over: asyncio.Event) -> float:

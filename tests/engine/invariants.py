@@ -276,7 +276,7 @@ def check_counts(view: MemoryView) -> None:
         if run.status == TASK_SCHEDULED:
             counted[counts.waiting_task_runs(TENANT, run.task_def_id.name)] += 1
     counted.update(call_lists.count_key(key) for key, _ in _table(view, keys.INDEX) if letter(key) == call_lists.LETTER)
-    assert {key: counts.number(raw) for key, raw in _table(view, keys.COUNT)} == counted
+    assert {key: counts.of_row(raw) for key, raw in _table(view, keys.COUNT)} == counted
 
 
 def check_processes(view: MemoryView) -> None:
