@@ -359,6 +359,8 @@ RETENTION_RULES: Final = Change(5)
 """A tenant, a workflow and a job can be given a retention, and a bulk job applies it to the finished runs."""
 CONTINUOUS_BACKUPS: Final = Change(5)
 """The commands of a continuous backup and of a paused restore. The new partition of a split records its fork."""
+PACED_SWEEPS: Final = Change(5)
+"""The sweep after a split has smaller batches while the partition is busy."""
 JOB_DEPLOYS: Final = Change(5)
 """A job has the options of the newest served version, also after a rescue, and reaches only compatible workers."""
 

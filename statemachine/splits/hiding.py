@@ -10,7 +10,6 @@ from itertools import islice
 from typing import Final
 
 from konik.api.pb.forks_pb2 import SplitState
-from konik.statemachine import limits
 from konik.statemachine.splits.belonging import DIVIDED, Half
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.gaps import Gaps
@@ -78,9 +77,9 @@ class Hiding:
 START: Final = DIVIDED[0]
 
 
-def run_batch(stored: View, split: SplitState) -> None:
+def run_batch(stored: View, split: SplitState, size: int) -> None:
     """Deletes the foreign keys among the next ones, and moves the cursor. It is empty after the last batch."""
-    half, left = Half(split), limits.SPLIT_KEYS_PER_BATCH
+    half, left = Half(split), size
     while split.cursor and left:
         table = split.cursor[:1]
         batch = list(islice(stored.scan(split.cursor, keys.after(table)), left))

@@ -12,11 +12,12 @@ Commands only record facts. The steps run at the end of an entry, where the stat
 
 from konik.api.pb.forks_pb2 import AdvanceSplit, Founder, ReportCopy, SplitState
 from konik.api.pb.splits_pb2 import Split
-from konik.statemachine import limits, meta
+from konik.statemachine import limits, meta, version
 from konik.statemachine.context import Context
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.splits import census, fork, hiding, records
 from konik.statemachine.splits.plans import FINISHED
+from konik.statemachine.timing import batches
 from konik.statemachine.topology import routing
 
 
@@ -56,10 +57,16 @@ def step(context: Context, split: SplitState) -> None:
     if split.phase == Split.PREPARING:
         _prepare(context, split)
     else:
-        hiding.run_batch(context.txn, split)
+        hiding.run_batch(context.txn, split, _sweep_size(context))
         if not split.cursor:
             split.phase, split.due_ms = Split.DONE, 0
     records.save(context.txn, split)
+
+
+def _sweep_size(context: Context) -> int:
+    if version.PACED_SWEEPS.is_active(context.txn) and batches.is_busy(context):
+        return min(limits.SWEPT_KEYS_WHILE_BUSY, limits.SPLIT_KEYS_PER_BATCH)
+    return limits.SPLIT_KEYS_PER_BATCH
 
 
 def _prepare(context: Context, split: SplitState) -> None:

@@ -23,7 +23,7 @@ from konik.statemachine.entry import ClientId
 from konik.statemachine.indexing import call_lists, indexes
 from konik.statemachine.partitions import homes
 from konik.statemachine.rejection import Code
-from konik.statemachine.splits import belonging, census, fork, plans
+from konik.statemachine.splits import belonging, census, fork, plans, records
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import METRIC_WINDOWS
 from konik.statemachine.topology import routing, slots
@@ -81,6 +81,25 @@ def test_each_half_assigns_and_counts_only_its_own_tasks(group: Partitioned) -> 
         half.do("work")
         assert half.poll("work") is None
         assert (status(half, id), waiting(half)) == (COMPLETED, 0)
+
+
+def test_the_sweep_slows_down_only_while_callers_are_busy(group: Partitioned, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(limits, "SPLIT_KEYS_PER_BATCH", 10)
+    monkeypatch.setattr(limits, "SWEPT_KEYS_WHILE_BUSY", 2)
+    for number in range(10):
+        group.partitions[0].start(f"run-{number}")
+    child = forked(group).child
+
+    def swept_after(seconds: float) -> int:
+        before = records.load(child.view).keys_read
+        child.now_ms += round(seconds * 1000)
+        child.apply()
+        return records.load(child.view).keys_read - before
+
+    swept_after(2)  # A load that has not been observed counts as busy.
+    assert swept_after(2) == 10
+    child.start(run_id(moves=True, prefix="later"))
+    assert [swept_after(0.06), swept_after(2)] == [2, 10]
 
 
 def test_a_task_is_found_after_a_row_of_foreign_ones(group: Partitioned) -> None:
