@@ -145,13 +145,13 @@ KEPT = {
     *("WfRunId", "WfSpecId", "TaskDefId", "StructDefId", "UserTaskDefId", "ExternalEventDefId", "WorkflowEventDefId"),
     *("UserTaskRunId", "ScheduledWfRunId", "WorkflowMigrationPlanId", "OutputTopicConfig"),
     *("BulkJobId", "BulkDeleteWfRun", "RepairAction", "Migrate", "Timestamp", "LimitSettings"),
-    *("QuotaId", "TenantId", "PrincipalId", "ServerACLs", "PerTenantAclsEntry"),
+    *("QuotaId", "TenantId", "PrincipalId", "ServerACLs", "PerTenantAclsEntry", "QueueSelection", "to_queue"),
 }
 """What texts of requests may be told. Whoever adds one has thought of whose text that is."""
 
 
-def record_of(method: str) -> AuditRecord:
-    request = everything(GetMessageClass(CONTRACT[method].input_type))
+def record_of(method: str, request: Message | None = None) -> AuditRecord:
+    request = request or everything(GetMessageClass(CONTRACT[method].input_type))
     answer = everything(GetMessageClass(CONTRACT[method].output_type))
     command = Command(method, "default", "ada", CommandId("n", b"", 1), None, request.SerializeToString())
     return audit.record(Accepted(7, 1, 1_000, command, answer.SerializeToString()))
@@ -168,7 +168,8 @@ def test_no_text_is_kept_but_names_and_ids(method: str) -> None:
 
 
 def test_it_is_told_which_runs_a_bulk_job_deletes() -> None:
-    kept = CreateBulkJobRequest.FromString(record_of("CreateBulkJob").request)
+    request = CreateBulkJobRequest(bulk_delete_wf_run={"wf_spec_name": CANARY})
+    kept = CreateBulkJobRequest.FromString(record_of("CreateBulkJob", request).request)
     assert kept.bulk_delete_wf_run.wf_spec_name == CANARY
 
 

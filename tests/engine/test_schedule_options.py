@@ -108,7 +108,7 @@ def test_a_time_of_day_fires_once_when_the_clock_changes(day, expected):
 def test_the_ids_of_scheduled_runs_are_easy_to_tell_apart(cluster):
     schedule = cluster.start(report.every(HOURLY))
     cluster.skip(5 * HOUR)
-    assert len({run.id.id[:6] for run in schedule.runs}) == 5
+    assert len({run.id.id[-6:] for run in schedule.runs}) == 5
 
 
 class TestRegistration:

@@ -77,7 +77,7 @@ COUNTED = _listed(
     {
         "their keys have ids or log indexes, and they point to compared records": "PART_UNCLAIMED_EVENT "
         "PART_QUEUED_TASK PART_HELD_TASK PART_THREAD_SET PART_INCIDENT_CAUSE CORRELATION_WAITER EVENT_QUEUE PERMIT "
-        "LIMIT_BACKLOG PART_EXPIRED_EVENT",
+        "LIMIT_BACKLOG PART_EXPIRED_EVENT PART_LISTED_CALL",
         "an incident is named after the line at which the run has failed": "INCIDENT PART_INCIDENT_MEMBERSHIP",
     }
 )

@@ -14,7 +14,7 @@ NOT_IN_WORKFLOWS = {
     "only tasks use it": "CompleteLater RetryAfter Stream TaskContext",
     "only clients and workers use it": "Interceptor Task.arguments Task.invoke Task.run WorkflowFunction.every "
     "WorkflowFunction.register WorkflowFunction.request WorkflowFunction.start WorkflowFunction.options(if_exists) "
-    "TaskStart.every "
+    "TaskStart.every task(retention) "
     "WorkflowFunction.options(headers) Task.options(headers) Task.options(expires) Task.options(unless_waiting) "
     "WorkflowFunction.options(delay) Task.every Task.options(id) Task.options(if_exists) Task.options(delay) "
     "TaskStart( RepeatedTask(",

@@ -169,7 +169,7 @@ def test_an_object_whose_facts_stay_the_same_writes_no_index_entry(state: Any) -
 
 
 def test_an_object_that_was_loaded_and_changed_is_found_by_what_it_is_now(state: Any) -> None:
-    run = TaskRun(status=TASK_SCHEDULED)
+    run = TaskRun(status=TASK_SCHEDULED, attempts=[{}])
     run.id.task_guid = "0-1"
     run.task_def_id.name = "task"
     key = tables.task_run_key(TENANT, run.id)

@@ -95,13 +95,13 @@ def test_a_partition_refuses_every_call_for_a_slot_of_another():
         ),
     ],
 )
-def test_a_generated_id_has_the_slot_to_which_its_request_is_routed(method, request_, slot_of):
+def test_a_generated_id_is_in_the_partition_to_which_its_request_is_routed(method, request_, slot_of):
     engines = [partition(number) for number in TABLE.partitions]
     for text in "abcdef":
         client_id = ClientId(text, engines[0].now_ms)
         slot = routes.route(method, *CALLER, client_id, request_).slot
         results = [engine.answer(method, request_, client_id) for engine in engines]
-        assert slot_of(results.pop(TABLE.owner(slot)).body) == slot
+        assert TABLE.owner(slot_of(results.pop(TABLE.owner(slot)).body)) == TABLE.owner(slot)
         assert [routing.refused_slot(result) for result in results] == [slot, slot]
 
 

@@ -312,7 +312,7 @@ def full_state(new_state: Any) -> Any:
         made: Any = table.message()
         made.id.name = "a"
         state.save(table, key("default", "a"), made)
-    node_run, task_run = NodeRun(), TaskRun()
+    node_run, task_run = NodeRun(), TaskRun(attempts=[{}])
     node_run.id.wf_run_id.id = task_run.id.wf_run_id.id = "run"
     state.save(tables.NODE_RUNS, tables.node_run_key("default", node_run.id), node_run)
     state.save(tables.TASK_RUNS, tables.task_run_key("default", task_run.id), task_run)
