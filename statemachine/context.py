@@ -494,7 +494,7 @@ class Context(Reader):
         if table in counts.COUNTED:
             counts.update(self, table, stored, message, slot.was)
             if table is TASK_RUNS:
-                call_lists.update(self, key, message, is_new=stored is None)
+                call_lists.update(self, key, stored, message, slot.was)
         status = index_entries.update(self, table, stored, message, slot.was)
         if self.written is not None:
             self.written.append(Written(self.tenant, table, key, stored, raw, slot.was, status))

@@ -16,7 +16,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class TaskRun(_message.Message):
-    __slots__ = ("id", "task_def_id", "attempts", "input_variables", "source", "scheduled_at", "status", "timeout_seconds", "total_attempts", "exponential_backoff", "total_checkpoints", "uncounted_attempts", "cancelled", "unlimited_retries", "non_retryable", "retry_on", "expiry_ms", "is_failed_compensation", "task_def_revision", "masked", "permits", "queue", "is_queue_masked", "next_attempt", "locks", "late_failure", "is_moved")
+    __slots__ = ("id", "task_def_id", "attempts", "input_variables", "source", "scheduled_at", "status", "timeout_seconds", "total_attempts", "exponential_backoff", "total_checkpoints", "uncounted_attempts", "cancelled", "unlimited_retries", "non_retryable", "retry_on", "expiry_ms", "is_failed_compensation", "task_def_revision", "masked", "permits", "queue", "is_queue_masked", "next_attempt", "locks", "late_failure", "is_moved", "is_fresh")
     ID_FIELD_NUMBER: _ClassVar[int]
     TASK_DEF_ID_FIELD_NUMBER: _ClassVar[int]
     ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
@@ -44,6 +44,7 @@ class TaskRun(_message.Message):
     LOCKS_FIELD_NUMBER: _ClassVar[int]
     LATE_FAILURE_FIELD_NUMBER: _ClassVar[int]
     IS_MOVED_FIELD_NUMBER: _ClassVar[int]
+    IS_FRESH_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.TaskRunId
     task_def_id: _ids_pb2.TaskDefId
     attempts: _containers.RepeatedCompositeFieldContainer[TaskAttempt]
@@ -71,7 +72,8 @@ class TaskRun(_message.Message):
     locks: _containers.RepeatedCompositeFieldContainer[_permits_pb2.Permit]
     late_failure: LateFailure
     is_moved: bool
-    def __init__(self, id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., attempts: _Optional[_Iterable[_Union[TaskAttempt, _Mapping]]] = ..., input_variables: _Optional[_Iterable[_Union[VarNameAndVal, _Mapping]]] = ..., source: _Optional[_Union[TaskRunSource, _Mapping]] = ..., scheduled_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.TaskStatus, str]] = ..., timeout_seconds: _Optional[int] = ..., total_attempts: _Optional[int] = ..., exponential_backoff: _Optional[_Union[_expressions_pb2.ExponentialBackoffRetryPolicy, _Mapping]] = ..., total_checkpoints: _Optional[int] = ..., uncounted_attempts: _Optional[int] = ..., cancelled: bool = ..., unlimited_retries: bool = ..., non_retryable: _Optional[_Iterable[str]] = ..., retry_on: _Optional[_Iterable[str]] = ..., expiry_ms: _Optional[int] = ..., is_failed_compensation: bool = ..., task_def_revision: _Optional[int] = ..., masked: bool = ..., permits: _Optional[_Iterable[_Union[_permits_pb2.Permit, _Mapping]]] = ..., queue: _Optional[str] = ..., is_queue_masked: bool = ..., next_attempt: _Optional[_Union[TaskRun, _Mapping]] = ..., locks: _Optional[_Iterable[_Union[_permits_pb2.Permit, _Mapping]]] = ..., late_failure: _Optional[_Union[LateFailure, _Mapping]] = ..., is_moved: bool = ...) -> None: ...
+    is_fresh: bool
+    def __init__(self, id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., attempts: _Optional[_Iterable[_Union[TaskAttempt, _Mapping]]] = ..., input_variables: _Optional[_Iterable[_Union[VarNameAndVal, _Mapping]]] = ..., source: _Optional[_Union[TaskRunSource, _Mapping]] = ..., scheduled_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.TaskStatus, str]] = ..., timeout_seconds: _Optional[int] = ..., total_attempts: _Optional[int] = ..., exponential_backoff: _Optional[_Union[_expressions_pb2.ExponentialBackoffRetryPolicy, _Mapping]] = ..., total_checkpoints: _Optional[int] = ..., uncounted_attempts: _Optional[int] = ..., cancelled: bool = ..., unlimited_retries: bool = ..., non_retryable: _Optional[_Iterable[str]] = ..., retry_on: _Optional[_Iterable[str]] = ..., expiry_ms: _Optional[int] = ..., is_failed_compensation: bool = ..., task_def_revision: _Optional[int] = ..., masked: bool = ..., permits: _Optional[_Iterable[_Union[_permits_pb2.Permit, _Mapping]]] = ..., queue: _Optional[str] = ..., is_queue_masked: bool = ..., next_attempt: _Optional[_Union[TaskRun, _Mapping]] = ..., locks: _Optional[_Iterable[_Union[_permits_pb2.Permit, _Mapping]]] = ..., late_failure: _Optional[_Union[LateFailure, _Mapping]] = ..., is_moved: bool = ..., is_fresh: bool = ...) -> None: ...
 
 class LateFailure(_message.Message):
     __slots__ = ("error", "delay_ms")

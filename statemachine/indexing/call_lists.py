@@ -6,6 +6,9 @@
 
 A call that runs in the default queue is not listed, so one that finds a worker at once costs no write. The index of
 TaskRuns by status has those, with keys that end alike.
+
+Most other calls are *fresh*: queued since their creation. Their entry follows from the TaskRun, so they have no
+pointer, and it stands in for their entry in that index and their share of `counts.waiting_task_runs`.
 """
 
 from functools import lru_cache
@@ -17,7 +20,7 @@ from konik.api.pb.enums_pb2 import TASK_PENDING, TASK_RUNNING, TASK_SCHEDULED
 from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.statemachine import version
-from konik.statemachine.indexing.indexes import CACHED_GROUPS
+from konik.statemachine.indexing.indexes import CACHED_GROUPS, FRESH
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.transaction import Transaction
@@ -31,7 +34,7 @@ DEFAULT_QUEUE: Final = "default"
 READING_MS: Final = 15_000
 """A change of a count is recorded as a reading if the last reading is at least this old."""
 
-_TRAITS: Final = Struct(">BI?")
+_TRAITS: Final = Struct(">BI??")
 _COUNT: Final = Struct(">5Q")
 
 
@@ -54,6 +57,7 @@ class CallGroup(NamedTuple):
     state: OpenCall.State
     revision: int
     has_permits: bool
+    is_fresh: bool
     calls: int
     newer_ms: int
     newer_calls: int
@@ -62,10 +66,16 @@ class CallGroup(NamedTuple):
 
 
 @lru_cache(maxsize=CACHED_GROUPS)
-def group(tenant: str, task: str, queue: str, wf_spec: str, state: int, revision: int, has_permits: bool) -> bytes:
+def group(
+    tenant: str, task: str, queue: str, wf_spec: str, state: int, revision: int, has_permits: bool, is_fresh: bool
+) -> bytes:
     """Returns the key of a group without its table."""
     names = keys.text(task) + keys.text(queue) + keys.text(wf_spec)
-    return keys.text(tenant) + LETTER + names + _TRAITS.pack(state, revision, has_permits)
+    return keys.text(tenant) + LETTER + names + _TRAITS.pack(state, revision, has_permits, is_fresh)
+
+
+def counts_of(tenant: str) -> bytes:
+    return keys.COUNT + keys.text(tenant) + LETTER
 
 
 def parse(key: bytes, count: bytes) -> CallGroup:
@@ -97,30 +107,61 @@ def pointer_key(tenant: str, id: TaskRunId) -> bytes:
     return keys.wf_run(tenant, id.wf_run_id) + keys.PART_LISTED_CALL + keys.rare_text(id.task_guid)
 
 
-def update(context: CallWriter, key: bytes, task_run: TaskRun | None, *, is_new: bool = False) -> None:
-    """Moves the TaskRun under `key` into the group that it belongs in now. None stands for a deleted one."""
-    state = OpenCall.NONE if task_run is None else state_of(task_run)
+def group_of(tenant: str, task_run: TaskRun) -> bytes:
+    traits = state_of(task_run), task_run.task_def_revision, bool(task_run.permits), task_run.is_fresh
+    return group(tenant, task_run.task_def_id.name, queue_of(task_run), task_run.source.wf_spec_id.name, *traits)
+
+
+def update(context: CallWriter, key: bytes, stored: bytes | None, task_run: TaskRun | None, was: int | None) -> None:
+    """Moves the TaskRun under `key` into its new group. See `index_entries.update` for the other arguments."""
+    if stored is not None and was in (FRESH, None) and (before := TaskRun.FromString(stored)).is_fresh:
+        left = group_of(context.tenant, before)
+        context.txn.delete(_entry(left, before.id, milliseconds(before.scheduled_at)))
+        _add(context, keys.COUNT + left, -1)
+    if task_run is not None and _has_pointer(task_run):
+        put_with_pointer(context, key, task_run)
+    elif stored is not None and was != FRESH:
+        remove(context, _pointer_of(key))
+    if task_run is not None and task_run.is_fresh:
+        to = group_of(context.tenant, task_run)
+        _insert(context, to, _entry(to, task_run.id, milliseconds(task_run.scheduled_at)), task_run.id)
+
+
+def put_with_pointer(context: CallWriter, key: bytes, task_run: TaskRun) -> None:
+    """Lists the TaskRun under `key`, if it is one that needs a pointer."""
+    if _has_pointer(task_run) and version.CALL_STATES.is_active(context.txn):
+        since = task_run.attempts[-1].schedule_time if task_run.status == TASK_SCHEDULED else task_run.scheduled_at
+        put(context, _pointer_of(key), group_of(context.tenant, task_run), task_run.id, milliseconds(since))
+
+
+def _has_pointer(task_run: TaskRun) -> bool:
+    if (status := task_run.status) == TASK_RUNNING:
+        return bool(task_run.queue)
+    return status in (TASK_SCHEDULED, TASK_PENDING) and not task_run.is_fresh
+
+
+def _pointer_of(key: bytes) -> bytes:
     part = keys.end_of_wf_run(key)
-    pointer = key[:part] + keys.PART_LISTED_CALL + key[part + 1 :]
-    if task_run is None or not state or (state == OpenCall.RUNNING and not task_run.queue):
-        if not is_new:
-            remove(context, pointer)
-    elif version.CALL_STATES.is_active(context.txn):
-        wf_spec, traits = task_run.source.wf_spec_id.name, (state, task_run.task_def_revision, bool(task_run.permits))
-        to = group(context.tenant, task_run.task_def_id.name, queue_of(task_run), wf_spec, *traits)
-        since = task_run.attempts[-1].schedule_time if state == OpenCall.QUEUED else task_run.scheduled_at
-        put(context, pointer, to, task_run.id, milliseconds(since))
+    return key[:part] + keys.PART_LISTED_CALL + key[part + 1 :]
 
 
 def put(context: CallWriter, pointer: bytes, to: bytes, id: TaskRunId, since_ms: int) -> None:
     """Lists a call in the group `to`, and in no other."""
-    entry = keys.INDEX + to + keys.long(since_ms) + keys.rare_text(f"{keys.wf_run_text(id.wf_run_id)}/{id.task_guid}")
+    entry = _entry(to, id, since_ms)
     if (listed := context.txn.get(pointer)) != entry:
         if listed is not None:
             remove(context, pointer)
         context.txn.put(pointer, entry)
-        context.txn.put(entry, id.SerializeToString(deterministic=True))
-        _add(context, keys.COUNT + to, 1)
+        _insert(context, to, entry, id)
+
+
+def _entry(of: bytes, id: TaskRunId, since_ms: int) -> bytes:
+    return keys.INDEX + of + keys.long(since_ms) + keys.rare_text(f"{keys.wf_run_text(id.wf_run_id)}/{id.task_guid}")
+
+
+def _insert(context: CallWriter, to: bytes, entry: bytes, id: TaskRunId) -> None:
+    context.txn.put(entry, id.SerializeToString(deterministic=True))
+    _add(context, keys.COUNT + to, 1)
 
 
 def remove(context: CallWriter, pointer: bytes) -> None:

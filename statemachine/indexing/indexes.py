@@ -285,8 +285,22 @@ def _wf_run_groups(tenant: str, facts: Facts) -> tuple[bytes, ...]:
     return tuple(groups)
 
 
+FRESH: Final = -1
+"""Stands for the status of a fresh TaskRun, which is found through `call_lists`."""
+
+
+def _task_run_status(task_run: TaskRun) -> int:
+    return FRESH if task_run.is_fresh else task_run.status
+
+
 def _task_run_facts(context: IndexedContext, task_run: TaskRun) -> Facts:
-    return task_run.task_def_id.name, task_run.status
+    return task_run.task_def_id.name, _task_run_status(task_run)
+
+
+@lru_cache(maxsize=CACHED_GROUPS)
+def _task_run_groups(tenant: str, facts: Facts) -> tuple[bytes, ...]:
+    name, status = facts
+    return tuple(task_runs(tenant, name, each) for each in (None, status) if each != FRESH)
 
 
 def _task_run_text(task_run: TaskRun) -> str:
@@ -439,10 +453,10 @@ INDEXED: Final[dict[Table[Any], Indexed[Any]]] = {
     ),
     TASK_RUNS: Indexed(
         facts=_task_run_facts,
-        groups=_and_any(task_runs),
+        groups=_task_run_groups,
         created=attrgetter("scheduled_at"),
         id_text=_task_run_text,
-        status=attrgetter("status"),
+        status=_task_run_status,
     ),
     NODE_RUNS: Indexed(
         facts=_node_run_facts,

@@ -5,6 +5,7 @@ The reading is a generator of short steps, between which the state may change. I
 
 from collections import Counter
 from collections.abc import Callable, Iterator
+from heapq import merge
 from itertools import groupby, islice
 from typing import Final, NamedTuple
 
@@ -13,7 +14,8 @@ from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.incidents_pb2 import Incident, IncidentRun
 from konik.statemachine.context import Reader
 from konik.statemachine.feed import queues, subscriptions
-from konik.statemachine.indexing import indexes
+from konik.statemachine.indexing import call_lists, indexes
+from konik.statemachine.queries import calls
 from konik.statemachine.queries.incidents import is_business_error
 from konik.statemachine.queries.queues import of_task
 from konik.statemachine.runs.incidents import records
@@ -100,16 +102,19 @@ def _rows(read: Read, prefix: bytes) -> Iterator[tuple[bytes, bytes]]:
 
 def _tasks(read: Read, tenant: str) -> Steps:
     prefix = counts.task_queues(tenant)
-    for key, count in _rows(read, prefix):
-        reader, encoded = read(tenant), key.removeprefix(prefix)
+    counted = (key.removeprefix(prefix) for key, _ in _rows(read, prefix))
+    listed = (call_lists.parse(*row).task for row in _rows(read, call_lists.counts_of(tenant)))
+    for encoded, _ in groupby(merge(counted, listed)):
+        reader = read(tenant)
         task_def = reader.load(TASK_DEFS, keys.TASK_DEF + keys.text(tenant) + encoded)  # The key truncates a long name.
         name = keys.shown(encoded) if task_def is None else task_def.id.name
-        yield NamedBacklog((tenant, name), TaskBacklog(counts.number(count), _oldest_task_s(reader, name)))
+        waiting = calls.count_scheduled(reader, name)
+        yield NamedBacklog((tenant, name), TaskBacklog(waiting, _oldest_task_s(reader, name))) if waiting else None
 
 
 def _oldest_task_s(reader: Reader, task_def: str) -> float | None:
     scheduled = indexes.task_runs(reader.tenant, task_def, TASK_SCHEDULED)
-    if (found := reader.txn.first(scheduled, keys.after(scheduled))) is None:
+    if (found := next(calls.scheduled(reader, task_def)(scheduled, keys.after(scheduled)), None)) is None:
         return None
     task_run = reader.load(TASK_RUNS, task_run_key(reader.tenant, TaskRunId.FromString(found[1])))
     return None if task_run is None else milliseconds(task_run.attempts[-1].schedule_time) / 1000
@@ -119,9 +124,9 @@ def _queues(read: Read, tenant: str) -> Steps:
     for _, raw in _rows(read, keys.TASK_DEF + keys.text(tenant)):
         task = of_task(read(tenant), TASK_DEFS.parse(raw).id.name)
         for each in task.queues:
-            calls = each.queued, each.limited, each.retrying, each.running, each.delayed, each.paused
+            by_state = each.queued, each.limited, each.retrying, each.running, each.delayed, each.paused
             since_s = milliseconds(each.waiting_since) / 1000 if each.HasField("waiting_since") else None
-            values = QueueBacklog(*calls, len(each.workers), each.is_paused, each.growth_per_minute / 60, since_s)
+            values = QueueBacklog(*by_state, len(each.workers), each.is_paused, each.growth_per_minute / 60, since_s)
             yield NamedBacklog((tenant, task.name, each.name), values) if any(values) else None
 
 

@@ -4,7 +4,7 @@ import heapq
 from collections.abc import Iterable, Iterator, Sequence
 
 from konik.api.pb.calls_pb2 import ListCallsRequest, OpenCall, OpenCallList, QueueSelection
-from konik.api.pb.enums_pb2 import TASK_RUNNING
+from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SCHEDULED
 from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.security_pb2 import ACL_TASK, READ
 from konik.api.pb.wf_run_pb2 import WfRun
@@ -19,7 +19,7 @@ from konik.statemachine.rejection import invalid
 from konik.statemachine.runs.incidents import steps
 from konik.statemachine.runs.queues import backfill, delayed_runs, groups
 from konik.statemachine.runs.wf_runs import TERMINAL
-from konik.statemachine.storage import keys
+from konik.statemachine.storage import counts, keys
 from konik.statemachine.storage.tables import TASK_DEFS, WF_RUNS, wf_run_key
 
 
@@ -76,6 +76,21 @@ def in_state(reader: Reader, state: OpenCall.State, queues: QueueSelection = gro
     backfill.require_complete(reader)
     found = groups.find(reader, QueueSelection(task=task, queue=queues.queue), wf_spec)
     return union(reader, [each.prefix for each in found if each.state == state])
+
+
+def scheduled(reader: Reader, task: str) -> Scan:
+    """Returns a Scan of the index of the task's scheduled TaskRuns, with the fresh ones."""
+    prefix = indexes.task_runs(reader.tenant, task, TASK_SCHEDULED)
+    return union(reader, [prefix, *(each.prefix for each in _fresh(reader, task))], prefix)
+
+
+def count_scheduled(reader: Reader, task: str) -> int:
+    others = counts.number(reader.txn.get(counts.waiting_task_runs(reader.tenant, task)))
+    return others + sum(each.calls for each in _fresh(reader, task))
+
+
+def _fresh(reader: Reader, task: str) -> list[call_lists.CallGroup]:
+    return [each for each in groups.find(reader, QueueSelection(task=task)) if each.is_fresh] if task else []
 
 
 def common_prefix(reader: Reader) -> bytes:

@@ -157,7 +157,7 @@ def count_task_run(reader: Reader, request: CountTaskRunRequest) -> Count:
         raise invalid("task_def_name is missing")
     if request.status != TASK_SCHEDULED:
         raise invalid("only TaskRuns with status TASK_SCHEDULED are counted")
-    return Count(value=counts.number(reader.txn.get(counts.waiting_task_runs(reader.tenant, request.task_def_name))))
+    return Count(value=calls.count_scheduled(reader, request.task_def_name))
 
 
 @query("Whoami", Empty, None)

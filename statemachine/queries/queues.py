@@ -20,7 +20,7 @@ from konik.statemachine.queries.tasks import heartbeats_of, workers_of
 from konik.statemachine.registry import query
 from konik.statemachine.runs.queues import backfill, groups
 from konik.statemachine.runs.tasks import presence, queue_pauses, task_sets
-from konik.statemachine.storage import counts, keys
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import TASK_DEFS
 
@@ -92,7 +92,7 @@ def _share(reader: Reader, task: str) -> TaskQueue:
         each.is_paused = queue_pauses.is_paused(reader, task, each.name)
     return TaskQueue(
         name=task,
-        waiting=counts.number(reader.txn.get(counts.waiting_task_runs(reader.tenant, task))),
+        waiting=calls.count_scheduled(reader, task),
         workers=islice(workers_of(reader, task), PAGE_RESULTS_MAX),
         workers_of_all_queues=[each.task_worker_id for each in islice(heartbeats_of(reader, task), PAGE_RESULTS_MAX)],
         queues=queues,

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_TIMEOUT
+from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SCHEDULED, TASK_TIMEOUT
 from konik.api.pb.ids_pb2 import CheckpointId, TaskDefId, TaskRunId
 from konik.api.pb.queries_pb2 import ListTaskRunsRequest, SearchTaskRunRequest, TaskRunIdList, TaskRunList
 from konik.api.pb.security_pb2 import ACL_TASK, ACL_TASK_WORKER_GROUP, ACL_WORKFLOW, READ, RUN
@@ -12,6 +12,7 @@ from konik.statemachine import limits, meta
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_ENTRIES_MIN
+from konik.statemachine.queries import calls
 from konik.statemachine.queries.shared.lookups import get, require_natural
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.queries.shared.pagination import created, everything, fill, in_key
@@ -53,7 +54,8 @@ def search_task_run(reader: Reader, request: SearchTaskRunRequest) -> TaskRunIdL
     if not in_key(status):
         return TaskRunIdList()
     prefix = indexes.task_runs(reader.tenant, request.task_def_name, status)
-    return fill(reader, request, TaskRunIdList(), created(prefix, request), at_least=PAGE_ENTRIES_MIN)
+    scan = calls.scheduled(reader, request.task_def_name) if status == TASK_SCHEDULED else None
+    return fill(reader, request, TaskRunIdList(), created(prefix, request), scan=scan, at_least=PAGE_ENTRIES_MIN)
 
 
 @query("GetCheckpoint", CheckpointId, (ACL_TASK, READ), "task_run")

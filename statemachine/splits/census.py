@@ -9,7 +9,6 @@ from collections.abc import Iterator, Mapping
 from itertools import islice
 from typing import Final
 
-from konik.api.pb.enums_pb2 import TASK_SCHEDULED
 from konik.api.pb.forks_pb2 import SplitPlan, SplitState
 from konik.statemachine import limits
 from konik.statemachine.indexing import call_lists
@@ -85,7 +84,9 @@ def _counted_in(key: bytes, raw: bytes | None) -> Iterator[bytes]:
         yield _in_tenant_of(key, counts.node_runs("", spec.name, spec.major_version, spec.revision))
     elif part == keys.PART_TASK_RUN:
         task_run = TASK_RUNS.parse(raw)
-        if task_run.status == TASK_SCHEDULED:
+        if task_run.is_fresh:
+            yield _in_tenant_of(key, keys.COUNT + call_lists.group_of("", task_run))
+        elif counts.is_counted(task_run):
             yield _in_tenant_of(key, counts.waiting_task_runs("", task_run.task_def_id.name))
     elif part == keys.PART_LISTED_CALL:
         yield call_lists.count_key(raw)

@@ -35,7 +35,7 @@ def node_runs(tenant: str, wf_spec: str | None = None, *version: int) -> bytes:
 
 @keys.cached(4096)
 def waiting_task_runs(tenant: str, task_def: str) -> bytes:
-    """Returns the key of the number of TaskRuns that wait for a worker."""
+    """Returns the key of the number of TaskRuns that wait for a worker. `call_lists` counts the fresh ones."""
     return task_queues(tenant) + keys.text(task_def)
 
 
@@ -60,11 +60,15 @@ def _count_node_run(context: Writer, node_run: NodeRun, by: int) -> None:
 _of_version = lru_cache(maxsize=4096)(node_runs)
 
 
+def is_counted(task_run: TaskRun) -> bool:
+    return task_run.status == TASK_SCHEDULED and not task_run.is_fresh
+
+
 def _count_task_run(context: Writer, stored: bytes | None, message: TaskRun | None, was: Any) -> None:
     # The stored TaskRun is parsed only if the caller has not passed its status.
     before = None if stored is None or was is not None else TASK_RUNS.parse(stored)
-    waited = (was if before is None else before.status) == TASK_SCHEDULED
-    waits = message is not None and message.status == TASK_SCHEDULED
+    waited = was == TASK_SCHEDULED if before is None else is_counted(before)
+    waits = message is not None and is_counted(message)
     task_run = message or before
     if waited != waits and task_run is not None:
         _add(context, waiting_task_runs(context.tenant, task_run.task_def_id.name), 1 if waits else -1)

@@ -262,8 +262,15 @@ def check_call_lists(view: MemoryView) -> None:
         expected if backfill.is_complete(context) else expected & {*listed.values()}
     )
     pointers = [raw for key, raw in _table(view, keys.WF_RUN) if _part(key) == keys.PART_LISTED_CALL]
-    assert sorted(pointers) == [key for key, _ in _table(view, keys.INDEX) if letter(key) == call_lists.LETTER]
+    fresh = [key for group in groups.find(context) if group.is_fresh for key, _ in groups.entries(context, group)]
+    assert sorted(pointers + fresh) == [key for key, _ in _table(view, keys.INDEX) if letter(key) == call_lists.LETTER]
     assert all(group.calls == len(list(groups.entries(context, group))) for group in groups.find(context))
+    queued = [each for _, each in objects(view, TASK_RUNS) if each.status == TASK_SCHEDULED]
+    for task in {each.task_def_id.name for each in queued}:
+        ids = sorted(each.id.SerializeToString() for each in queued if each.task_def_id.name == task)
+        prefix = indexes.task_runs(TENANT, task, TASK_SCHEDULED)
+        assert sorted(id for _, id in calls.scheduled(context, task)(prefix, keys.after(prefix))) == ids
+        assert calls.count_scheduled(context, task) == len(ids)
 
 
 def check_counts(view: MemoryView) -> None:
@@ -273,7 +280,7 @@ def check_counts(view: MemoryView) -> None:
         spec = node_run.wf_spec_id
         counted[counts.node_runs(TENANT, spec.name, spec.major_version, spec.revision)] += 1
     for _, run in objects(view, TASK_RUNS):
-        if run.status == TASK_SCHEDULED:
+        if run.status == TASK_SCHEDULED and not run.is_fresh:
             counted[counts.waiting_task_runs(TENANT, run.task_def_id.name)] += 1
     counted.update(call_lists.count_key(key) for key, _ in _table(view, keys.INDEX) if letter(key) == call_lists.LETTER)
     assert {key: counts.of_row(raw) for key, raw in _table(view, keys.COUNT)} == counted

@@ -11,7 +11,6 @@ from konik.api.pb.run_requests_pb2 import RescueThreadRunRequest, ResumeWfRunReq
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits
 from konik.statemachine.rejection import Code
-from konik.statemachine.storage import keys
 from konik.testing.engine import Refused
 from tests.engine.reading import history, last_failure, node_status, run_of, status_of, thread, thread_status, variable
 from tests.engine.workshop import Cluster
@@ -257,9 +256,7 @@ def test_deleting_a_run_with_a_queued_task_takes_one_batch_per_key(
     shop.start()
 
     def keys_left() -> int:
-        """A call's entry in the list of its queue goes with its TaskRun."""
-        parts = (key[keys.end_of_wf_run(key) :] for key in shop.view.pairs if key[:1] == keys.WF_RUN)
-        return sum(not part.startswith(keys.PART_LISTED_CALL) for part in parts)
+        return sum(key[:1] == b"r" for key in shop.view.pairs)
 
     before = keys_left()
     shop.delete()

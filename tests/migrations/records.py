@@ -29,6 +29,7 @@ IGNORED = _listed(
         "WfRun.start_arrival ExternalEventNodeRun.earliest_arrival",
         "they belong to the test's worker": "TICKET TICKET_PLACE",
         "they derive from the compared records, and name the versions of past steps": "INDEX COUNT METRIC_COUNT",
+        "they say how a call is kept in INDEX": "PART_LISTED_CALL TaskRun.is_fresh",
         "they point to timers, which are compared": "PART_TIMER",
         "the run and its twin are given the same ones": "LIMIT_DEF EXTERNAL_EVENT_DEF",
         "they record the move": "WfRun.old_wf_spec_versions WfRun.repairs_made NodeRun.repairs",
@@ -77,7 +78,7 @@ COUNTED = _listed(
     {
         "their keys have ids or log indexes, and they point to compared records": "PART_UNCLAIMED_EVENT "
         "PART_QUEUED_TASK PART_HELD_TASK PART_THREAD_SET PART_INCIDENT_CAUSE CORRELATION_WAITER EVENT_QUEUE PERMIT "
-        "LIMIT_BACKLOG PART_EXPIRED_EVENT PART_LISTED_CALL",
+        "LIMIT_BACKLOG PART_EXPIRED_EVENT",
         "an incident is named after the line at which the run has failed": "INCIDENT PART_INCIDENT_MEMBERSHIP",
     }
 )

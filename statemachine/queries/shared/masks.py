@@ -83,6 +83,7 @@ def _hide_in_variable(variable: Variable) -> None:
 def _hide_in_task_run(task_run: TaskRun) -> None:
     task_run.ClearField("next_attempt")
     task_run.ClearField("late_failure")
+    task_run.is_fresh = False
     for variable in task_run.input_variables:
         if variable.masked:
             variable.value.CopyFrom(MASK)

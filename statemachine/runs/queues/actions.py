@@ -93,7 +93,7 @@ def _on_action(context: Context, action: IncidentAction) -> None:
     run, task = wf_runs.find(context, id.wf_run_id), task_runs.find(context, id)
     outcome = IncidentOutcome(job=action.job, wf_run_id=id.wf_run_id)
     is_listed = context.txn.get(call_lists.pointer_key(context.tenant, id)) is not None
-    if run is None or not is_listed or (task is not None and not _is_selected(task, request)):
+    if run is None or not (is_listed if task is None else _is_selected(task, request)):
         outcome.skipped = True
     elif request.action == ResolveIncidentRequest.ABORT:
         if not progress.is_handled(context, id.wf_run_id, action.job):  # A workflow can have many calls.
@@ -107,5 +107,5 @@ def _on_action(context: Context, action: IncidentAction) -> None:
 
 
 def _is_selected(task: Task, request: ResolveIncidentRequest) -> bool:
-    is_waiting = call_lists.state_of(task.task_run) != OpenCall.RUNNING
+    is_waiting = call_lists.state_of(task.task_run) not in (OpenCall.NONE, OpenCall.RUNNING)
     return is_waiting and (not request.id or groups.lacks_worker(task.context, task.task_run))

@@ -57,7 +57,8 @@ def _on_batch(context: Context, left: RemainingKeys) -> None:
 def _on_call(context: Context, id: TaskRunId) -> None:
     if id.task_guid:
         key = task_run_key(context.tenant, id)
-        call_lists.update(context, key, context.load(TASK_RUNS, key))
+        if (task_run := context.load(TASK_RUNS, key)) is not None:
+            call_lists.put_with_pointer(context, key, task_run)
     elif (run := wf_runs.find(context, id.wf_run_id)) is not None:
         delayed_runs.add(run)
 

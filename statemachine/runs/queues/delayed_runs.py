@@ -21,7 +21,7 @@ def add(run: Run) -> None:
     context, wf_run = run.context, run.wf_run
     if wf_run.is_delayed and wf_run.status not in TERMINAL and version.CALL_STATES.is_active(context.txn):
         call = describe(context, wf_run)
-        group = call_lists.group(context.tenant, call.task, call.queue, call.wf_spec_name, call.state, 0, False)
+        group = call_lists.group(context.tenant, call.task, call.queue, call.wf_spec_name, call.state, 0, False, False)
         pointer = call_lists.pointer_key(context.tenant, call.id)
         call_lists.put(context, pointer, group, call.id, milliseconds(call.since))
 

@@ -23,7 +23,7 @@ _ID_DIGITS: Final = 12
 def find(reader: Reader, queues: QueueSelection = ALL, wf_spec: str = "", begin: bytes = b"") -> Iterator[CallGroup]:
     """Yields the groups in the order of their keys, from that of the index key `begin` on."""
     task, queue, spec = (keys.rare_text(name) if name else b"" for name in (queues.task, queues.queue, wf_spec))
-    prefix = keys.COUNT + keys.text(reader.tenant) + call_lists.LETTER + (task and task + queue)
+    prefix = call_lists.counts_of(reader.tenant) + (task and task + queue)
     for pair in reader.scan(call_lists.count_key(begin) if begin else prefix, keys.after(prefix)):
         group = call_lists.parse(*pair)
         if queue in (b"", group.queue) and spec in (b"", group.wf_spec):

@@ -319,6 +319,8 @@ def offer_at(task: Task, attempt: AttemptRef) -> None:
         context.txn.put(key, attempt.SerializeToString(deterministic=True))
         context.txn.put(_pointer_key(task), key)
         context.effects.append(QueueChanged(prefix))
+        is_fresh = task.attempt.schedule_time == task.task_run.scheduled_at
+        task.task_run.is_fresh = is_fresh and version.CALL_STATES.is_active(context.txn)
         return
     waiting = TICKETS.parse(found[1])
     context.txn.delete(found[0])

@@ -134,7 +134,7 @@ class Task:
     def set_status(self, status: TaskStatus) -> None:
         """Sets the status of the latest attempt, and of the TaskRun, which always has the same one."""
         self.attempt.status = status
-        self.task_run.status = status
+        self.task_run.status, self.task_run.is_fresh = status, False
 
     def add_attempt(self) -> None:
         """Appends an attempt. The caller sets its status."""
