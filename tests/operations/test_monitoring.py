@@ -111,8 +111,8 @@ def answers(address: str, query: str) -> list[Any]:
         return list(json.load(answer)["data"]["result"])
 
 
-ONLY_IN_TROUBLE = ("certificate_expires", 'status!~"OK|CANCELLED"')
-"""A cluster without certificates, where nothing fails, has no answer."""
+ONLY_IN_TROUBLE = ("certificate_expires", 'status!~"OK|CANCELLED"', "transfer_done_bytes")
+"""A cluster without certificates, where nothing fails and no transfer is running, has no answer."""
 
 imports = Limit("imports", concurrent=1)
 
@@ -129,8 +129,10 @@ def divides(by: int) -> int:
 
 
 @pytest.mark.thorough
-def test_every_panel_shows_something_of_a_cluster_that_works(prometheus: tuple[Cluster, str]) -> None:
+def test_every_panel_shows_something_of_a_cluster_that_works(prometheus: tuple[Cluster, str], tmp_path: Path) -> None:
     cluster, address = prometheus
+    konik = Path(sys.executable).with_name("konik")
+    subprocess.run([konik, "backup", tmp_path / "backup", "--server", cluster.nodes[0].client], check=True)
     with SyncClient(cluster.addresses) as own:
         own.subscribe("unread")
         own.deploy(queues_up, divides)

@@ -272,8 +272,14 @@ def _damage(message: Any, random: Random) -> None:
             message = random.choice(value) if field.is_repeated else value
 
 
-OF_NO_OBJECT = ("GetServerVersion", "GetMachineVersion", "GetTaskDefMetricsWindow", "GetWfSpecMetricsWindow")
-"""A sum over no windows is 0, as a list of them is empty."""
+OF_NO_OBJECT = (
+    "GetServerVersion",
+    "GetMachineVersion",
+    "GetTaskDefMetricsWindow",
+    "GetWfSpecMetricsWindow",
+    "GetRetention",
+)
+"""A sum over no windows is 0, as a list of them is empty. A tenant's retention applies to every name."""
 
 
 @pytest.mark.parametrize("rpc", [rpc for rpc in UNARY if rpc.name.startswith("Get") and rpc.name not in OF_NO_OBJECT])

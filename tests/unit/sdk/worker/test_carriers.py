@@ -47,7 +47,7 @@ async def test_declared_and_registered_members_are_served_unless_an_acl_names_th
 
 def test_members_never_make_a_task_set_too_large(caplog):
     members = [mail.member(each) for each in "abc"]
-    one = TaskSet(queues=[{"task_def": "mail--z", "queue": "e_mail", "revision": 1}])
+    one = TaskSet(queues=[{"task_def": "mail--z", "queue": "e_mail", "revision": 1, "job_version": 0}])
     assert fitting(members, one, 4, 4 * one.ByteSize()) == members and not caplog.records
     assert fitting(members, one, 3, 1_000) == fitting(members, one, 9, 3 * one.ByteSize()) == members[:2]
     assert fitting(members, None, 9, 1_000) == [] and "mail--c" in caplog.text
