@@ -2815,6 +2815,7 @@ export interface TaskRun {
   locks?: Permit[];
   lateFailure?: LateFailure;
   isMoved?: boolean;
+  isFresh?: boolean;
 }
 
 export interface TaskRunId {
