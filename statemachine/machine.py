@@ -62,6 +62,9 @@ class Machine:
 
     `fatal` lists further exceptions that mean that the process itself has failed, such as storage errors. They
     propagate from `apply`, as does any exception during a commit.
+
+    With `straight`, common transitions take the straight path. It gives the same writes and outputs as the general
+    path, so the replicas of a partition need not agree on it.
     """
 
     def __init__(
@@ -70,6 +73,8 @@ class Machine:
         report: Callable[[int, Command | None, Exception], None],
         fatal: tuple[type[Exception], ...] = (),
         release: Release = THIS,
+        *,
+        straight: bool = True,
     ) -> None:
         """Raises UnknownVersion if the state needs a later release."""
         version.check(version.active(view), release.known, "the state")
@@ -82,6 +87,11 @@ class Machine:
         """Status changes of WfRuns, TaskRuns and attempts since this process started.
 
         The keys are field names of WfMetrics and TaskMetrics.
+        """
+        self.paths = Counter[tuple[str, str]]()
+        """Commands and timers since this process started, by method or kind of timer, and by reason.
+
+        The reason says why the general path was taken. It is empty for the straight path.
         """
 
     @property
