@@ -86,7 +86,7 @@ layers: setup ## import-linter: the order of packages
 # The others use the remaining CPU time, at a low priority, so that they cannot cause a timeout. Keep the two longest
 # of them about equal in CPU time, or a core is idle at the end.
 ENGINE := tests/engine tests/limits tests/unit/statemachine tests/scenarios tests/hazards tests/linearisability \
-	tests/explorer tests/migrations
+	tests/explorer tests/migrations tests/straight
 WORKFLOWS := tests/workflows
 BESIDE_ENGINE := tests/workflows/branches tests/workflows/envelopes tests/workflows/switches
 SOURCE := tests/house tests/contract tests/mutants

@@ -32,6 +32,8 @@ typer.testing._get_command = cache(typer.testing._get_command)
 
 def pytest_configure(config):
     config.pluginmanager.register(properties)
+    if os.environ.get("KONIK_ORACLE") == "1":
+        config.pluginmanager.import_plugin("tests.straight.plugin")
     if path := os.environ.pop("KONIK_DURATIONS", None):  # Removed, because some tests start pytest themselves.
         from tests.durations import Recorder  # It needs psutil, which a client's environment does not have.
 

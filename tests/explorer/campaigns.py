@@ -19,6 +19,7 @@ from tests.explorer.constructs import OnInterrupt, Repairable, Until
 from tests.explorer.programs import Program
 from tests.explorer.scripts import Script
 from tests.explorer.search import Space
+from tests.straight import oracle
 
 PROGRESS_S = 10
 
@@ -159,7 +160,7 @@ def run(parts, processes=1):
     with ExitStack() as stack:
         mapped = map
         if processes > 1:
-            mapped = stack.enter_context(ProcessPoolExecutor(processes, get_context("spawn"), _spare_the_collector)).map
+            mapped = stack.enter_context(ProcessPoolExecutor(processes, get_context("spawn"), _prepare_process)).map
         for part in parts:
             found, jobs = Findings(), part.jobs()
             started = reported = time.monotonic()
@@ -175,8 +176,9 @@ def run(parts, processes=1):
     return total
 
 
-def _spare_the_collector():
-    """A search keeps nearly all that it allocates, so frequent collections would only walk it again and again."""
+def _prepare_process():
+    oracle.enable_if_asked()
+    # A search keeps nearly all that it allocates, so frequent collections would only walk it again and again.
     gc.freeze()
     gc.set_threshold(100_000)
 

@@ -23,7 +23,7 @@ def main(run=campaigns.run, kinds=edits.KINDS, usage=__doc__):
     parser.add_argument("--script", type=Path, help="shrink the first of those, and write it to this file")
     parser.add_argument("--processes", type=int, default=1)
     given = parser.parse_args()
-    campaigns.spare_the_collector()
+    campaigns.prepare_process()
     print(f"first seed: {given.seed}", flush=True)
     found = run(range(given.seed, given.seed + given.cases), given.processes, given.cases, given.edit)
     if given.rule is None:

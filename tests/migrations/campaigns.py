@@ -23,6 +23,7 @@ from tests.migrations import edits, scripts
 from tests.migrations.cluster import KEY, MOVE
 from tests.migrations.comparison import Case, Comparison, Version, Violation, replayed
 from tests.migrations.programs import HEADER, Author, Program
+from tests.straight import oracle
 
 ARGUMENTS = (KEY, 1, [Decimal("2.50"), Decimal(4)], 0, "dollar")
 EDITS = 5
@@ -154,7 +155,7 @@ def run(seeds, processes=1, cases=None, edit=None, check=None):
     with ExitStack() as stack:
         mapped = map
         if processes > 1:
-            pool = ProcessPoolExecutor(processes, get_context("spawn"), spare_the_collector)
+            pool = ProcessPoolExecutor(processes, get_context("spawn"), prepare_process)
             stack.callback(pool.shutdown, cancel_futures=True)
             mapped = pool.map
         for found in mapped(partial(_findings_of, check or check_seed, edit=edit), seeds):
@@ -184,7 +185,8 @@ def _say(line):
     print(line, file=sys.stderr, flush=True)
 
 
-def spare_the_collector():
+def prepare_process():
+    oracle.enable_if_asked()
     gc.freeze()
     gc.set_threshold(50_000)
 

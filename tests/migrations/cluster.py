@@ -50,6 +50,7 @@ from konik.statemachine.version import FAILURE_HOLDS, KNOWN
 from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Engine, MemoryView, Refused
 from tests.migrations.records import Records
+from tests.straight import oracle
 
 ROOT = WfRunId(id="run")
 KEY = "ada"
@@ -115,6 +116,7 @@ class _Engine(Engine):
         self.restarts = ()
         """The time and the arguments of each restart, which no record keeps."""
         super().__init__(active_version=active_version)
+        oracle.undo_also(self.machine, self, "children", "restarts")
         self.view.first = lambda start, stop: MemoryView.first(self.view, self.current.get(start, start), stop)
 
     def apply(self, *commands, **options):

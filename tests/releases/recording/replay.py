@@ -15,6 +15,7 @@ A history is the name of the test that made it, and a list of steps. A step has 
 
 import gzip
 import sys
+from collections import Counter
 from contextlib import ExitStack, suppress
 from unittest.mock import patch
 
@@ -80,12 +81,17 @@ def outcomes(steps):
 
     Fuel is not stored, but it decides which entry does a piece of work. Raises the exception of an internal error.
     """
-    state, errors, charges = State(), [], []
+    state, errors, charges = State(), [], Counter()
     replica = machine.Machine(state, lambda index, command, error: errors.append(error))
     with ExitStack() as patches:
         if budget := getattr(sys.modules.get("konik.statemachine.budget"), "FuelBudget", None):
             charge = budget.charge
-            patches.enter_context(patch.object(budget, "charge", lambda *all: (charges.append(all[2]), charge(*all))))
+
+            def counted(budget, tenant, fuel):
+                charges[budget] += fuel  # The oracle's twin charges the same fuel to a budget of its own.
+                charge(budget, tenant, fuel)
+
+            patches.enter_context(patch.object(budget, "charge", counted))
         for kind, argument, *_ in steps:
             forked = {}
             if kind == "entry":
@@ -103,7 +109,7 @@ def outcomes(steps):
             for error in errors:
                 if not isinstance(error, rejection.Rejection):
                     raise error
-            yield [state.take_changes(), forked, sum(charges)]
+            yield [state.take_changes(), forked, max(charges.values(), default=0)]
             errors.clear()
             charges.clear()
 
