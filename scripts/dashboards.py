@@ -192,6 +192,12 @@ OVERVIEW = [
 INTERNALS = [
     Panel("Commands per second", "ops", {REPLICA: rate("commands_applied_total")}),
     Panel(
+        "Commands and timers per second, by path",
+        "ops",
+        {"{{method}} {{path}} {{reason}}": f"topk(10, {total('method, path, reason', rate('apply_paths_total'))})"},
+        "Both paths give the same results. The straight one needs less CPU.",
+    ),
+    Panel(
         "From the proposal of an entry to its being applied",
         "s",
         {"p50": quantile(0.5, "commit_seconds"), "p99": quantile(0.99, "commit_seconds")},

@@ -258,6 +258,11 @@ class Config(BaseSettings):
         description="fail a run of a builder WfSpec that starts more than 64 child threads at once, as LittleHorse "
         "does; by default further threads are queued",
     )
+    straight_path: Flag = Field(
+        True,
+        description="apply common commands by a faster path with the same results; turn it off on one node to have the "
+        "state checksums compare both paths",
+    )
     min_election_timeout_s: Seconds = Field(
         0.3,
         gt=0,

@@ -114,9 +114,14 @@ class ReplicaMetrics:
     def labelled(self) -> dict[str, Labelled]:
         """Returns the current values of the metrics that have labels besides the node, except for the backlogs."""
         changes = self.services.machine.changes.items()
+        paths = {
+            (method, "general" if reason else "straight", reason): count
+            for (method, reason), count in self.services.machine.paths.items()
+        }
         labels = "purpose", "phase", "peer"
         running = {(each.purpose, each.phase, each.peer): each for each in self.store.copies.running}
         return {
+            "apply_paths_total": Labelled(("method", "path", "reason"), paths),
             "status_changes_total": Labelled(("change",), {(change,): count for change, count in changes}),
             "transfer_done_bytes": Labelled(labels, {key: each.done_bytes for key, each in running.items()}),
             "transfer_size_bytes": Labelled(labels, {key: each.total_bytes for key, each in running.items()}),

@@ -123,6 +123,7 @@ class Replica:
             # A founder with settings to store admits no node before that entry, so it cannot wait for any.
             expected_nodes=len(config.members) if (config.partitions, config.replicas) == (1, REPLICAS_DEFAULT) else 1,
             fail_at_thread_limit=config.fail_at_thread_limit,
+            straight_path=config.straight_path,
             memory=self._memory,
             shares=TenantShares(config.tenant_query_share, config.tenant_short_streams_per_s),
         )

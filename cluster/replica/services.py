@@ -76,6 +76,7 @@ class Services:
         memory: Memory = DEFAULT_MEMORY,
         shares: TenantShares = DEFAULT_SHARES,
         fail_at_thread_limit: bool = False,
+        straight_path: bool = True,
         random_bytes: Callable[[int], bytes] = secrets.token_bytes,
     ) -> None:
         """`state` is the state after entry `applied` (index, term).
@@ -86,6 +87,7 @@ class Services:
         * `after_entry(index, term, commands)` is called after each entry, before the next one starts.
         * `on_accepted(accepted)` is called with each caller's command that succeeded, for the audit trail.
         * `expected_nodes` is the size of a new cluster. Its first command waits until a majority of them has joined.
+        * `straight_path` is passed to `Machine`.
 
         The other parameters are those of `CallerServices` and `MaintenanceServices`.
 
@@ -105,7 +107,7 @@ class Services:
         """Whether new calls are refused because the node is stopping. Calls in progress are answered."""
         self.on_forked: Callable[[Forked], None] = lambda forked: None
         """Called at the end of the entry in which this partition forks."""
-        self.machine = Machine(state, _log_internal_error, (StoreError,), release)
+        self.machine = Machine(state, _log_internal_error, (StoreError,), release, straight=straight_path)
         self.applier = Applier(
             self.machine,
             applied,

@@ -55,6 +55,7 @@ class Machines:
                 len(self._names),
                 tables=Authority(directory / "authority").table,
                 hosts=self.network.hosts,
+                general_node=self._names[-1],  # The state checksums then compare the two paths.
                 allow_anonymous=True,
                 listen=f"0.0.0.0:{PORTS[0]}",  # Operators call over loopback.
                 command=lambda node: (*self.network.command(node), *command(directory / f"{node}.clock")),

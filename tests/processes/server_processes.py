@@ -195,13 +195,14 @@ class Cluster:
         hosts: Mapping[str, str] | None = None,
         host: str = "127.0.0.1",
         command: Callable[[str], Sequence[str]] = lambda node: SERVER,
+        general_node: str | None = None,
         **settings: object,
     ) -> None:
         """`settings` go into every node's configuration, and as TOML what `tables` gives for it.
 
         The last `later` nodes are no founders: the others' configurations do not name them. `hosts` are the addresses
         of machines that the nodes have to themselves, by default they share this one and its address `host`; `command`
-        is what runs a node there.
+        is what runs a node there. `general_node` has its straight path off.
         """
         directory.mkdir(parents=True, exist_ok=True)
         names = [f"node-{number}" for number in range(1, size + 1)]
@@ -217,7 +218,7 @@ class Cluster:
         self.http = {name: row[2] for name, row in rows.items()}
         """Where each node tells of its health, and serves its figures."""
         self.founders = self.nodes[: size - later]
-        self._settings, self._tables = settings, tables
+        self._settings, self._tables, self._general_node = settings, tables, general_node
         self.configure()
 
     def __enter__(self) -> "Cluster":
@@ -235,6 +236,8 @@ class Cluster:
                 "data_dir": str(node.data),
                 "http": self.http[node.name],
             }
+            if node.name == self._general_node:
+                values["straight_path"] = False
             lines = [f"{key} = {json.dumps(value)}" for key, value in (values | self._settings | settings).items()]
             for member in self.founders if node in self.founders else [*self.founders, node]:
                 peer = self.peers[member.name]

@@ -44,6 +44,8 @@ if TYPE_CHECKING:
 CLUSTER = b"c" * 16
 MAP_BYTES = 64 << 20
 SCRUB_RECORDS = 1000
+GENERAL_NODE = "B"
+"""Its straight path is off, so each comparison of states also compares the two paths."""
 
 WIRE = Wire(frames.FIELDS)
 
@@ -194,6 +196,7 @@ class Node:
             on_accepted=lambda accepted: None,
             fatal=self.fail,
             release=self.release,
+            straight_path=self.name != GENERAL_NODE,
             random_bytes=lambda size: (self.process.nonce * size)[:size],
         )
         self.fresh_checkpoints = FreshCheckpoints(self.store, self.services.applier, self._start_checkpoint)
