@@ -46,6 +46,16 @@ class Finder:
         return spec
 
 
+class GeneralPath:
+    """A pytest plugin that turns the straight path off in every machine, because it would bypass the bug."""
+
+    def pytest_configure(self) -> None:
+        from konik.statemachine.machine import Machine  # Only now, so that it imports the broken module.
+
+        initialise = Machine.__init__
+        Machine.__init__ = lambda *arguments, **options: initialise(*arguments, **options | {"straight": False})
+
+
 def run_test(mutant: Mutant, log: Path) -> None:
     """Writes pytest's output to `log`, and exits with pytest's exit code."""
     with log.open("wb") as output:
@@ -63,4 +73,5 @@ def run_test(mutant: Mutant, log: Path) -> None:
     )
     # The plugins were imported before the fork, which pytest would warn of.
     options = (*PYTEST_OPTIONS, "--tb=line", "-W", "ignore::pytest.PytestAssertRewriteWarning")
-    sys.exit(pytest.main([*options, f"tests/{mutant.test}"]))
+    is_general = mutant.module.startswith("konik.statemachine.") and ".straight." not in mutant.module
+    sys.exit(pytest.main([*options, f"tests/{mutant.test}"], [GeneralPath()] if is_general else []))

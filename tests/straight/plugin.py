@@ -1,11 +1,14 @@
 """The pytest plugin that KONIK_ORACLE=1 turns on. It runs every test under the oracle, and prints the paths taken."""
 
+import os
+
 import pytest
 
 from tests.straight import oracle, shares
 
 
 def pytest_sessionstart():
+    os.environ["KONIK_ORACLE"] = "1"  # For the processes of a campaign, if `-p` has loaded this plugin.
     oracle.enable_if_asked()
 
 

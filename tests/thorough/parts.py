@@ -66,6 +66,21 @@ MUTANTS = Part(
     sources=(*SERVER, "tests"),
     caveat="a mutant depends only on its module and its test",
 )
+_UNDER_ORACLE = (
+    "tests/workflows",
+    "tests/engine",
+    "tests/explorer",
+    "tests/migrations",
+    "tests/releases/test_mixed_replicas.py",
+)
+ORACLE = Part(
+    "oracle",
+    "the gate's tests of the state machine, with each entry on both paths",
+    Lane.COMPUTING,
+    (*PYTEST, "-p", "tests.straight.plugin", *BY_FILE, *_UNDER_ORACLE),
+    sources=(*SERVER, *MANUAL, "examples", "tests/straight", *_UNDER_ORACLE),
+    share=2,
+)
 
 THOROUGH = (
     GATE,
@@ -181,10 +196,11 @@ THOROUGH = (
         "random workflows, costs and Python versions",
         Lane.COMPUTING,
         _thorough(*BY_TEST),
-        ("tests/engine", "tests/limits", "tests/workflows", "tests/unit/statemachine"),
+        ("tests/engine", "tests/limits", "tests/workflows", "tests/straight", "tests/unit/statemachine"),
         (*SERVER, *MANUAL, "examples"),
         share=2,
     ),
+    ORACLE,
 )
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.campaigns import FIRST_SEED
-from tests.thorough.parts import PYTEST, THOROUGH, command_line, dependencies, soak
+from tests.thorough.parts import ORACLE, PYTEST, THOROUGH, command_line, dependencies, soak
 from tests.thorough.sources import Sources
 
 ROOT = Path(__file__).parents[2]
@@ -66,7 +66,7 @@ def test_the_readme_of_the_tests_names_every_part() -> None:
 
 @pytest.mark.thorough
 def test_the_parts_collect_every_slow_test_once_and_a_hundred_seeds_of_partitions() -> None:
-    commands = [command_line(part, parts) for parts in (THOROUGH, SOAK) for part in parts]
+    commands = [command_line(part, parts) for parts in (THOROUGH, SOAK) for part in parts if part is not ORACLE]
     in_parts = Counter(test for command in commands if "pytest" in command for test in collected(command))
     assert in_parts == Counter(collected([*PYTEST, "-m", "thorough or soak"]))
     simulations = collected([*PYTEST, "-m", "not soak", "-k", "nothing_is_lost", "tests/sim/partitions"])
