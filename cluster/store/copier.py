@@ -73,20 +73,21 @@ def copy(source: PageFile, target: CopyTarget, progress: Callable[[int], None] =
 
 
 def _write(source: PageFile, target: CopyTarget, progress: Callable[[int], None]) -> bytes:
-    """A second thread compresses and writes each piece while the next one is packed."""
+    """A second thread waits for the disk. It does not compress, so that a copy takes only one core from the callers."""
     file = CopyFile(target.descriptor, Path(target.directory), target.spare_bytes)
     compressor = zstandard.ZstdCompressor(COMPRESSION_LEVEL).compressobj() if target.is_compressed else None
     digest, done = hashlib.blake2b(digest_size=CHECKSUM_BYTES), 0
     writing: Future[None]
 
-    def store(data: bytes | bytearray) -> None:
+    def store(data: bytes) -> None:
         digest.update(data)
         file.write(data)
 
-    def on_piece(piece: bytearray) -> None:
+    def on_piece(piece: bytes) -> None:
         nonlocal writing, done
+        data = piece if compressor is None else compressor.compress(piece)
         writing.result()
-        writing = writer.submit(lambda: store(piece if compressor is None else compressor.compress(piece)))
+        writing = writer.submit(store, data)
         progress(done := done + len(piece))
 
     if hasattr(os, "posix_fadvise"):  # macOS lacks it.

@@ -31,7 +31,7 @@ from konik.cluster.store.pages import (
 from konik.cluster.store.seals import RESIDUE, unseal
 
 
-def pack(source: PageFile, scratch: Path, write: Callable[[bytearray], None]) -> None:
+def pack(source: PageFile, scratch: Path, write: Callable[[bytes], None]) -> None:
     """Passes the new file to `write` in pieces. `scratch` is a directory for temporary files. Raises CorruptState.
 
     `write` also receives an empty piece now and then while pages are only read, so that it can always stop the copy.
@@ -42,9 +42,7 @@ def pack(source: PageFile, scratch: Path, write: Callable[[bytearray], None]) ->
 
 
 class _Packer:
-    def __init__(
-        self, source: PageFile, places: PageNotes, owners: PageNotes, write: Callable[[bytearray], None]
-    ) -> None:
+    def __init__(self, source: PageFile, places: PageNotes, owners: PageNotes, write: Callable[[bytes], None]) -> None:
         self._source, self._write, self._page_bytes = source, write, source.page_bytes
         self._places = places
         """A page's position among those of its step, and a leaf's first key or a branch's content."""
@@ -54,7 +52,9 @@ class _Packer:
         """Marks the pages of step 2."""
         self._deferred_start = 0
         """The new number of the first of them."""
-        self._piece = bytearray()
+        self._parts: list[bytes | bytearray] = []
+        self._piece_end = pages.PIECE_BYTES // source.page_bytes
+        """The page at which the parts are joined and written."""
         self._next = META_PAGES
         """The number of the next page that is written."""
         self._entries = self._leaves = 0
@@ -78,43 +78,47 @@ class _Packer:
             commit = MetaPage(
                 number, count, Tree(self._page_bytes, old.free_list.flags), old.records._replace(root=root)
             )
-            self._piece += commit.pack().ljust(self._page_bytes, b"\0")
+            self._parts.append(commit.pack().ljust(self._page_bytes, b"\0"))
 
     def _write_plain_leaves(self, occupied: bytearray) -> None:
         deferred = read_bytes = 0
         for number, kind, page in self._source.scan(occupied):
-            first_key, is_plain = self._verify_leaf(page) if kind == LEAF else (b"", False)
             if kind == BRANCH:
                 self._places[number] = 0, page
-            elif is_plain:
+                continue
+            _, _, unused_start, unused_end = HEADER.unpack_from(page)
+            first_key, is_plain = self._verify_leaf(page, unused_start, unused_end) if kind == LEAF else (b"", False)
+            if is_plain:
                 self._places[number] = self._next, first_key
-                self._add(page, *HEADER.unpack_from(page)[2:])
+                self._add(page, unused_start, unused_end)
             else:
                 self._places[number], self._deferred[number] = (deferred, first_key), 1
                 deferred += len(page) // self._page_bytes
                 if (read_bytes := read_bytes + len(page)) >= pages.PIECE_BYTES:
                     read_bytes = 0
-                    self._write(bytearray())
+                    self._write(b"")
         self._deferred_start = self._next
 
-    def _verify_leaf(self, page: bytes) -> tuple[bytes, bool]:
-        """Returns the leaf's first key, and whether it holds all its values. This loop is most of a copy's CPU time."""
-        offsets, unpack, skip, is_plain = pages.node_offsets(page), NODE.unpack_from, NODE.size, True
-        for offset in offsets:
+    def _verify_leaf(self, page: bytes, unused_start: int, unused_end: int) -> tuple[bytes, bool]:
+        """Returns the leaf's first key, and whether it holds all its values."""
+        if not HEADER.size < unused_start <= unused_end:
+            raise pages.damaged("a leaf has an invalid header")
+        offsets = pages.offsets_format(unused_start).unpack_from(page)
+        unpack, skip, is_plain = NODE.unpack_from, NODE.size, True
+        start = end = 0
+        for offset in reversed(offsets):
             size, is_large, key_size = unpack(page, offset)
             start = offset + skip
             end = start + key_size
+            if offset < unused_end:
+                raise pages.damaged("a leaf has a record in its unused part")
             if is_large:
                 self._owners[NUMBER.unpack_from(page, end)[0]] = size, page[start:end]
                 is_plain = False
             elif crc32c(page[start : end + size]) != RESIDUE:
                 unseal(page[start:end], page[end : end + size])  # raises the error
-        _, _, unused_start, unused_end = HEADER.unpack_from(page)
-        if not unused_start <= unused_end <= min(offsets, default=0):
-            raise pages.damaged("a leaf has an invalid header")
         self._entries += len(offsets)
-        start = offsets[0] + skip
-        return page[start : start + unpack(page, offsets[0])[2]], is_plain
+        return page[start:end], is_plain
 
     def _write_deferred(self) -> None:
         for number, kind, page in self._source.scan(self._deferred):
@@ -158,15 +162,17 @@ class _Packer:
 
     def _add(self, page: bytes | bytearray, unused_start: int, unused_end: int) -> None:
         """Writes a page under its new number, with zeros in its unused part."""
-        piece = self._piece
-        piece += NUMBER.pack(self._next)
-        piece += page[NUMBER.size : unused_start]
-        piece += bytes(unused_end - unused_start)
-        piece += page[unused_end:]
+        self._parts += (
+            NUMBER.pack(self._next),
+            page[NUMBER.size : unused_start],
+            bytes(unused_end - unused_start),
+            page[unused_end:],
+        )
         self._next += len(page) // self._page_bytes
-        if len(piece) >= pages.PIECE_BYTES:
+        if self._next >= self._piece_end:
             self._flush()
 
     def _flush(self) -> None:
-        piece, self._piece = self._piece, bytearray()
+        piece, self._parts = b"".join(self._parts), []
+        self._piece_end = self._next + pages.PIECE_BYTES // self._page_bytes
         self._write(piece)

@@ -13,14 +13,15 @@ import os
 import struct
 import tempfile
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
+from functools import lru_cache
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import BinaryIO, Final, NamedTuple
 
 from konik.cluster.store.errors import CorruptState, UnknownStateFormat
 
-PIECE_BYTES = 4 << 20
-"""The size of one read."""
+PIECE_BYTES = 1 << 20
+"""The size of one read. Larger buffers miss the CPU's cache, and the allocator returns them to the system each time."""
 
 BRANCH, LEAF, OVERFLOW, META = 1, 2, 4, 8
 META_PAGES: Final = 2
@@ -33,9 +34,11 @@ NODE: Final = struct.Struct("<IHH")
 page number, follow. In a branch's node, the first two fields are the low and high bits of the child's number."""
 NUMBER: Final = struct.Struct("<Q")
 
+_FOLIO_BYTES_MAX: Final = 2 << 20
 _FORMAT: Final = struct.pack("<II", 0xBEEFC0DE, 1)
 _META: Final = struct.Struct("<8s8xQ48s48sQQ")
 _TREE: Final = struct.Struct("<IHH5Q")
+_NOTE: Final = struct.Struct("<QI")
 
 
 class Tree(NamedTuple):
@@ -125,6 +128,7 @@ class PageFile:
         number = first = end = 0
         while (number := wanted.find(1, number)) >= 0:
             if number >= end:
+                self._evict(first, end)
                 first, end = number, wanted.rfind(1, number, number + PIECE_BYTES // size) + 1
                 piece = self.read(first, end - first)
             start, count = (number - first) * size, 1
@@ -138,6 +142,15 @@ class PageFile:
                 page = piece[start : start + count * size] if number + count <= end else self.read(number, count)
             yield number, kind, page
             number += count
+
+    def _evict(self, first: int, end: int) -> None:
+        """Drops scanned pages from the page cache, where they would displace those that the replica uses.
+
+        The system keeps every page that LMDB has mapped. It also keeps a folio that is only partly in the range.
+        """
+        if first < end and hasattr(os, "posix_fadvise"):  # macOS lacks it.
+            start = first * self.page_bytes // _FOLIO_BYTES_MAX * _FOLIO_BYTES_MAX
+            os.posix_fadvise(self.descriptor, start, end * self.page_bytes - start, os.POSIX_FADV_DONTNEED)
 
     def records(self, scratch: Path) -> Iterator[tuple[bytes, bytes]]:
         """Yields all keys with their sealed values, unordered. `scratch` is as for `page_notes`."""
@@ -165,8 +178,14 @@ class Overflow(NamedTuple):
     offset: int  # of the page number within the leaf
 
 
+@lru_cache(maxsize=512)
+def offsets_format(unused_start: int) -> struct.Struct:
+    """Returns the format that reads the offsets of a page's nodes."""
+    return struct.Struct(f"<{HEADER.size}x{(unused_start - HEADER.size) // 2}H")
+
+
 def node_offsets(page: bytes) -> Sequence[int]:
-    return memoryview(page)[HEADER.size : HEADER.unpack_from(page)[2] & ~1].cast("H")
+    return offsets_format(HEADER.unpack_from(page)[2]).unpack_from(page)
 
 
 def leaf_nodes(page: bytes) -> Iterator[tuple[bytes, bytes | Overflow]]:
@@ -204,44 +223,44 @@ def parsing() -> Iterator[None]:
 
 
 class PageNotes:
-    """A number and some bytes for each page. They are kept in a file, so that memory does not grow with the state."""
+    """A number and some bytes for each page. They are kept in a file, so that memory does not grow with the state.
 
-    _HEAD: Final = struct.Struct("<QI")
-    _BUFFER_BYTES: Final = 1 << 20
+    All notes must be written before the first is read.
+    """
 
-    def __init__(self, descriptor: int, offsets: memoryview) -> None:
+    def __init__(self, file: BinaryIO, offsets: memoryview) -> None:
         """The file starts with `offsets`, which has the position of each page's note, or 0."""
-        self._descriptor, self._offsets = descriptor, offsets
-        self._written, self._buffer = offsets.nbytes, bytearray()
+        self._file, self._offsets, self._size = file, offsets, offsets.nbytes
+        self._map: mmap.mmap | None = None
 
     def __setitem__(self, page: int, note: tuple[int, bytes]) -> None:
-        self._offsets[page] = self._written + len(self._buffer)
-        self._buffer += self._HEAD.pack(note[0], len(note[1])) + note[1]
-        if len(self._buffer) >= self._BUFFER_BYTES:
-            self._flush()
+        number, data = note
+        self._offsets[page] = self._size
+        self._size += self._file.write(_NOTE.pack(number, len(data)) + data)
 
     def __getitem__(self, page: int) -> tuple[int, bytes]:
-        if self._buffer:
-            self._flush()
+        if self._map is None:
+            self._file.flush()
+            self._map = mmap.mmap(self._file.fileno(), 0, access=mmap.ACCESS_READ)
         if not (offset := self._offsets[page]):
             raise damaged(f"page {page} is not part of the tree")
-        number, size = self._HEAD.unpack(os.pread(self._descriptor, self._HEAD.size, offset))
-        return number, os.pread(self._descriptor, size, offset + self._HEAD.size)
+        number, size = _NOTE.unpack_from(self._map, offset)
+        start = offset + _NOTE.size
+        return number, self._map[start : start + size]
 
-    def _flush(self) -> None:
-        while self._buffer:
-            count = os.pwrite(self._descriptor, self._buffer, self._written)
-            self._written += count
-            del self._buffer[:count]
+    def close(self) -> None:
+        if self._map is not None:
+            self._map.close()
 
 
 @contextmanager
 def page_notes(pages: int, scratch: Path) -> Iterator[PageNotes]:
     """Creates empty notes for that many pages, in an unnamed file in the directory `scratch`."""
     with ExitStack() as opened:
-        file = opened.enter_context(tempfile.TemporaryFile(dir=scratch))
+        file = opened.enter_context(tempfile.TemporaryFile(dir=scratch, buffering=PIECE_BYTES))
         # Not a sparse file: on a full disk, a write to its map would end the process.
         file.writelines([bytes(pages)] * NUMBER.size)
         file.flush()
         mapped = opened.enter_context(mmap.mmap(file.fileno(), 0))
-        yield PageNotes(file.fileno(), opened.enter_context(memoryview(mapped).cast("Q")))
+        offsets = opened.enter_context(memoryview(mapped).cast("Q"))
+        yield opened.enter_context(closing(PageNotes(file, offsets)))

@@ -110,6 +110,19 @@ def test_a_damaged_value_fails_the_copy(bench, monkeypatch, words, in_process_by
     assert isinstance(error, CorruptState) and "tkey" in str(error)
 
 
+@pytest.mark.parametrize("bit", range(32))
+def test_a_leaf_with_damaged_bounds_fails_the_copy_or_loses_nothing(bench, bit) -> None:
+    store, pairs = bench.store(), {b"t%d" % number: b"value" for number in range(6)}
+    store.write(pairs)
+    bench.checkpoint(store, 1)
+    content = bytearray((store.image.path / DATA_FILE).read_bytes())
+    leaf = content.index(b"value") // PAGE_BYTES * PAGE_BYTES
+    content[leaf + pages.HEADER.size - 4 + bit // 8] ^= 1 << bit % 8
+    (store.image.path / DATA_FILE).write_bytes(content)
+    copy = exported(bench, store)
+    assert isinstance(copy, CorruptState) or all(key + value in copy for key, value in pairs.items())
+
+
 def test_later_checkpoints_are_written_and_do_not_change_the_copy(bench, store, monkeypatch) -> None:
     pairs = dict(store.scan(b"t", b"u"))
     meanwhile(monkeypatch, lambda: churn(bench, store, 1, 60))
