@@ -36,6 +36,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     add("--directory", type=Path, default=Path("build/states"), help="keeps the states for reuse, and the logs")
     add("--seconds", type=parse_seconds, default="60s", help="the length of each baseline; 60 s include a checkpoint")
     add("--absence", type=parse_seconds, default="20m", help="how long the follower is away")
+    add("--sweep", type=parse_seconds, default="2m", help="how long a split is measured after both partitions serve")
     add("--timeout", type=parse_seconds, default="2h", help="a part fails after this, and reports what it has measured")
     add("--unlimited", action="store_true", help="do not limit memory and reads")
     return parser.parse_args(arguments)
@@ -59,7 +60,7 @@ async def measure(options: argparse.Namespace, state: Path, limits: Limits | Non
             announce(f"copying the state to the nodes, whose logs are in {logs}")
             for node in nodes.names:
                 large_state.install(state, nodes.configure(node))
-            parts = Parts(nodes, state / large_state.DATA, results, options.seconds, options.absence)
+            parts = Parts(nodes, state / large_state.DATA, results, options.seconds, options.absence, options.sweep)
             try:
                 while remaining:
                     announce(name := remaining.pop(0))

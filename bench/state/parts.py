@@ -5,7 +5,7 @@ import os
 import shutil
 import signal
 import time
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -14,11 +14,13 @@ from typing import Final
 import psutil
 from rich.filesize import decimal
 
+from konik.api.pb.splits_pb2 import Split
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.bench.state.limits import evict
 from konik.bench.state.load import JOBS, MIXED, WORKFLOWS, Load, Start, loaded
 from konik.bench.state.nodes import KONIK, POLL_S, Nodes
 from konik.bench.state.results import COPY_RATIO_MAX, CPU_RATIO_MAX, LATENCY_RATIO_MAX, LOST_SECONDS_MAX, Results
+from konik.sdk.admin.partitions import follow_split, latest_split, start_split
 from konik.sdk.admin.status import cluster_status
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import NotFound
@@ -40,6 +42,7 @@ class Parts:
     results: Results
     seconds: float
     absence_s: float
+    sweep_s: float
 
     async def jobs(self) -> None:
         await self._size("job", JOBS)
@@ -98,9 +101,23 @@ class Parts:
             self.results.check(f"a follower away for {self.absence_s / 60:.3g} min", is_replaced, 0, details)
 
     async def split(self) -> None:
+        """Under load, the sweep that ends a split takes hours. Only its first `sweep_s` are measured."""
         self.nodes.memory_bytes = SPLIT_MEMORY_BYTES
-        async with self._serving() as (_, load), self._operation("split", load):
-            await self.nodes.run("split", *KONIK, "partition", "split", "0", "--yes", "--server", self.nodes.servers)
+        async with self._serving() as (client, load):
+            async with self._operation("split", load, afterwards=lambda: self._sweep(client)):
+                async for found in follow_split(client, await start_split(client, 0)):
+                    self.nodes.require_alive()
+                    if found.phase == Split.CLEANING:
+                        break
+
+    async def _sweep(self, client: Client) -> None:
+        began, outcome = time.monotonic(), "finished"
+        async for found in follow_split(client, await latest_split(client)):
+            if time.monotonic() - began >= self.sweep_s:
+                outcome = f"unfinished after {found.keys_read:,} keys"
+                break
+        sweep = f"{time.monotonic() - began:.0f} s of the sweep ({outcome})"
+        self.results.note("split: what is measured", f"the time until both partitions serve; callers also for {sweep}")
 
     @asynccontextmanager
     async def _serving(self, mix: Sequence[int] = MIXED) -> AsyncIterator[tuple[Client, Load]]:
@@ -109,8 +126,17 @@ class Parts:
             yield client, load
 
     @asynccontextmanager
-    async def _operation(self, name: str, load: Load, copy_s: float | None = None) -> AsyncIterator[None]:
-        """Measures the callers before and during the block, also if that fails or runs out of time."""
+    async def _operation(
+        self,
+        name: str,
+        load: Load,
+        copy_s: float | None = None,
+        afterwards: Callable[[], Awaitable[None]] | None = None,
+    ) -> AsyncIterator[None]:
+        """Measures the callers before and during the block, also if that fails or runs out of time.
+
+        They are also measured during `afterwards`, which does not count as the time of the operation.
+        """
         began, sizes = time.monotonic(), list[int]()
 
         async def sample() -> None:
@@ -125,6 +151,9 @@ class Parts:
             earlier = load.tasks
             try:
                 yield
+                block_s = time.monotonic() - began
+                if afterwards is not None:
+                    await afterwards()
             finally:
                 seconds, tasks = time.monotonic() - began, load.tasks - earlier
                 during_ms, failed = await load.since(began)
@@ -137,9 +166,9 @@ class Parts:
         finally:
             sampling.cancel()
         self.nodes.require_alive()
-        self.results.scaling(name, seconds, max(sizes))
+        self.results.scaling(name, block_s, max(sizes))
         if copy_s is not None:
-            self.results.ratio(f"{name}: against copying the file", seconds, copy_s, "s", COPY_RATIO_MAX)
+            self.results.ratio(f"{name}: against copying the file", block_s, copy_s, "s", COPY_RATIO_MAX)
 
     async def _copy_s(self) -> float:
         """Returns how long a durable copy of the state takes within a node's limits."""
