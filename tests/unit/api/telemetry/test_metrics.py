@@ -67,6 +67,23 @@ async def test_the_phase_of_a_split_is_shown_while_it_runs(tmp_path, unused_tcp_
     assert shown == [0, 1, 2, 3, 0]
 
 
+@pytest.mark.asyncio
+async def test_the_progress_of_a_transfer_is_shown_while_it_runs(tmp_path, unused_tcp_port):
+    async with forking.Parent(forking.settings(tmp_path / "data", unused_tcp_port), pytest.fail) as parent:
+
+        def shown():
+            measurements = Measurements({}, parent.node.metrics.labelled())
+            found = samples(generate_latest(registry(NodeCollector("n1", measurements))).decode())
+            labels = ("node", "n1"), ("peer", "n2"), ("phase", "sending"), ("purpose", "snapshot")
+            return found.get(("konik_transfer_done_bytes", labels)), found.get(("konik_transfer_size_bytes", labels))
+
+        transfer = parent.node.store.copies.start("snapshot", "sending", 1000, "n2")
+        transfer.advance(300)
+        assert shown() == (300, 1000)
+        transfer.finish()
+        assert shown() == (None, None)
+
+
 def test_a_distribution_is_exported_as_a_histogram():
     spread = Histogram((1.0, 2.0))
     for value in (0.5, 2.0, 7.0):
