@@ -73,7 +73,7 @@ def parse_date(text: str) -> date:
 
 
 def is_relative(text: str) -> bool:
-    """Whether a text that `parse_time` accepts counts from the current time."""
+    """Whether `parse_time` reads the string as an offset from the current time."""
     return _absolute(text.strip(), UTC, is_end=False) is None
 
 

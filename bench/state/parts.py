@@ -171,7 +171,7 @@ class Parts:
             self.results.ratio(f"{name}: against copying the file", block_s, copy_s, "s", COPY_RATIO_MAX)
 
     async def _copy_s(self) -> float:
-        """Returns how long a durable copy of the state takes within a node's limits."""
+        """Returns how long it takes to copy and sync the state's file within a node's limits."""
         await asyncio.to_thread(evict, self.state)
         copy, began = self.nodes.directory / "copy", time.monotonic()
         await self.nodes.run("copy", "dd", f"if={self.state}", f"of={copy}", "bs=4M", "conv=fsync")

@@ -33,7 +33,7 @@ class CopyFile(io.RawIOBase):
         whole = rest = memoryview(data)
         if shutil.disk_usage(self._directory).free - len(whole) < self._spare_bytes:
             left = f"less than {self._spare_bytes >> 20} MiB free on the disk of {self._directory}"
-            raise OSError(errno.ENOSPC, f"the copy of the state would leave {left}")
+            raise OSError(errno.ENOSPC, f"copying the state would leave {left}")
         while rest:
             rest = rest[os.write(self._descriptor, rest) :]
         self._unsynced += len(whole)

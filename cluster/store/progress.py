@@ -1,4 +1,4 @@
-"""The copies of the state that are in progress on a replica, for its log, status and metrics."""
+"""The progress of a replica's state transfers, for its log, status and metrics."""
 
 import time
 from collections import Counter

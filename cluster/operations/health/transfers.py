@@ -1,4 +1,4 @@
-"""Describes the copies of the state that are in progress."""
+"""Describes the running state transfers: those of snapshots, backups and splits."""
 
 from collections.abc import Iterator
 from typing import Final
