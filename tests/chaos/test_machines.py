@@ -23,11 +23,12 @@ PORT = 7
 ANSWER_SECONDS_MAX = 0.5
 
 RECEIVE = f"""
-import socket
+import socket, sys
 receiver = socket.socket(type=socket.SOCK_DGRAM)
 receiver.bind(("", {PORT}))
 receiver.settimeout({ANSWER_SECONDS_MAX})
 print("ready", flush=True)
+sys.stdin.read()  # The timeout begins when the packet has been sent, however long the sender takes to start.
 try:
     print(receiver.recv(10).decode())
 except TimeoutError:
@@ -59,10 +60,15 @@ def disk(tmp_path: Path) -> Iterator[Disk]:
 def receives(network: Network, node: str, source: str) -> bool:
     """Returns whether the node receives a packet from `source`."""
     command = [*network.command(node), sys.executable, "-c", RECEIVE]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as receiver:
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as receiver:
         assert receiver.stdout is not None and receiver.stdout.readline() == "ready\n"
         subprocess.run([*network.command(source), sys.executable, "-c", SEND, network.hosts[node]], check=True)
-        return receiver.stdout.readline() == "hello\n"
+        return receiver.communicate()[0] == "hello\n"
+
+
+def await_packet(network: Network, node: str, source: str) -> None:
+    """After a fault, the first packets can be lost while the kernel resolves the address again."""
+    eventually(lambda: receives(network, node, source), f"a packet from {source} to {node}")
 
 
 def round_trip(network: Network, node: str) -> float | None:
@@ -78,7 +84,8 @@ def round_trip(network: Network, node: str) -> float | None:
 
 
 def test_nodes_and_clients_reach_each_other(network: Network) -> None:
-    assert receives(network, ONE, OTHER) and receives(network, OTHER, ONE)
+    await_packet(network, ONE, OTHER)
+    await_packet(network, OTHER, ONE)
     assert round_trip(network, ONE) is not None
 
 
@@ -86,17 +93,20 @@ def test_a_node_that_is_unplugged_is_out_of_reach_until_it_is_plugged_in(network
     network.unplug(ONE)
     assert round_trip(network, ONE) is None
     assert not receives(network, ONE, OTHER) and not receives(network, OTHER, ONE)
-    assert receives(network, THIRD, OTHER)
+    await_packet(network, THIRD, OTHER)
     network.plug(ONE)
-    assert round_trip(network, ONE) is not None
+    eventually(lambda: round_trip(network, ONE) is not None, "an answer from the node")
 
 
 def test_a_block_drops_one_direction_between_two_nodes(network: Network) -> None:
+    await_packet(network, ONE, OTHER)
+    await_packet(network, OTHER, ONE)
     network.block(ONE, OTHER)
     assert not receives(network, ONE, OTHER)
-    assert receives(network, OTHER, ONE) and receives(network, ONE, THIRD)
+    await_packet(network, OTHER, ONE)
+    await_packet(network, ONE, THIRD)
     network.unblock(ONE, OTHER)
-    assert receives(network, ONE, OTHER)
+    await_packet(network, ONE, OTHER)
 
 
 def test_a_slow_link_delays_both_directions(network: Network) -> None:
