@@ -4,7 +4,7 @@ A transaction changes parsed objects in memory. Each is serialised and written o
 transaction succeeds. If it fails, none of its changes reach the state.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
 from typing import Any, NamedTuple, NoReturn, Protocol, TypeVar
 
@@ -102,6 +102,8 @@ class Plans:
     def __init__(self) -> None:
         self._cached: dict[bytes, Any] = {}
         self.get = self._cached.get
+        self.links: dict[Hashable, Any] = {}
+        """What the straight path has worked out from any number of definitions and task sets."""
         self.unfinished: dict[bytes, tuple[Any, Any]] = {}
         """What queries have computed for their next call, oldest first. Commands never read it."""
         self.computations: dict[bytes, Any] = {}
@@ -109,16 +111,18 @@ class Plans:
 
     def put(self, key: bytes, definition: T) -> T:
         if len(self._cached) >= limits.DEFINITIONS_KEPT_MAX:
-            self._cached.clear()
+            self.clear()
         self._cached[key] = definition
         return definition
 
     def evict(self, key: bytes) -> None:
         """Evicts the definition under `key`, which has changed or may have."""
         self._cached.pop(key, None)
+        self.links.clear()
 
     def clear(self) -> None:
         self._cached.clear()
+        self.links.clear()
 
     def routing(self, state: Readable) -> Routing:
         """Returns the routing table. It is cached like a definition, so one partition never pays for a lookup."""
@@ -386,6 +390,15 @@ class Context(Reader):
             slot.message, slot.was = message, None
         self._changed[key] = slot
 
+    def expose(self, table: Table[M], key: bytes, message: M, stored: bytes | None = None, was: Any = None) -> None:
+        """Makes `load` return an object that the caller has parsed or made. `_Slot` describes the last arguments."""
+        self._slots[key] = _Slot(table, stored, message, was)
+
+    def store(self, table: Table[M], key: bytes, message: M, status: Any = None) -> None:
+        """Writes a small object at once. The caller updates its indexes and counts, and the change feed misses it."""
+        self.txn.put(key, raw := message.SerializeToString(deterministic=True))
+        self._slots[key] = _Slot(table, raw, message, status)
+
     def reindex(self, key: bytes) -> None:
         """Declares that an indexed field other than the status has changed in the loaded object under `key`."""
         slot = self._changed[key] = self._slots[key]
@@ -471,6 +484,14 @@ class Context(Reader):
         self.derived.clear()
         if self.redefined:
             self.plans.clear()
+
+    def start_over(self, counter: int) -> None:
+        """Discards all that the first transaction of this context has done, with its fuel and work."""
+        self.roll_back()
+        self.txn.discard()
+        self.counter, self._documents = counter, None
+        self.fuel = self.work = self.step = self._steps = self._work_due = 0
+        self._slots, self._changed, self._work_due_by_key = {}, {}, {}
 
     def redefine(self, key: bytes) -> None:
         """Declares that this transaction changes the definition under `key`."""

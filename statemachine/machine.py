@@ -42,6 +42,7 @@ from konik.statemachine.splits import phases
 from konik.statemachine.splits.views import SplitViews
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.transaction import View
+from konik.statemachine.straight.path import StraightPath
 from konik.statemachine.timing import batches, timers
 from konik.statemachine.topology import routing
 from konik.statemachine.values.work import WorkExceeded
@@ -81,8 +82,6 @@ class Machine:
         self._split = SplitViews(view)
         self._transactions = Transactions(self._split.current, report, fatal, release)
         self._deliveries = Deliveries(self._transactions)
-        self._timers = DueTimers(self._transactions, self._deliveries)
-        self._calls = CallRunner(self._transactions, self._deliveries)
         self.changes = Counter[str]()
         """Status changes of WfRuns, TaskRuns and attempts since this process started.
 
@@ -93,6 +92,9 @@ class Machine:
 
         The reason says why the general path was taken. It is empty for the straight path.
         """
+        path = StraightPath(self._transactions, self.paths, is_on=straight)
+        self._timers = DueTimers(self._transactions, self._deliveries, path.fire)
+        self._calls = CallRunner(self._transactions, self._deliveries, path.run)
 
     @property
     def internal_errors(self) -> int:

@@ -375,6 +375,11 @@ def active(state: Readable) -> int:
     return FIRST if raw is None else int.from_bytes(raw, "big")
 
 
+def is_latest(state: Readable) -> bool:
+    """Returns whether every change is active."""
+    return (state.get(KEY) or _FIRST_STORED)[-1] == KNOWN
+
+
 def check(version: int, known: int, source: str) -> None:
     """Raises UnknownVersion if `version` is above `known`. `source` says where the version was found."""
     if version > known:

@@ -86,6 +86,11 @@ def count_quota_use(context: Context, request: CountQuotaUse) -> Empty:
 
 @internal("konik.OfferTickets", OfferTickets)
 def offer_tickets(context: Context, request: OfferTickets) -> Empty:
+    submit_tickets(context, request, queue.take)
+    return Empty()
+
+
+def submit_tickets(context: Context, request: OfferTickets, take: queue.Take) -> None:
     """Confirms deliveries and submits new tickets.
 
     Tickets of an earlier term are ignored. Their node submits them again when it learns of the new term. A paused
@@ -99,8 +104,7 @@ def offer_tickets(context: Context, request: OfferTickets) -> Empty:
             queue.connect(context, process, [each for each in tickets if each.is_connection], request.task_sets)
             tickets = [each for each in tickets if not each.is_connection]
         if not restores.is_paused(context.txn):
-            queue.poll(context, process, tickets)
-    return Empty()
+            queue.poll(context, process, tickets, take)
 
 
 @internal("konik.WithdrawTickets", WithdrawTickets)

@@ -82,7 +82,7 @@ def report_task(context: Context, request: ReportTaskRun) -> Empty:
         attempts.end_postponed(task)
     else:
         status = _record(task, request, status)
-        attempts.end(task, status, _ended_ms(context, request), _back_off(task, request, status))
+        attempts.end(task, status, reported_end_ms(context, request), _back_off(task, request, status))
     return Empty()
 
 
@@ -173,7 +173,7 @@ def _on_returned(task: Task, number: int) -> None:
         task.save()
 
 
-def _ended_ms(context: Context, request: ReportTaskRun) -> int:
+def reported_end_ms(context: Context, request: ReportTaskRun) -> int:
     """Returns the attempt's end by the worker's clock, or the entry time if that is missing or out of range."""
     ended_ms = milliseconds(request.time)
     return ended_ms if 0 < ended_ms <= limits.TIME_MS_MAX else context.now_ms

@@ -59,15 +59,11 @@ def run_wf(context: Context, request: RunWfRequest) -> StoredAnswer | WfRun:
 
 
 def start_or_use(context: Context, request: RunWfRequest, *, is_id_generated: bool) -> StoredAnswer | WfRun:
-    if not request.wf_spec_name:
-        raise invalid("wf_spec_name is missing")
-    _check_id(request)
-    if request.trace_parent and _TRACE_PARENT.fullmatch(request.trace_parent) is None:
-        raise invalid("trace_parent is not a W3C traceparent of the form 00-TRACE_ID-SPAN_ID-FLAGS")
-    plan, request = _resolved(context, request)
+    check_request(request)
+    plan, request = resolved(context, request)
     wf_run = _new_run(request)
     id = wf_run.id
-    id.id = request.id if request.HasField("id") else _generated_id(context, request)
+    id.id = request.id if request.HasField("id") else generated_id(context, request)
     if request.HasField("parent_wf_run_id"):
         id.parent_wf_run_id.CopyFrom(request.parent_wf_run_id)
     if request.if_exists in (IF_EXISTS_REPLACE, IF_EXISTS_USE_RUNNING):
@@ -82,20 +78,29 @@ def start_or_use(context: Context, request: RunWfRequest, *, is_id_generated: bo
         twins.on_started(context, id.id)
     inherited = _start(context, request, plan, wf_run, existing, is_id_generated=is_id_generated and existing is None)
     answer = _started(context, request, id, is_first=not inherited)
-    converted = _converted_inputs(context, plan, request) if plan.string_inputs else None
+    converted = converted_inputs(context, plan, request) if plan.string_inputs else None
     if request.answer_with_id:
         return WfRun(id=id, converted_inputs=converted)
     return answer._replace(additions=WfRun(converted_inputs=converted).SerializeToString()) if converted else answer
 
 
-def _converted_inputs(context: Context, plan: Plan, request: RunWfRequest) -> list[str]:
+def check_request(request: RunWfRequest) -> None:
+    """Raises INVALID_ARGUMENT for what is wrong whatever the WfSpec is."""
+    if not request.wf_spec_name:
+        raise invalid("wf_spec_name is missing")
+    _check_id(request)
+    if request.trace_parent and _TRACE_PARENT.fullmatch(request.trace_parent) is None:
+        raise invalid("trace_parent is not a W3C traceparent of the form 00-TRACE_ID-SPAN_ID-FLAGS")
+
+
+def converted_inputs(context: Context, plan: Plan, request: RunWfRequest) -> list[str]:
     """LittleHorse converts a number for a STR, and Python does not. Programs may rely on it, so it is no error."""
     given = request.variables
     names = [x for x in plan.string_inputs if x in given and given[x].WhichOneof("value") not in ("str", None)]
     return names if names and version.START_REMARKS.is_active(context.txn) else []
 
 
-def _generated_id(context: Context, request: RunWfRequest) -> str:
+def generated_id(context: Context, request: RunWfRequest) -> str:
     """The request id decides the partition in every version, so that each retry finds the first answer."""
     routed = ids.for_request(context)
     if context.is_partitioned and not request.HasField("parent_wf_run_id"):
@@ -106,12 +111,16 @@ def _generated_id(context: Context, request: RunWfRequest) -> str:
 
 
 def _new_run(request: RunWfRequest, id: WfRunId | None = None) -> WfRun:
-    """Returns a run with what it passes on from its caller. Raises INVALID_ARGUMENT if that is too large."""
-    wf_run = WfRun(id=id, trace_parent=request.trace_parent)
+    pass_on(request, wf_run := WfRun(id=id))
+    return wf_run
+
+
+def pass_on(request: RunWfRequest, wf_run: WfRun) -> None:
+    """Gives a run what its tasks get from its caller. Raises INVALID_ARGUMENT if that is too large."""
+    wf_run.trace_parent = request.trace_parent
     if headers := request.headers:
         check_headers(headers)
         wf_run.headers.extend(headers)
-    return wf_run
 
 
 def check_headers(headers: Collection[Header]) -> None:
@@ -170,7 +179,7 @@ def _on_finished(context: Context, id: WfRunId) -> None:
     """If the start is refused, the run stays, and shows its events as dropped."""
     run = wf_runs.find(context, id)
     if run is not None and run.wf_run.status == COMPLETED and successors.left_by(run):
-        plan, request = _resolved(context, successors.request_of(run))
+        plan, request = resolved(context, successors.request_of(run))
         _start(context, request, plan, _new_run(request, id), run.wf_run, origin=ids.origin(run))
 
 
@@ -267,7 +276,7 @@ def _check_parent(context: Context, spec: WfSpec, id: WfRunId) -> None:
         id.parent_wf_run_id.CopyFrom(parent.id)  # A caller that parsed the id may have taken an `_` for a separator.
 
 
-def _resolved(context: Context, request: RunWfRequest) -> tuple[Plan, RunWfRequest]:
+def resolved(context: Context, request: RunWfRequest) -> tuple[Plan, RunWfRequest]:
     """Returns the requested version (an exact one, or the latest of a major version or of all) and its request."""
     # A negative major version asks for the latest one, and a revision counts only with a major version.
     major = request.major_version if request.HasField("major_version") and request.major_version >= 0 else None

@@ -1,6 +1,7 @@
 """Admits, runs and answers the commands and queries of callers."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
 
 from google.protobuf.message import Message
 
@@ -19,9 +20,13 @@ from konik.statemachine.security import access, audit
 from konik.statemachine.security.subject import name_of
 from konik.statemachine.topology import routes, routing
 
+Shortcut = Callable[[EntryProgress, Context, Command, Message], bytes | StoredAnswer | None]
+"""Runs an admitted command in place of its method, or returns None."""
+
 
 class CallRunner:
-    def __init__(self, transactions: Transactions, deliveries: Deliveries) -> None:
+    def __init__(self, transactions: Transactions, deliveries: Deliveries, shortcut: Shortcut) -> None:
+        self._shortcut = shortcut
         self._transactions = transactions
         self._deliveries = deliveries
         self._audited = audit.audited(transactions.release.methods)
@@ -73,7 +78,7 @@ class CallRunner:
         context = self._transactions.context(progress, command.tenant, command.principal)
         effects: tuple[Effect, ...] = ()
         try:
-            answer = self._transactions.run(progress, context, self._execute, command)
+            answer = self._transactions.run(progress, context, partial(self._execute, progress), command)
             effects = tuple(context.effects)
             # The messages may delete the answer's object, as when a run drops its old steps.
             earlier = None if isinstance(answer, bytes) else self._transactions.view.get(answer.key)
@@ -91,13 +96,15 @@ class CallRunner:
         dedup.remember(self._transactions.view, command, result, progress.time_ms)
         yield TransactionOutput(command.id, result, effects)
 
-    def _execute(self, context: Context, command: Command) -> bytes | StoredAnswer:
+    def _execute(self, progress: EntryProgress, context: Context, command: Command) -> bytes | StoredAnswer:
         method, context.command = self._method(command.method), command
         request = None
         if method.kind is not Kind.INTERNAL:
             request = self.admit(command.method, command.tenant, command.principal, command.request, checks_slot=True)
         if request is None:
             request = self._read(method, command.request, self._transactions.view)
+        if (answered := self._shortcut(progress, context, command, request)) is not None:
+            return answered
         if ownership.may_have_objects(command.request):
             ownership.require_own_objects(context, request)
         answer = method.run(context, request)

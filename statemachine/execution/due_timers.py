@@ -14,7 +14,13 @@ from konik.statemachine.timing import batches, timers
 
 
 class DueTimers:
-    def __init__(self, transactions: Transactions, deliveries: Deliveries) -> None:
+    def __init__(
+        self,
+        transactions: Transactions,
+        deliveries: Deliveries,
+        handle: Callable[[EntryProgress, Context, Timer], None],
+    ) -> None:
+        self._handle = handle
         self._transactions = transactions
         self._deliveries = deliveries
 
@@ -47,7 +53,9 @@ class DueTimers:
         timers.take(self._transactions.view, key)
         progress.begin_cause()
         context = self._transactions.context(progress, timer.tenant, now_ms=now_ms)
-        context = self._transactions.run_or_recover(progress, context, timers.fire, timer, on_failed)
+        context = self._transactions.run_or_recover(
+            progress, context, partial(self._handle, progress), timer, on_failed
+        )
         yield TransactionOutput(None, None, tuple(context.effects))
         yield from self._deliveries.deliver(progress, context)
 

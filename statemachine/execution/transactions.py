@@ -74,7 +74,7 @@ class Transactions:
         self.budget = FuelBudget()
         self.internal_errors = 0
         self._report = report
-        self._fatal: tuple[type[Exception], ...] = (*_PROCESS_ERRORS, *fatal)
+        self.fatal: tuple[type[Exception], ...] = (*_PROCESS_ERRORS, *fatal)
 
     def context(
         self, progress: EntryProgress, tenant: str = "", principal: str = "", now_ms: int | None = None
@@ -168,7 +168,7 @@ class Transactions:
 
     def internal_error(self, progress: EntryProgress, command: Command | None, error: Exception) -> Rejection:
         """Records an internal error, and returns the Rejection for it. Re-raises `error` if it is fatal."""
-        if isinstance(error, self._fatal):
+        if isinstance(error, self.fatal):
             raise error
         self.internal_errors += 1
         internal_errors.note(self.view, progress.index, progress.transactions)

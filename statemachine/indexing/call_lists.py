@@ -117,7 +117,7 @@ def update(context: CallWriter, key: bytes, stored: bytes | None, task_run: Task
     if stored is not None and was in (FRESH, None) and (before := TaskRun.FromString(stored)).is_fresh:
         left = group_of(context.tenant, before)
         context.txn.delete(_entry(left, before.id, milliseconds(before.scheduled_at)))
-        _add(context, keys.COUNT + left, -1)
+        add_to_count(context, keys.COUNT + left, -1)
     if task_run is not None and _has_pointer(task_run):
         put_with_pointer(context, key, task_run)
     elif stored is not None and was != FRESH:
@@ -161,7 +161,7 @@ def _entry(of: bytes, id: TaskRunId, since_ms: int) -> bytes:
 
 def _insert(context: CallWriter, to: bytes, entry: bytes, id: TaskRunId) -> None:
     context.txn.put(entry, id.SerializeToString(deterministic=True))
-    _add(context, keys.COUNT + to, 1)
+    add_to_count(context, keys.COUNT + to, 1)
 
 
 def remove(context: CallWriter, pointer: bytes) -> None:
@@ -169,10 +169,10 @@ def remove(context: CallWriter, pointer: bytes) -> None:
     if (entry := context.txn.get(pointer)) is not None:
         context.txn.delete(pointer)
         context.txn.delete(entry)
-        _add(context, count_key(entry), -1)
+        add_to_count(context, count_key(entry), -1)
 
 
-def _add(context: CallWriter, key: bytes, by: int) -> None:
+def add_to_count(context: CallWriter, key: bytes, by: int) -> None:
     calls, newer_ms, newer_calls, older_ms, older_calls = _unpack(context.txn.get(key) or b"")
     calls += by
     assert calls >= 0, "a count became negative"

@@ -61,7 +61,7 @@ def _delete_batch(context: Context, wf_run_id: WfRunId) -> bool:
     rest = context.scan(keys.after(wf_run), keys.after(prefix))
     batch = list(islice(rest, limits.DELETED_PER_TRANSACTION_MAX))
     for key, raw in batch:
-        _remove(context, key[len(prefix) : len(prefix) + 1], key, raw)
+        remove_part(context, key[len(prefix) : len(prefix) + 1], key, raw)
     if len(batch) == limits.DELETED_PER_TRANSACTION_MAX:
         _mark_as_deleting(context, wf_run)
         return False
@@ -176,7 +176,7 @@ def _delete_with_children(run: Run, begin: NodeRunId) -> None:
     delete(context, run.wf_run.id)
 
 
-def _remove(context: Context, part: bytes, key: bytes, raw: bytes) -> None:
+def remove_part(context: Context, part: bytes, key: bytes, raw: bytes) -> None:
     table = PARTS.get(part)
     if table is None:
         if part == keys.PART_LISTED_CALL:

@@ -1,6 +1,6 @@
 """Creates, reads and writes the variables of threads. A thread sees its own variables and those of its ancestors."""
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
@@ -118,6 +118,12 @@ def check_inputs(
     Raises:
         Rejection: INVALID_ARGUMENT, naming the variable.
     """
+    check_names(plan, inputs)
+    return {name: check_input(plan, name, inputs[name], struct_defs) for name in plan.variables if name in inputs}
+
+
+def check_names(plan: ThreadPlan, inputs: Collection[str]) -> None:
+    """Raises INVALID_ARGUMENT for an unknown or a missing input."""
     for name in sorted(inputs):
         if name not in plan.variables:
             raise invalid(f"there is no variable {name} in thread {plan.name}; it declares {_names(plan)}")
@@ -126,7 +132,6 @@ def check_inputs(
     for name, variable in plan.variables.items():
         if variable.required and name not in inputs:
             raise invalid(f"the required variable {name} is missing")
-    return {name: check_input(plan, name, inputs[name], struct_defs) for name in plan.variables if name in inputs}
 
 
 def _names(plan: ThreadPlan) -> str:

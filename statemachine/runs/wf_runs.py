@@ -1,7 +1,8 @@
 """A WfRun as one transaction sees it, with its threads, NodeRuns and compiled WfSpec, and the messages that wake it."""
 
+from collections.abc import Callable
 from operator import attrgetter
-from typing import Final
+from typing import Any, Final
 
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, HALTED, RUNNING, LHStatus
 from konik.api.pb.expressions_pb2 import VariableAssignment
@@ -59,6 +60,7 @@ class Run:
         "migration",
         "plan",
         "prefix",
+        "start_task",
         "threads",
         "wf_run",
     )
@@ -76,6 +78,8 @@ class Run:
         """Whether the current pass has done something that other threads may be waiting for."""
         self.allowance = 0
         """The fuel after which a session of the moving thread pauses, or 0. See `engines/python/live/slices.py`."""
+        self.start_task: Callable[[Run, ThreadRun, NodePlan, Any], bool] | None = None
+        """The straight path's way to start a task. It holds for the version and the masks that the run has now."""
         self._latest: tuple[NodeRun | None, bytes] = None, b""
         """The NodeRun that was last found or saved, with its key. It is usually the next one to be saved."""
         context.derived[prefix] = self
@@ -109,7 +113,7 @@ class Run:
     def changed_versions(self) -> None:
         """Updates the indexes and the cached plan after a thread has migrated."""
         self.context.reindex(self.prefix + keys.PART_WF_RUN)
-        self.plan = self._version(self.wf_run.wf_spec_id)
+        self.plan, self.start_task = self._version(self.wf_run.wf_spec_id), None
         self.is_mixed = self._has_several_versions()
 
     def _version(self, wf_spec_id: WfSpecId) -> Plan:
@@ -212,10 +216,7 @@ class Run:
         and the new run's tasks have their own idempotency keys. Without an incarnation, that holds only for a run that
         this one has replaced.
         """
-        if incarnation := self.wf_run.incarnation:
-            return f"{id.thread_run_number}-{id.position}-{incarnation}"
-        guid, generation = f"{id.thread_run_number}-{id.position}", self.wf_run.generation
-        return f"{guid}-r{generation}" if generation else guid
+        return guid(self.wf_run, id.thread_run_number, id.position)
 
     def end(self, status: LHStatus) -> None:
         """Finishes the WfRun after its entrypoint thread, starts its retention timer, and wakes its parent."""
@@ -302,6 +303,13 @@ class Run:
 
     def parent(self, thread: ThreadRun) -> ThreadRun | None:
         return self.thread(thread.parent_thread_id) if thread.HasField("parent_thread_id") else None
+
+
+def guid(wf_run: WfRun, thread: int, position: int) -> str:
+    """See `Run.guid`."""
+    if incarnation := wf_run.incarnation:
+        return f"{thread}-{position}-{incarnation}"
+    return f"{thread}-{position}-r{wf_run.generation}" if wf_run.generation else f"{thread}-{position}"
 
 
 def _is_child(thread: ThreadRun, parent: int) -> bool:

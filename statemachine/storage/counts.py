@@ -54,7 +54,7 @@ def update(context: Writer, table: Table[Any], stored: bytes | None, message: An
 
 def _count_node_run(context: Writer, node_run: NodeRun, by: int) -> None:
     spec = node_run.wf_spec_id
-    _add(context, _of_version(context.tenant, spec.name, spec.major_version, spec.revision), by)
+    add(context, _of_version(context.tenant, spec.name, spec.major_version, spec.revision), by)
 
 
 _of_version = lru_cache(maxsize=4096)(node_runs)
@@ -71,10 +71,10 @@ def _count_task_run(context: Writer, stored: bytes | None, message: TaskRun | No
     waits = message is not None and is_counted(message)
     task_run = message or before
     if waited != waits and task_run is not None:
-        _add(context, waiting_task_runs(context.tenant, task_run.task_def_id.name), 1 if waits else -1)
+        add(context, waiting_task_runs(context.tenant, task_run.task_def_id.name), 1 if waits else -1)
 
 
-def _add(context: Writer, key: bytes, by: int) -> None:
+def add(context: Writer, key: bytes, by: int) -> None:
     count = number(context.txn.get(key)) + by
     assert count >= 0, "a count became negative"
     if count:

@@ -266,11 +266,11 @@ def wf_run_text(wf_run_id: WfRunId) -> str:
 
 def wf_run(tenant: str, wf_run_id: WfRunId) -> bytes:
     """Returns the prefix of all keys that belong to one WfRun."""
-    return _wf_run(tenant, wf_run_text(wf_run_id) if wf_run_id.HasField("parent_wf_run_id") else wf_run_id.id)
+    return wf_run_by_text(tenant, wf_run_text(wf_run_id) if wf_run_id.HasField("parent_wf_run_id") else wf_run_id.id)
 
 
 @cached(maxsize=1024)
-def _wf_run(tenant: str, id: str) -> bytes:
+def wf_run_by_text(tenant: str, id: str) -> bytes:
     return WF_RUN + text(tenant) + text(id)
 
 

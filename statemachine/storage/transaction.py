@@ -75,6 +75,9 @@ class Transaction:
         self._writes[key] = None
 
     def write(self, changes: Mapping[bytes, bytes | None]) -> None:
+        if self._sorted is None and changes and max(map(len, changes)) <= KEY_BYTES_MAX:
+            self._writes.update(changes)
+            return
         for key, value in changes.items():
             if value is None:
                 self.delete(key)
@@ -154,6 +157,9 @@ class Transaction:
 
     def commit(self) -> None:
         self._view.write(self._writes)
+        self.discard()
+
+    def discard(self) -> None:
         self._writes, self._sorted, self._gaps = {}, None, None
 
 

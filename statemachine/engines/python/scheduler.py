@@ -11,7 +11,7 @@ from typing import Final, TypeAlias
 
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.values_pb2 import VariableValue
-from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT
+from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.engines.python.live import (
     backlog,
@@ -63,8 +63,11 @@ def on_event(run: Run, event: ExternalEvent) -> None:
         external_events.on_arrival(run, event)
 
 
-def wake(run: Run, number: int) -> None:
-    """Moves the thread, and the threads that it starts or that wait for its end, while there is fuel."""
+def wake(run: Run, number: int, first_turn: Callable[[Run, int], list[int]] | None = None) -> None:
+    """Moves the thread, and the threads that it starts or that wait for its end, while there is fuel.
+
+    `first_turn` replaces the first call of `move`.
+    """
     if number and run.active_thread(number) is None:
         return
     context, agenda = run.context, deque([number])
@@ -72,7 +75,7 @@ def wake(run: Run, number: int) -> None:
         number = agenda.popleft()
         if slices.may_move(run, number):
             context.fuel = before = context.fuel + limits.FUEL_PER_WAKEUP
-            following = slices.take_turn(run, number, _turn)
+            following, first_turn = slices.take_turn(run, number, first_turn or move), None
             backlog.weigh_turn(context, context.fuel - before)
             if following:
                 agenda.extendleft(reversed([each for each in following if each not in agenda]))
@@ -87,12 +90,18 @@ def wake(run: Run, number: int) -> None:
     backlog.rest_if_overspent(context)
 
 
-def _turn(run: Run, number: int) -> list[int]:
+def move(run: Run, number: int) -> list[int]:
     """Gives one thread its turn. Returns the threads to move next, in order."""
     turn = ThreadTurn(run, run.thread(number))
     if turn.thread.is_idle and turn.thread.status not in TERMINAL:
         idleness.review(node_type.current_node(run, turn.thread))
     return _run_from(states.of_woken(turn), turn)
+
+
+def finish_turn(run: Run, thread: ThreadRun) -> list[int]:
+    """Like `move`, for a thread that has just arrived at a NodeRun."""
+    turn = ThreadTurn(run, thread)
+    return _run_from(_continue(turn), turn)
 
 
 def _run_from(found: Next, turn: ThreadTurn) -> list[int]:

@@ -27,8 +27,8 @@ it is ordered by process, so dropping a process costs only as much as that proce
 among its WfRun's keys, so that it leaves the queue when the WfRun is deleted.
 """
 
-from collections.abc import Collection, Iterable
-from itertools import groupby, zip_longest
+from collections.abc import Callable, Collection, Iterable
+from itertools import groupby
 from operator import attrgetter
 from struct import Struct
 
@@ -48,8 +48,12 @@ from konik.statemachine.storage.tables import ASSIGNED, TASK_QUEUE, TICKETS
 from konik.statemachine.topology import routing, slots
 
 _WANTED = attrgetter("tenant", "task_def", "queue", "task_def_revision", "shared")
-_TICKET_ID = Struct(">QQ")
+TICKET_ID = Struct(">QQ")
 """Encodes a ticket's stream and request number in a key."""
+
+
+Take = Callable[[Context, revisions.Pair, Process, Ticket], None]
+"""Takes an attempt out of its queue, and assigns it to the ticket."""
 
 
 def offer(task: Task, *, first: bool) -> None:
@@ -71,17 +75,23 @@ def connect(context: Context, process: Process, tickets: Iterable[Ticket], sets:
     for ticket in tickets:
         context.enter(ticket.tenant)
         line = presence.connect(context, ticket, by_digest[ticket.shared.worker[:DIGEST_BYTES]])
-        _enqueue(context, process, ticket, line)
+        _enqueue(context, process, [ticket], line)
 
 
-def _enqueue(context: Context, process: Process, ticket: Ticket, line: bytes) -> None:
-    key, waiting = line + _next_position(context), WaitingTicket(node=process.node, nonce=process.nonce)
-    waiting.ticket.CopyFrom(ticket)
-    context.txn.put(key, waiting.SerializeToString(deterministic=True))
-    context.txn.put(_ticket_key(keys.TICKET_PLACE, process, ticket), key)
+def _enqueue(context: Context, process: Process, tickets: Iterable[Ticket], line: bytes) -> None:
+    waiting, places = (
+        WaitingTicket(node=process.node, nonce=process.nonce),
+        keys.of_process(keys.TICKET_PLACE, *process),
+    )
+    held, writes = waiting.ticket, {}
+    for ticket in tickets:
+        held.CopyFrom(ticket)
+        writes[places + TICKET_ID.pack(ticket.stream, ticket.number)] = key = line + _next_position(context)
+        writes[key] = waiting.SerializeToString(deterministic=True)
+    context.txn.write(writes)
 
 
-def poll(context: Context, process: Process, tickets: Iterable[Ticket]) -> None:
+def poll(context: Context, process: Process, tickets: Iterable[Ticket], take: Take) -> None:
     """Assigns the first queued attempt to each new ticket, or enqueues the ticket if no attempt waits.
 
     Switches the context to the tenant of each attempt.
@@ -96,11 +106,11 @@ def poll(context: Context, process: Process, tickets: Iterable[Ticket]) -> None:
             context.effects.append(ProcessLost(process))
             continue
         alike = list(group)
-        for ticket, found in zip_longest(alike, _attempts_for(context, alike[0], len(alike))):
-            if found is None:
-                _enqueue(context, process, ticket, line)
-            else:
-                _take(context, found, process, ticket)
+        attempts = _attempts_for(context, alike[0], len(alike))
+        for found, ticket in zip(attempts, alike, strict=False):
+            take(context, found, process, ticket)
+        if unserved := alike[len(attempts) :]:
+            _enqueue(context, process, unserved, line)
 
 
 def _attempts_for(context: Context, ticket: Ticket, count: int) -> list[revisions.Pair]:
@@ -115,7 +125,7 @@ def _attempts_for(context: Context, ticket: Ticket, count: int) -> list[revision
     )
 
 
-def _take(context: Context, queued: revisions.Pair, process: Process, ticket: Ticket) -> None:
+def take(context: Context, queued: revisions.Pair, process: Process, ticket: Ticket) -> None:
     attempt = TASK_QUEUE.parse(queued[1])
     task = _scheduled(context, attempt)
     context.txn.delete(queued[0])
@@ -143,7 +153,7 @@ def _on_rematch(context: Context, left: RemainingKeys) -> None:
         following = first[0] + b"\0"
     elif found := _attempts_for(context, ticket, 1):
         withdraw(context, process, TicketRef(stream=ticket.stream, number=ticket.number))
-        _take(context, found[0], process, ticket)
+        take(context, found[0], process, ticket)
         following = first[0]
     context.send(_on_rematch, RemainingKeys(start=following, stop=left.stop))
 
@@ -214,7 +224,7 @@ def confirm_delivery(context: Context, process: Process, tickets: Iterable[Ticke
     """Deletes the tickets' assignments, because their node has written the tasks to the workers' streams."""
     assigned = keys.of_process(keys.ASSIGNED, *process)
     for ticket in tickets:
-        context.txn.delete(assigned + _TICKET_ID.pack(ticket.stream, ticket.number))
+        context.txn.delete(assigned + TICKET_ID.pack(ticket.stream, ticket.number))
 
 
 def requeue(context: Context, process: Process, ticket: TicketRef) -> AttemptRef | None:
@@ -301,7 +311,7 @@ def undelivered(context: Context, process: Process) -> list[Delivery]:
     for key, attempt in _assignments(context, process):
         task = running(context, attempt)
         if task is not None:
-            stream, number = _TICKET_ID.unpack(key[-_TICKET_ID.size :])
+            stream, number = TICKET_ID.unpack(key[-TICKET_ID.size :])
             found.append(_delivery(task, process, stream, number))
     return found
 
@@ -357,7 +367,7 @@ def _assign(task: Task, assigned: AttemptRef, process: tuple[str, bytes], ticket
     task.start_timeout(assigned)
     task.set_started(True)
     task.save()
-    key = keys.of_process(keys.ASSIGNED, node, nonce) + _TICKET_ID.pack(stream, number)
+    key = keys.of_process(keys.ASSIGNED, node, nonce) + TICKET_ID.pack(stream, number)
     context.txn.put(key, assigned.SerializeToString(deterministic=True))
     context.effects.append(_delivery(task, process, stream, number))
     return key
@@ -401,4 +411,4 @@ def _next_position(context: Context) -> bytes:
 
 
 def _ticket_key(table: bytes, process: Process, ticket: Ticket | TicketRef) -> bytes:
-    return keys.of_process(table, *process) + _TICKET_ID.pack(ticket.stream, ticket.number)
+    return keys.of_process(table, *process) + TICKET_ID.pack(ticket.stream, ticket.number)

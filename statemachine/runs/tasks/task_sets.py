@@ -9,7 +9,7 @@ same set and the same exclusions wait in one line. An index leads from each queu
 """
 
 from bisect import bisect_right
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from hashlib import blake2b
 from itertools import chain, islice
 from struct import Struct
@@ -53,6 +53,7 @@ def digest_of(tasks: TaskSet) -> bytes:
 def store(context: Context, digest: bytes, tasks: TaskSet) -> None:
     txn, key = context.txn, _key(context.tenant, digest)
     if txn.get(key) is None:
+        context.plans.evict(key)
         txn.put(key, tasks.SerializeToString(deterministic=True))
         for number, each in enumerate(tasks.queues):
             served = _SERVED.pack(number, max(each.revision, revisions.FIRST))
@@ -62,7 +63,8 @@ def store(context: Context, digest: bytes, tasks: TaskSet) -> None:
 def delete(context: Context, digest: bytes) -> None:
     for each in _load(context, digest).queues:
         context.txn.delete(_served(context.tenant, each.task_def, each.queue) + digest)
-    context.txn.delete(_key(context.tenant, digest))
+    context.txn.delete(key := _key(context.tenant, digest))
+    context.plans.evict(key)
 
 
 def serving(txn: Transaction, tenant: str, task_def: str) -> Iterator[bytes]:
@@ -105,27 +107,38 @@ def line(tenant: str, poll: SharedPoll) -> bytes:
 def first_tickets(context: Context, task_def: str, queue: str, lane: Lane) -> list[Pair]:
     """Returns the first ticket of each line that can serve such an attempt, up to LINES_COMPARED_MAX."""
     txn, tenant = context.txn, context.tenant
-    start = _served(tenant, task_def, queue)
-    if not (few := list(islice(txn.scan(start, keys.after(start)), LINES_COMPARED_MAX + 1))):
+    if not (few := first_sets(context, task_def, queue)):
         return []
     waiting = queue_prefix(keys.TASK_QUEUE, tenant, queue_name(task_def, queue))
     if not lane.is_job and txn.first(*lane.span(waiting)) is not None:
         return []  # Such a ticket would have taken that attempt. For a job, the caller has checked this.
     sets: Iterator[Pair] = iter(few)
     if len(few) > LINES_COMPARED_MAX:  # Begin at any set, so that each gets its turn.
+        start = _served(tenant, task_def, queue)
         middle = start + blake2b(POSITION.pack(context.index, context.counter), digest_size=4).digest()
         sets = chain(txn.scan(middle, keys.after(start)), txn.scan(start, middle))
-    return list(islice(_first_tickets(context, task_def, sets, lane), LINES_COMPARED_MAX))
+    return list(islice(heads_of_lines(txn, able_to_serve(context, task_def, sets, lane)), LINES_COMPARED_MAX))
 
 
-def _first_tickets(context: Context, task_def: str, sets: Iterator[Pair], lane: Lane) -> Iterator[Pair]:
-    txn, tenant = context.txn, context.tenant
+def first_sets(context: Context, task_def: str, queue: str) -> list[Pair]:
+    """Returns the sets that have the queue, up to one more than LINES_COMPARED_MAX."""
+    start = _served(context.tenant, task_def, queue)
+    return list(islice(context.txn.scan(start, keys.after(start)), LINES_COMPARED_MAX + 1))
+
+
+def able_to_serve(context: Context, task_def: str, sets: Iterable[Pair], lane: Lane) -> Iterator[tuple[bytes, int]]:
+    """For each set whose revision serves the lane, yields the prefix of its lines, and the queue's number in it."""
     for key, served in sets:
         number, revision = _SERVED.unpack(served)
-        if not revisions.serves(context, task_def, revision, lane):
-            continue
-        start = lines = _SHARED + keys.text(tenant) + key[-DIGEST_BYTES:]
-        while (ticket := txn.first(start, keys.after(lines))) is not None:
+        if revisions.serves(context, task_def, revision, lane):
+            yield all_lines(context.tenant) + key[-DIGEST_BYTES:], number
+
+
+def heads_of_lines(txn: Transaction, sets: Iterable[tuple[bytes, int]]) -> Iterator[Pair]:
+    """Yields the first ticket of each line that does not exclude the queue. `sets` come from `able_to_serve`."""
+    for lines, number in sets:
+        start, stop = lines, keys.after(lines)
+        while (ticket := txn.first(start, stop)) is not None:
             its_line = ticket[0][: -POSITION.size]
             if not int.from_bytes(its_line[len(lines) + 1 :], "little") >> number & 1:
                 yield ticket
@@ -162,7 +175,6 @@ class _Queues:
 
 
 def _queues_of(reader: Reader, digest: bytes) -> _Queues:
-    """A digest always stands for the same set, so the cache needs no eviction."""
     key = _key(reader.tenant, digest)
     return reader.plans.get(key) or reader.plans.put(key, _Queues(reader.tenant, _load(reader, digest)))
 

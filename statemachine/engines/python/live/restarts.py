@@ -48,6 +48,7 @@ def restart(at: At, prepared: Restart) -> None:
     at.node_run.exit.restarted_in.CopyFrom(plan.spec.id)
     run.save_node_run(at.node_run)
     masked = [name for name, given in sorted(at.plan.node.exit.restart.inputs.items()) if run.masks(given)]
+    run.start_task = None
     _remove_variables(run)
     origins.forget(run)
     _pass_interrupts_on(run, plan)

@@ -51,7 +51,7 @@ def leave(at: At, output: VariableValue | None) -> None:
     if at.plan.kind == "wait_for_child_wf":
         batches.on_child_result(at)
     waited_ms = _time_before_switch(at) if at.plan.kind == "entrypoint" else 0
-    _continue_at(at.run, at.thread, at.plan.edges[0].sink, output, None, clause, waited_ms)
+    continue_at(at.run, at.thread, at.plan.edges[0].sink, output, None, clause, waited_ms)
     if at.plan.kind == "external_event":
         batches.on_left(at)
 
@@ -71,7 +71,7 @@ def begin_round(run: Run, switch: Switch, waited_ms: int = 0) -> None:
     at = enter(run, main, plan.nodes[plan.entrypoint])
     at.node_run.switch.CopyFrom(switch)
     node_runs.complete(at)
-    _continue_at(run, main, switch.node_name, None, None, None, waited_ms)
+    continue_at(run, main, switch.node_name, None, None, None, waited_ms)
 
 
 def _clause_for_pending(at: At) -> str | None:
@@ -130,7 +130,7 @@ def catch(at: At, sink: str) -> None:
         threads.drop_result(at.thread)
         threads.save(at.run, at.thread)
     ends_batch = flow.gives_way(batches.failed_step(at)) and handler_failures.is_pending(at.run, at.thread)
-    _continue_at(at.run, at.thread, sink, None, caught, _clause_for_pending(at) if ends_batch else None)
+    continue_at(at.run, at.thread, sink, None, caught, _clause_for_pending(at) if ends_batch else None)
 
 
 def fail(at: At, failure: Failure) -> None:
@@ -160,7 +160,7 @@ def _failure_sink(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure)
         return flow.sink(matching, programs.is_true)
 
 
-def _continue_at(
+def continue_at(
     run: Run,
     thread: ThreadRun,
     name: str,
@@ -168,7 +168,7 @@ def _continue_at(
     caught: Failure | None,
     clause: str | None = None,
     waited_ms: int = 0,
-) -> None:
+) -> bool:
     """Runs the programs from node `name` on, until the thread stands at a new NodeRun.
 
     The programs read the last step's `output`, or the failure that was `caught`. Each round is one session, which ends
@@ -186,6 +186,8 @@ def _continue_at(
     if something must be stored: its log lines, a failure that ends the thread or is to be held, or the position of a
     thread whose tenant is out of fuel. The scheduler then finds a failed NodeRun and calls `recover`. That also bounds
     this loop.
+
+    Returns whether `Run.start_task` has started the step.
     """
     nodes = run.thread_plan(thread).nodes
     rule = None if thread.number or waited_ms else switch_rules.covering(run.context, run.plan)
@@ -201,12 +203,14 @@ def _continue_at(
                 target = migration.target_of(run, thread, node, programs.logs.append, programs.has_record_keys)
             if failure is None and target is None and node.name not in heads:
                 programs.refill()
+                if node.kind == "task" and run.start_task is not None and run.start_task(run, thread, node, programs):
+                    return True
                 arrive(run, thread, node, waited_ms=waited_ms)
-                return
+                return False
         if failure is None and rule is not None and node.name in heads:
             if (switch := attempts.at_head(run, rule, node.name)) is not None:
                 begin_round(run, switch)
-                return
+                return False
             name, heads = node.name, heads - {node.name}
             continue
         if failure is None:
@@ -215,14 +219,14 @@ def _continue_at(
             with evaluator(run, thread.number) as programs:
                 programs.host.step_output, programs.host.failure = output, caught
                 arrive(run, thread, target.node, preamble=target.carryover.preamble)
-            return
+            return False
         sink = _failure_sink(run, thread, node, failure)
         is_stored = programs.logs or failure_holds.is_wanted(run, thread, node, failure)
         if sink is None or is_stored or not backlog.may_catch(run.context):
             at = enter(run, thread, node)
             programs.move_logs_to(at.node_run)
             node_runs.fail(at, failure)
-            return
+            return False
         run.context.fuel += limits.FUEL_PER_WAKEUP
         failures.shorten(failure, run.plan)
         name, output, caught, clause = sink, None, failure, None
@@ -230,6 +234,7 @@ def _continue_at(
     at = enter(run, thread, nodes[clause])
     fail(at, thread.pending_failure)
     catch(at, clause)
+    return False
 
 
 def _has_left(run: Run, thread: ThreadRun, clause: str, node: NodePlan) -> bool:

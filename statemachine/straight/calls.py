@@ -1,0 +1,176 @@
+"""Schedules a call, assigns it to a worker, and ends it with a success. `runs/tasks/` is the specification."""
+
+from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SUCCESS
+from konik.api.pb.ids_pb2 import TaskRunId
+from konik.api.pb.internal_pb2 import Ticket, Timer, WaitingTicket
+from konik.api.pb.task_requests_pb2 import ReportTaskRun
+from konik.api.pb.task_run_pb2 import TaskRun
+from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import limits, signatures
+from konik.statemachine.commands.tasks import reported_end_ms
+from konik.statemachine.context import Context
+from konik.statemachine.entry import Delivery, Process
+from konik.statemachine.indexing import call_lists
+from konik.statemachine.runs.tasks import queue
+from konik.statemachine.runs.tasks.revisions import Pair
+from konik.statemachine.runs.tasks.task_sets import POSITION
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp, timestamp
+from konik.statemachine.straight import guards, routes
+from konik.statemachine.straight.guards import Declined
+from konik.statemachine.straight.routes import Route
+from konik.statemachine.timing import timers
+from konik.statemachine.values import work
+from konik.statemachine.values.ingest import ingest, ingest_output
+
+_FIRST_ATTEMPT = keys.number(0)
+
+
+class Call:
+    """A TaskRun at its first attempt, with the parts of its keys."""
+
+    __slots__ = ("attempt", "context", "created_ms", "guid", "id", "key", "prefix", "route", "suffix", "task_run")
+
+    def __init__(
+        self, context: Context, route: Route, task_run: TaskRun, prefix: bytes, run: str, guid: str, created_ms: int
+    ) -> None:
+        """`prefix` is that of the WfRun's keys, and `run` its id as a string."""
+        self.context, self.route, self.task_run, self.prefix = context, route, task_run, prefix
+        self.attempt, self.id, self.created_ms = task_run.attempts[0], task_run.id.SerializeToString(), created_ms
+        self.guid = keys.rare_text(guid)
+        self.key = prefix + keys.PART_TASK_RUN + self.guid
+        self.suffix = keys.long(created_ms) + keys.rare_text(f"{run}/{guid}")
+        """Ends the keys of its index entries."""
+
+    def schedule(self) -> None:
+        """Stores a new call that has its inputs, and assigns it to a waiting worker or queues it."""
+        context, route, task_run = self.context, self.route, self.task_run
+        txn, now = context.txn, timestamp(context.now_ms)
+        task_run.scheduled_at.CopyFrom(now)
+        size = task_run.ByteSize()
+        if size + limits.TASK_RUN_MARGIN_BYTES > context.bytes_max:
+            raise Declined("large value")
+        context.spend(work.PER_OBJECT + size // work.STORED_BYTES_PER_UNIT)
+        context.counted.append((route.subject, "taskattempt_pending_to_scheduled", 0))
+        self.attempt.schedule_time.CopyFrom(now)
+        timer = Timer()
+        offered = timer.task_timeout
+        offered.tenant = context.tenant
+        offered.task_run_id.MergeFromString(self.id)
+        offered.place = place = POSITION.pack(context.index, context.next_number())
+        writes: dict[bytes, bytes | None] = {route.any_status + self.suffix: self.id}
+        if (found := route.oldest_ticket(context)) is not None:
+            waiting = WaitingTicket.FromString(found[1])
+            holder = self._assign(
+                writes, timer, offered.SerializeToString(), waiting.node, waiting.nonce, waiting.ticket
+            )
+            writes[found[0]] = writes[keys.TICKET_PLACE + holder[1:]] = None
+        else:
+            task_run.is_fresh = True
+            writes[self.key] = task_run.SerializeToString(deterministic=True)
+            writes[self.prefix + keys.PART_QUEUED_TASK + self.guid] = queued = route.attempts[0] + place
+            writes[queued] = offered.SerializeToString()
+            writes[keys.INDEX + route.fresh_calls + self.suffix] = self.id
+            call_lists.add_to_count(context, keys.COUNT + route.fresh_calls, 1)
+            context.effects.append(route.changed)
+        txn.write(writes)
+
+    def take(self, queued: Pair, timer: Timer, process: Process, ticket: Ticket) -> None:
+        """Takes a fresh call out of its queue, and assigns it to the ticket."""
+        context, route = self.context, self.route
+        self.task_run.is_fresh = False
+        call_lists.add_to_count(context, keys.COUNT + route.fresh_calls, -1)
+        context.effects.append(route.changed)
+        writes: dict[bytes, bytes | None] = {
+            queued[0]: None,
+            self.prefix + keys.PART_QUEUED_TASK + self.guid: None,
+            keys.INDEX + route.fresh_calls + self.suffix: None,
+        }
+        self._assign(writes, timer, queued[1], *process, ticket)
+        context.txn.write(writes)
+
+    def _assign(
+        self, writes: dict[bytes, bytes | None], timer: Timer, offered: bytes, node: str, nonce: bytes, ticket: Ticket
+    ) -> bytes:
+        """Starts the attempt, and returns its key in ASSIGNED. `offered` is the AttemptRef that `timer` has too."""
+        context, route, task_run, attempt, key = self.context, self.route, self.task_run, self.attempt, self.key
+        now_ms, stream, number = context.now_ms, ticket.stream, ticket.number
+        task_run.status = attempt.status = TASK_RUNNING
+        attempt.start_time.CopyFrom(timestamp(now_ms))
+        attempt.task_worker_id = ticket.worker_id
+        if ticket.HasField("worker_version"):
+            attempt.task_worker_version = ticket.worker_version
+        if route.supervised is not None and ticket.HasField("shared"):
+            attempt.worker = worker = ticket.shared.worker
+            writes[route.supervised + worker + key] = self.id
+        if route.queue:
+            pointer = self.prefix + keys.PART_LISTED_CALL + self.guid
+            call_lists.put(context, pointer, route.running_calls, task_run.id, self.created_ms)
+        timer.subject_created_ms = self.created_ms
+        timers.start(context, now_ms + task_run.timeout_seconds * 1000, key + _FIRST_ATTEMPT, timer)
+        holder = keys.of_process(keys.ASSIGNED, node, nonce) + queue.TICKET_ID.pack(stream, number)
+        writes[holder] = offered
+        writes[route.running + self.suffix] = self.id
+        writes[key] = task_run.SerializeToString(deterministic=True)
+        context.counted.append((route.subject, "taskattempt_scheduled_to_running", now_ms - self.created_ms))
+        secret = signatures.secret(context.txn)
+        context.effects.append(Delivery(node, nonce, stream, number, 0, task_run, key, secret, True, 0, True))
+        return holder
+
+    def succeed(self, report: ReportTaskRun) -> VariableValue:
+        """Ends the running attempt, and returns its result as it is stored."""
+        context, route, task_run, attempt, key = self.context, self.route, self.task_run, self.attempt, self.key
+        if context.txn.get(self.prefix + keys.PART_HEARTBEAT + self.guid) is not None:
+            raise Declined("heartbeat")
+        if route.signature.is_result_masked:
+            attempt.masked_value = True
+        if report.HasField("log_output"):
+            attempt.log_output.CopyFrom(ingest(report.log_output, None, "log_output", context))
+        output = attempt.output
+        output.CopyFrom(ingest_output(report.output, route.signature.result, context))
+        set_timestamp(attempt.end_time, reported_end_ms(context, report))
+        task_run.status = attempt.status = TASK_SUCCESS
+
+        started_ms, timeout_ms = milliseconds(attempt.start_time), task_run.timeout_seconds * 1000
+        timers.stop(
+            context, started_ms + timeout_ms, key + _FIRST_ATTEMPT, may_be_far=timeout_ms >= limits.TIMER_FAR_MS
+        )
+        writes = {route.running + self.suffix: None, route.succeeded + self.suffix: self.id}
+        if route.supervised is not None and (worker := attempt.worker):
+            writes[route.supervised + worker + key], attempt.worker = None, b""
+        if route.queue:
+            call_lists.remove(context, self.prefix + keys.PART_LISTED_CALL + self.guid)
+        writes[key] = raw = task_run.SerializeToString(deterministic=True)
+        if len(raw) > limits.OBJECT_BYTES_MAX // 2:  # Below that, the result also fits into a job's WfRun.
+            raise Declined("large value")
+        context.txn.write(writes)
+        context.counted += (
+            (route.subject, "taskattempt_running_to_success", context.now_ms - started_ms),
+            (route.subject, "taskrun_created_to_completed", context.now_ms - self.created_ms),
+        )
+        return output
+
+
+def load(context: Context, id: TaskRunId) -> Call:
+    run, guid = keys.wf_run_text(id.wf_run_id), id.task_guid
+    prefix = keys.wf_run_by_text(context.tenant, run)
+    raw = context.txn.get(prefix + keys.PART_TASK_RUN + keys.rare_text(guid))
+    if raw is None or not guards.FIRST_ATTEMPT.fits(raw):
+        raise Declined("state of the call")
+    task_run = TaskRun.FromString(raw)
+    return Call(context, routes.of(context, task_run), task_run, prefix, run, guid, milliseconds(task_run.scheduled_at))
+
+
+def take(context: Context, queued: Pair, process: Process, ticket: Ticket) -> None:
+    """Replaces `queue.take`. One command takes many attempts, so only those that it declines take the general path."""
+    timer = Timer()
+    offered = timer.task_timeout
+    offered.MergeFromString(queued[1])
+    try:
+        call = load(context, offered.task_run_id)
+        if not call.task_run.is_fresh:
+            raise Declined("state of the call")
+    except Declined:
+        queue.take(context, queued, process, ticket)
+    else:
+        call.take(queued, timer, process, ticket)

@@ -1,0 +1,105 @@
+"""Tries each command and timer on the straight path, and counts which path it takes."""
+
+from collections import Counter
+from collections.abc import Callable
+from typing import Any, Final, TypeVar
+
+from google.protobuf.message import DecodeError, Message
+
+from konik.api.pb.internal_pb2 import Timer
+from konik.statemachine import limits, version
+from konik.statemachine.context import Context
+from konik.statemachine.entry import Command
+from konik.statemachine.execution.transactions import EntryProgress, Transactions
+from konik.statemachine.registry import StoredAnswer
+from konik.statemachine.release import THIS
+from konik.statemachine.runs import failures, ownership
+from konik.statemachine.straight import runs
+from konik.statemachine.straight.commands import HANDLERS
+from konik.statemachine.straight.guards import Declined
+from konik.statemachine.timing import timers
+from konik.statemachine.values.errors import InvalidValue
+from konik.statemachine.values.work import WorkExceeded
+
+T = TypeVar("T")
+
+_REFUSALS: Final = (*failures.NODE_ERRORS, InvalidValue, DecodeError)
+"""The general path words these errors, and decides whom they fail."""
+
+
+class StraightPath:
+    """Each method runs first in a transaction. If it declines, it leaves the context as it was."""
+
+    def __init__(self, transactions: Transactions, paths: Counter[tuple[str, str]], *, is_on: bool) -> None:
+        self._transactions, self._paths = transactions, paths
+        self._is_on = is_on and transactions.release is THIS
+
+    def run(
+        self, progress: EntryProgress, context: Context, command: Command, request: Message
+    ) -> bytes | StoredAnswer | None:
+        """Returns the answer to an admitted command, or None if the general path must run it."""
+        if command.method in HANDLERS:
+            return self._try(progress, context, command.method, _execute, request)
+        self._paths[command.method, "method"] += 1
+        return None
+
+    def fire(self, progress: EntryProgress, context: Context, timer: Timer) -> None:
+        """Fires the timer on either path."""
+        if (subject := timers.subject_of(timer)) != "wf_run_retention":
+            self._paths[subject, "method"] += 1
+        elif self._try(progress, context, subject, _delete, timer):
+            return
+        timers.fire(context, timer)
+
+    def _try(
+        self,
+        progress: EntryProgress,
+        context: Context,
+        name: str,
+        act: Callable[[EntryProgress, Context, Any], T],
+        subject: Message,
+    ) -> T | None:
+        before = progress.transactions, progress.messages_left, progress.work
+        try:
+            if not self._is_on:
+                raise Declined("off")
+            if not version.is_latest(self._transactions.view):
+                raise Declined("upgrade")
+            if progress.writes is not None:
+                raise Declined("change feed")
+            answer = act(progress, context, subject)
+            context.flush()
+        except Declined as declined:
+            reason = declined.args[0]
+        except _REFUSALS:
+            reason = "refusal"
+        except WorkExceeded:
+            reason = "fuel"
+        except self._transactions.fatal:
+            raise
+        except Exception:  # If it is no bug of this path, the general one meets and reports it.
+            reason = "error"
+        else:
+            self._paths[name, ""] += 1
+            return answer
+        self._paths[name, reason] += 1
+        progress.transactions, progress.messages_left, progress.work = before
+        context.start_over(progress.used)
+        return None
+
+
+def _execute(progress: EntryProgress, context: Context, request: Message) -> bytes | StoredAnswer:
+    assert context.command is not None
+    handler, raw = HANDLERS[context.command.method], context.command.request
+    if not handler.request.fits(raw):
+        raise Declined("request")
+    if len(raw) > limits.OBJECT_BYTES_MAX:
+        raise Declined("large value")
+    if ownership.may_have_objects(raw):
+        raise Declined("stored value")
+    return handler.run(progress, context, request)
+
+
+def _delete(progress: EntryProgress, context: Context, timer: Timer) -> bool:
+    runs.on_retention_expired(context, timer)
+    return True

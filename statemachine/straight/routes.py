@@ -1,0 +1,70 @@
+"""The keys and signatures that the calls of one WfSpec to one queue share, and the search for a waiting worker."""
+
+from itertools import islice
+
+from konik.api.pb.calls_pb2 import OpenCall
+from konik.api.pb.enums_pb2 import TASK_METRIC, TASK_RUNNING, TASK_SUCCESS
+from konik.api.pb.ids_pb2 import WfSpecId
+from konik.api.pb.task_run_pb2 import TaskRun
+from konik.statemachine.context import Context
+from konik.statemachine.entry import QueueChanged
+from konik.statemachine.indexing import call_lists, indexes
+from konik.statemachine.runs.tasks import presence, queue_pauses, revisions, task_sets
+from konik.statemachine.runs.tasks.revisions import Pair
+from konik.statemachine.runs.tasks.task_sets import LINES_COMPARED_MAX, POSITION
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import wf_spec_key
+from konik.statemachine.straight.guards import Declined
+from konik.statemachine.straight.links import linked
+
+
+class Route:
+    def __init__(self, context: Context, wf_spec_id: bytes, task: str, revision: int, queue: str) -> None:
+        """The arguments are as a TaskRun stores them."""
+        tenant = context.tenant
+        plan = context.plan(wf_spec_key(tenant, WfSpecId.FromString(wf_spec_id)))
+        signatures = revisions.signatures(context, task)
+        if plan is None or signatures is None:
+            raise Declined("deleted definition")
+        self.plan, self.task, self.queue, self.signature = plan, task, queue, signatures.of(revision)
+        self.subject = tenant, TASK_METRIC, task
+        self.supervised = presence.attempts_of(tenant, b"") if plan.semantics.supervises_attempts else None
+        """The prefix of all workers' lists of attempts, if these calls are listed there."""
+
+        self.any_status = indexes.task_runs(tenant, task)
+        self.running = indexes.task_runs(tenant, task, TASK_RUNNING)
+        self.succeeded = indexes.task_runs(tenant, task, TASK_SUCCESS)
+        names = tenant, task, queue or call_lists.DEFAULT_QUEUE, plan.name
+        self.fresh_calls = call_lists.group(*names, OpenCall.QUEUED, revision, False, True)
+        self.running_calls = call_lists.group(*names, OpenCall.RUNNING, revision, False, False)
+
+        name, lane = task_sets.queue_name(task, queue), revisions.Lane(revision or revisions.FIRST, plan.is_task)
+        self.changed = QueueChanged(task_sets.queue_prefix(keys.TASK_QUEUE, tenant, name))
+        self.attempts = lane.span(self.changed.prefix)
+        self._lane, self._is_paused = lane, queue_pauses.is_paused(context, task, queue)
+        self._tickets = task_sets.queue_prefix(keys.TICKET, tenant, name)
+        self._own_tickets = self._tickets + revisions.key_part(revision), keys.after(self._tickets)
+        sets = task_sets.first_sets(context, task, queue)
+        if len(sets) > LINES_COMPARED_MAX:
+            raise Declined("many task sets")
+        self._sets = list(task_sets.able_to_serve(context, task, sets, lane))
+
+    def oldest_ticket(self, context: Context) -> Pair | None:
+        """Returns the ticket that `queue.offer_at` would give a new attempt, or None if it would enqueue that."""
+        txn, is_job = context.txn, self._lane.is_job
+        if self._is_paused or (is_job and txn.first(*self.attempts) is not None):
+            return None
+        found = txn.first(*self._own_tickets)
+        if found is not None and is_job:
+            revision = revisions.lane_in(self._tickets, found[0]).revision
+            found = found if revisions.serves(context, self.task, revision, self._lane) else None
+        if self._sets and (is_job or txn.first(*self.attempts) is None):
+            for shared in islice(task_sets.heads_of_lines(txn, self._sets), LINES_COMPARED_MAX):
+                if found is None or shared[0][-POSITION.size :] < found[0][-POSITION.size :]:
+                    found = shared
+        return found
+
+
+def of(context: Context, task_run: TaskRun) -> Route:
+    spec = task_run.source.wf_spec_id.SerializeToString()
+    return linked(context, Route, spec, task_run.task_def_id.name, task_run.task_def_revision, task_run.queue)
