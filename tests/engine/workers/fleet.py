@@ -41,7 +41,9 @@ class Worker:
     def __init__(self, cluster, *names, id="worker", node="node-1", revision=1):
         self.engine, self.names, self.node, self.stream = cluster.engine, names, node, next(_STREAMS)
         queues = [dict(zip(("task_def", "queue"), name.split("/"), strict=False), revision=revision) for name in names]
-        self.shared = shared_worker("default", PollTaskRequest(client_id=id), "process", TaskSet(queues=queues))
+        self.shared = shared_worker(
+            self.engine.tenant, PollTaskRequest(client_id=id), "process", TaskSet(queues=queues)
+        )
         self.numbers = 0
         self.connect()
 
@@ -66,7 +68,7 @@ class Worker:
 
     def _ticket(self, **fields):
         self.numbers += 1
-        ticket = ticket_template("default", self.shared.poll, self.stream)
+        ticket = ticket_template(self.engine.tenant, self.shared.poll, self.stream)
         ticket.MergeFrom(type(ticket)(number=self.numbers, **fields))
         return ticket
 

@@ -1,0 +1,388 @@
+"""What can happen around a run, and the cases that show it. Each guard of the straight path needs one."""
+
+from functools import partial
+from unittest.mock import patch
+
+from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_PENDING, TASK_RUNNING
+from konik.api.pb.ids_pb2 import WfRunId
+from konik.sdk import Workflow, task, workflow
+from konik.statemachine import limits, version
+from konik.statemachine.registry import METHODS
+from konik.statemachine.storage import keys
+from konik.statemachine.topology import routing, slots
+from konik.testing.client import finish
+from konik.testing.engine import NODE, NONCE
+from tests.engine.partitions.splitting import Splitting
+from tests.engine.workers import fleet
+from tests.straight import programs
+from tests.straight.cases import Case, When
+
+UNREGISTERED, UNSTARTED, QUEUED, RUNNING, FINISHED = When
+JOB, PYTHON, BUILT = ["job"], ["sequence"], ["built-sequence"]
+BASIC = JOB + PYTHON + BUILT
+CONCURRENT = ["branches", "race", "race-won-at-once", "failing-branch"]
+
+CASES: list[Case] = []
+
+
+def at(*points, of=BASIC, name=None):
+    """Adds a case for each of these points and programs."""
+
+    def add(circumstance):
+        CASES.extend(Case(each, name or circumstance.__name__, when, circumstance) for when in points for each in of)
+        return circumstance
+
+    return add
+
+
+@at(UNSTARTED, of=programs.PROGRAMS)
+def waiting_worker(site):
+    site.poll()
+
+
+# Clusters
+
+
+@at(UNREGISTERED)
+def tenant(site):
+    site.call("PutTenant", id="shop")
+    site.engine.tenant = "shop"
+
+
+@at(UNSTARTED)
+def principal(site):
+    """With TLS, a certificate names the caller."""
+    acls = {"acls": [{"resources": ["ACL_ALL_RESOURCES"], "allowed_actions": ["ALL_ACTIONS"]}]}
+    site.call("PutPrincipal", id="app", per_tenant_acls={"default": acls})
+    site.engine.principal = "app"
+
+
+@at(UNSTARTED, of=[*BASIC, "waiting", "parent"])
+def partitions(site):
+    site.call("konik.InitialisePartition", partition=0, table=routing.even([[], [NODE]]))
+    is_own = partial(routing.owns, site.engine.view)
+    site.edits["RunWf"] = {"id": next(x for x in "abcdefgh" if is_own(slots.of_wf_run("default", WfRunId(id=x))))}
+
+
+@at(RUNNING)
+def split(site):
+    site.call("konik.InitialisePartition", partition=0, table=routing.even([[]]))
+    Splitting([site.engine])
+
+
+@at(UNREGISTERED, of=[*BASIC, "named-queues"])
+def upgrade(site):
+    """Leaves a finished, a running and a queued call of the earlier version."""
+    site.engine.view.put(version.KEY, keys.number(version.KNOWN - 1))
+    site.is_waiting = False
+    yield
+    site.start()
+    site.start()
+    site.poll()
+    site.call("konik.RaiseVersion", version=version.KNOWN)
+
+
+@at(UNSTARTED, of=JOB)
+def change_feed(site):
+    finish(site.cluster._client.subscribe("all"))
+
+
+@at(UNSTARTED, of=["long-computation"])
+def busy_neighbour(site):
+    site.call("PutTenant", id="shop")
+    site.engine.answer("PutTaskDef", METHODS["PutTaskDef"].request(name="other"), tenant="shop")
+
+
+def lowered(limit, value, *points, of=BASIC):
+    @at(*points, of=of, name=f"{limit.lower()}={value}")
+    def circumstance(site):
+        with patch.object(limits, limit, value):
+            if site.running is not None:
+                site.report()
+            elif site.wf_run.HasField("end_time"):
+                site.expire()
+            else:
+                site.start()
+
+
+lowered("SENT_PER_ENTRY_MAX", 0, UNSTARTED, RUNNING)
+lowered("WORK_PER_PHASE_MAX", 50, UNSTARTED, RUNNING)
+lowered("FUEL_PER_PHASE_MAX", 0, UNSTARTED, RUNNING, of=JOB + PYTHON)
+lowered("DELETED_PER_TRANSACTION_MAX", 2, FINISHED)
+
+
+# Requests
+
+
+def edited(method, name, of=BASIC, **fields):
+    at(UNSTARTED, of=of, name=name)(lambda site: site.edits.update({method: fields}))
+
+
+start, report = partial(edited, "RunWf"), partial(edited, "ReportTask")
+FOREIGN_OBJECT = {"json_obj": '{"$stored": "default/runs/other/2027010100-' + "0" * 64 + '"}'}
+
+start("tracing", trace_parent=f"00-{'a' * 32}-{'b' * 16}-01", headers=[{"name": "user", "value": "ada"}])
+start("long_id", id="x" * 100, if_exists="IF_EXISTS_USE")
+start("invalid_id", JOB, id="not valid")
+start("invalid_trace", JOB, trace_parent="none")
+start("full_answer", [*BASIC, "no-steps", "masks", "job-with-masks"], answer_with_id=False)
+start("exact_version", major_version=0, revision=0)
+start("unknown_version", PYTHON, major_version=7)
+start("delay", delay_ms=1_000)
+start("no_signature", JOB, task_signature="")
+start("number_for_string", variables={"text": {"int": 1}})
+start("null_input", variables={"text": {}})
+start("missing_input", variables={})
+start("unknown_input", JOB, variables={"other": {"int": 1}})
+start("large_input", variables={"text": {"str": "x" * (limits.OBJECT_BYTES_MAX - 2_000)}})
+start("half_large_input", variables={"text": {"str": "x" * (limits.OBJECT_BYTES_MAX // 2)}})
+
+report("log_output", JOB, log_output={"str": "done"})
+report("invalid_log_output", JOB, log_output={"json_obj": "{"})
+report("no_time", time=None)
+report("no_output", output=None)
+report("wrong_output", output={"bytes": b"x"})
+report("large_output", output={"str": "x" * (limits.OBJECT_BYTES_MAX - 2_000)})
+report("padded_output", ["job-with-record"], output={"json_obj": "{" + " " * limits.OBJECT_BYTES_MAX + "}"})
+report("foreign_object", ["job-with-record"], output=FOREIGN_OBJECT)
+report("failure", [*BASIC, "saga", "held-failures"], status=TASK_FAILED)
+report("returned_attempt", JOB, status=TASK_PENDING)
+report("other_attempt", JOB, attempt_number=1)
+
+
+@at(RUNNING, FINISHED)
+def same_id(site):
+    for if_exists in "FAIL", "USE", "USE_RUNNING", "REPLACE":
+        site.edits["RunWf"] = {"id": site.run_id.id, "if_exists": f"IF_EXISTS_{if_exists}"}
+        site.start()
+    site.work()
+
+
+@at(UNSTARTED, of=PYTHON)
+def forbidden_replacement(site):
+    acls = {"acls": [{"resources": ["ACL_ALL_RESOURCES"], "allowed_actions": ["READ", "RUN"]}]}
+    site.call("PutPrincipal", id="app", per_tenant_acls={"default": acls})
+    site.engine.principal, site.edits["RunWf"] = "app", {"id": "run", "if_exists": "IF_EXISTS_REPLACE"}
+
+
+@at(UNSTARTED, RUNNING, of=["interruptible", "built-interruptible", "later-events", "waiting"])
+def event_to_the_run(site):
+    site.edits["RunWf"] = {"id": "run"}
+    name = {programs.later_events: "cancelled", programs.waiting: "paid"}.get(site.program, "moved")
+    site.call("PutExternalEvent", wf_run_id=site.run_id, external_event_def_id={"name": name}, content={"str": "x"})
+
+
+@at(UNSTARTED, of=BUILT)
+def missing_parent(site):
+    site.program = Workflow("child", lambda wf: wf.declare_str("text"), parent_wf=site.program.name)
+    site.register()
+    site.edits["RunWf"] = {}
+
+
+@at(UNSTARTED, of=JOB + PYTHON)
+def schedule(site):
+    created = site.cluster.start(site.program.every(programs.DAY), "ada")
+    created.trigger()
+    yield
+    created.end()
+
+
+# Workers
+
+
+@at(UNSTARTED, of=BASIC + CONCURRENT + ["named-queues"])
+def slow_backlog(site):
+    """The count of a queue records a reading if the last one is old, so the order of its changes matters."""
+    site.is_waiting, site.task_seconds = False, 20
+    site.start()
+    site.start()
+    site.engine.wait(20)
+
+
+@at(UNSTARTED, of=JOB + PYTHON)
+def mixed_workers(site):
+    """They connect after the straight path has linked the route."""
+    site.start()
+    site.work()
+    for number in range(12):
+        site.engine.offer("echo", stream=number)
+        fleet.Worker(site.cluster, "echo", f"echo/{number}", id=str(number)).poll(2, without=["echo"][: number % 2])
+    for _ in range(8):
+        site.start()
+
+
+@at(UNSTARTED, of=JOB)
+def many_task_sets(site):
+    for number in range(12):
+        fleet.Worker(site.cluster, "echo", f"echo/{number}", id=str(number)).poll()
+    for _ in range(6):
+        site.start()
+
+
+@at(RUNNING)
+def heartbeat(site):
+    site.engine.wait(1)
+    site.engine.report(site.running, status=TASK_RUNNING)
+
+
+@at(RUNNING, of=JOB)
+def checkpoint(site):
+    site.engine.wait(1)
+    site.call("PutCheckpoint", task_run_id=site.running.task_run_id, value={"int": 1})
+
+
+@at(RUNNING, of=JOB)
+def completion_from_outside(site):
+    site.engine.report(site.running, status=TASK_RUNNING, completes_within_ms=5_000)
+
+
+@at(RUNNING)
+def repeated_report(site):
+    site.engine.call("ReportTask", site.report())
+
+
+@at(RUNNING)
+def late_report(site):
+    site.engine.wait(site.engine.deliveries[-1].timeout_s + 1)
+
+
+@at(QUEUED)
+def undelivered_attempt(site):
+    """Its worker reports it while it is queued again."""
+    site.engine.offer("echo")
+    site.call("konik.ReturnAttempts", node=NODE, nonce=NONCE, tickets=[{"stream": 1, "number": site.engine.tickets}])
+    site.report()
+
+
+@at(RUNNING)
+def lost_worker(site):
+    site.engine.begin_term(3)
+    fleet.pass_time(site.cluster, 25)
+
+
+@at(QUEUED, RUNNING)
+def paused_queue(site):
+    site.cluster.pause_queue("echo")
+    yield
+    site.cluster.resume_queue("echo")
+
+
+@at(QUEUED, of=JOB)
+def moved_queue(site):
+    site.cluster.move_queue("echo", to="urgent")
+
+
+# Operators
+
+
+@at(QUEUED, RUNNING, of=[*BASIC, "branches"])
+def pause(site):
+    site.call("StopWfRun", wf_run_id=site.run_id)
+    yield
+    site.engine.wait(1)
+    site.call("ResumeWfRun", wf_run_id=site.run_id)
+
+
+@at(QUEUED, RUNNING, of=JOB + PYTHON)
+def short_pause(site):
+    list(pause(site))
+
+
+@at(RUNNING, of=[*JOB, *PYTHON, "saga", "branches"])
+def abort(site):
+    site.cluster.abort(site.run_id.id)
+
+
+@at(RUNNING)
+def termination(site):
+    site.cluster.terminate(site.run_id.id)
+
+
+@at(RUNNING, FINISHED)
+def deletion(site):
+    site.call("DeleteWfRun", id=site.run_id)
+
+
+@at(RUNNING)
+def unfinished_deletion(site):
+    """The report arrives while the second batch waits behind other deferred messages."""
+    with patch.multiple(limits, DELETED_PER_TRANSACTION_MAX=1, SENT_PER_ENTRY_MAX=0):
+        deletion(site)
+    with patch("konik.statemachine.messages.first_deferred", lambda view: None):
+        site.report()
+    site.engine.machine.replaced()
+
+
+@at(UNSTARTED, of=[*BASIC, "held-failures"])
+def rescue(site):
+    site.edits["ReportTask"] = {"status": "TASK_OUTPUT_SERDE_ERROR"}
+    yield
+    site.call("RescueThreadRun", wf_run_id=site.run_id)
+
+
+@at(RUNNING, of=PYTHON)
+def assignment(site):
+    finish(site.cluster._remote(site.run_id.id).set(text="bob"))
+
+
+@at(RUNNING)
+def retention_rule(site):
+    site.call("PutRetention", wf_spec_name=site.wf_run.wf_spec_id.name, retention={"seconds": 60})
+
+
+@at(FINISHED)
+def longer_retention(site):
+    rule = {"wf_spec_name": site.wf_run.wf_spec_id.name, "retention": {"seconds": 10**7, "source": "OVERRIDE"}}
+    site.call("PutRetention", **rule)
+    site.call("CreateBulkJob", bulk_retention=rule)
+    fleet.pass_time(site.cluster, 3)
+
+
+# Definitions
+
+
+@at(QUEUED, RUNNING)
+def deleted_task(site):
+    site.call("DeleteTaskDef", id={"name": "echo"}, force=True)
+    site.edits["RunWf"] = {}
+    site.start()
+
+
+@at(RUNNING, of=PYTHON + BUILT)
+def task_with_other_inputs(site):
+    site.call("DeleteTaskDef", id={"name": "echo"}, force=True)
+    site.call("PutTaskDef", name="echo")
+
+
+@at(RUNNING, FINISHED, of=[*BASIC, "searchable", "built-values"])
+def deleted_workflow(site):
+    site.call("DeleteWfSpec", id=site.wf_run.wf_spec_id, force=True)
+
+
+@task(name="echo", retries=7, retention=programs.HOUR)
+def later_echo(line: str, copies: int = 1) -> str:
+    return line
+
+
+@workflow(name="sequence", retention=programs.HOUR)
+def later_sequence(text: str) -> None:
+    programs.echo(programs.echo(programs.echo(text)))
+
+
+@at(QUEUED, RUNNING)
+def new_signature(site):
+    finish(site.cluster._register([], [later_echo]))
+    site.revision = 2
+    site.start()
+    site.cluster.start(later_echo, "bob")
+
+
+@at(RUNNING, of=PYTHON)
+def new_version(site):
+    site.cluster.deploy(later_sequence, force=True)
+    site.start()
+
+
+@at(RUNNING, of=PYTHON)
+def migration(site):
+    site.cluster.deploy(later_sequence, force=True, migrate=True)

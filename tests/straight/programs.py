@@ -1,0 +1,413 @@
+"""Jobs and workflows for each feature that the straight path takes or must decline. Each has one input, `text`."""
+
+import logging
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from decimal import Decimal
+from typing import Annotated
+from uuid import uuid4
+
+from konik.api.pb.wf_spec_pb2 import ThreadRetentionPolicy, WorkflowRetentionPolicy
+from konik.sdk import (
+    Event,
+    Failure,
+    Limit,
+    Var,
+    Workflow,
+    WorkflowEvent,
+    first,
+    interrupt,
+    parallel,
+    restart,
+    sleep,
+    spawn,
+    task,
+    timeout,
+    undo,
+    wait_until,
+    workflow,
+)
+
+SECOND, HOUR, DAY = timedelta(seconds=1), timedelta(hours=1), timedelta(days=1)
+Secret = Annotated[str, Var(masked=True)]
+
+paid = Event("paid", str)
+cancelled = Event("cancelled", str, queue=10, before_run=False)
+moved = Event("moved", str)
+shipped = WorkflowEvent("shipped", str)
+lock = Limit("lock", concurrent=1)
+kept = workflow(retention=DAY)
+
+
+@dataclass
+class Order:
+    id: str
+    prices: list[Decimal]
+
+
+class Refusal(Failure):
+    pass
+
+
+@task(retention=DAY)
+def echo(text: str) -> str:
+    return text
+
+
+@task
+def note(text: str, copies: int = 1) -> None:
+    return
+
+
+@task
+def hide(text: Secret) -> Secret:
+    return text
+
+
+@task
+def load(text: str) -> Order:
+    return Order(text, [Decimal(1), Decimal(2)])
+
+
+@task
+def bill(order: Order) -> Decimal:
+    return sum(order.prices, Decimal(0))
+
+
+@task
+def refuse(text: str) -> str:
+    raise Refusal
+
+
+# Workflows
+
+
+@kept
+def sequence(text: str) -> str:
+    return echo(echo(text))
+
+
+@kept
+def no_steps(text: str) -> str:
+    return text
+
+
+@kept
+def records(text: str) -> Order:
+    order = load(text)
+    order.prices.append(bill(order))
+    return order
+
+
+@kept
+def conditions_and_loops(text: str) -> None:
+    for number in range(3):
+        if number != 1:
+            text = echo(f"{text}{number}")
+
+
+@kept
+def saga(text: str) -> None:
+    undo(note, echo(text))
+    try:
+        echo(text)
+    except Refusal:
+        note("refused")
+    finally:
+        note("done")
+
+
+@kept
+def retry_policy(text: str) -> None:
+    echo.options(retries=5, backoff=SECOND, jitter=0.5, non_retryable=(KeyError,), timeout=2 * HOUR)(text)
+    echo.options(retry_on=(OSError,))(text)
+
+
+@workflow(retention=DAY, hold_failures=HOUR)
+def held_failures(text: str) -> None:
+    echo(echo(text))
+
+
+@kept
+def sleeping(text: str) -> None:
+    echo(text)
+    sleep(SECOND)
+
+
+@kept
+def waiting(text: str) -> str:
+    return paid.wait(echo(text), timeout=DAY)
+
+
+@kept
+def branches(text: str) -> list[str]:
+    with parallel():
+        echo(echo(text))
+        note(text)
+    return [echo(each) for each in parallel(["a", "b", "c"], limit=2)]
+
+
+@kept
+def masks(text: Secret) -> str:
+    return echo(hide(text))
+
+
+@kept
+def named_queues(text: str) -> None:
+    echo.options(queue="urgent")(text)
+    echo.options(queue=text)(text)
+    echo.options(queue="default")(text)
+
+
+@kept
+def logs_and_draws(text: str) -> None:
+    logging.info("before %s", text)
+    echo(f"{uuid4()} {datetime.now(UTC)}")
+    logging.info("between")
+    echo(str(uuid4()))
+
+
+@workflow(retention=DAY, searchable=["text"])
+def searchable(text: str) -> None:
+    state: Annotated[str, Var(searchable=True)] = echo(text)
+    state = echo(state + "!")
+
+
+@kept
+def masked_queue(text: Secret) -> None:
+    echo.options(queue=text)("a")
+
+
+@kept
+def computed_options(text: str) -> None:
+    echo.options(retries=len(text), timeout=len(text) * HOUR)(echo(text))
+
+
+@kept
+def limited_call(text: str) -> None:
+    echo.options(limit=lock)(echo(text))
+
+
+@kept
+def locked_block(text: str) -> None:
+    with lock:
+        echo(echo(text))
+    echo(text)
+
+
+@workflow(retention=DAY, deadline=DAY)
+def time_limits(text: str) -> None:
+    with timeout(HOUR):
+        echo(text)
+    echo(text)
+
+
+@kept
+def elapsed_timeout(text: str) -> None:
+    echo(text)
+    with timeout(len(text) * timedelta(0)):
+        echo(text)
+
+
+@kept
+def compensated(text: str) -> None:
+    undo(note, echo(text))
+    undo(note, "again")
+    refuse(text)
+
+
+@workflow(retention=DAY, hold_failures=SECOND)
+def cleanup_in_branch(text: str) -> None:
+    for each in parallel([text]):
+        try:
+            refuse(each)
+        except Refusal:
+            echo(echo(each))
+
+
+@kept
+def failing_code(text: str) -> None:
+    try:
+        note(text, int(echo(text)))
+    except ValueError:
+        note(text, int(echo(text)))
+
+
+@kept
+def oversized_argument(text: str) -> None:
+    note(echo(text) * 348_000)
+
+
+@kept
+def race(text: str) -> None:
+    echo(first(lambda: echo(echo(text)), lambda: echo(echo("b")), lambda: echo("c")))
+
+
+@kept
+def race_won_at_once(text: str) -> None:
+    echo(text)
+    echo(first(lambda: echo(text), lambda: text))
+
+
+@kept
+def failing_branch(text: str) -> None:
+    for each in parallel([text, "1", "2"]):
+        try:
+            note(each, int(echo(each)))
+        finally:
+            echo(each)
+
+
+@kept
+def parent(text: str) -> None:
+    spawn(sequence, text)
+    echo(unretained(echo(text)))
+
+
+@workflow
+def unretained(text: str) -> str:
+    return echo(echo(text))
+
+
+@kept
+def interruptible(text: str) -> None:
+    @interrupt(moved)
+    def on_moved(to: str) -> None:
+        echo(to)
+
+    echo(echo(text))
+
+
+@kept
+def condition(text: str) -> None:
+    done = []
+    with parallel():
+        wait_until(lambda: len(done) > 0)
+        done.append(echo(text))
+    shipped.throw(text)
+
+
+@kept
+def later_events(text: str) -> str:
+    return cancelled.wait(echo(text), timeout=HOUR)
+
+
+@kept
+def sending(text: str) -> None:
+    paid.send(echo(text), "visa")
+    echo(paid.wait(text))
+
+
+@kept
+def restarting(text: str) -> None:
+    if echo(text):
+        restart("")
+
+
+@workflow(retention=DAY, keep_steps=10)
+def dropped_history(text: str) -> None:
+    for _ in range(14):
+        echo(text)
+
+
+@kept
+def long_computation(text: str) -> None:
+    for _ in range(2):
+        note(text, sum(number * number for number in range(5_000)))
+
+
+# The builder
+
+
+def built(body):
+    made = Workflow(body.__name__.replace("_", "-"), lambda wf: body(wf, wf.declare_str("text", "default")))
+    return made.with_retry_policy(retries=1).with_retention_policy(
+        WorkflowRetentionPolicy(seconds_after_wf_termination=int(DAY.total_seconds()))
+    )
+
+
+@built
+def built_sequence(wf, text):
+    text.assign(wf.execute("echo", text))
+    wf.complete(wf.execute("echo", wf.execute("echo", text)))
+
+
+@built
+def built_values(wf, text):
+    document, secret = wf.declare_json_obj("document", {"a": "b"}), wf.declare_str("secret", "s").masked()
+    text.searchable()
+    document.with_json_path("$.a").assign(wf.execute("echo", secret))
+    text.assign(wf.execute("echo", document.with_json_path("$.a")))
+    wf.execute("echo", secret)
+
+
+@built
+def built_branches(wf, text):
+    wf.execute("echo", text)
+    wf.do_if(text.is_equal_to("ada"), lambda body: body.execute("echo", text))
+
+
+@built
+def built_condition(wf, text):
+    text.assign(wf.execute("echo", text))
+    wf.execute("echo", text)
+    wf.wait_for_condition(text.is_equal_to("ada"))
+
+
+@built
+def built_threads(wf, text):
+    def child(thread):
+        thread.with_retention_policy(ThreadRetentionPolicy(seconds_after_thread_termination=0))
+        thread.execute("echo", text)
+
+    wf.spawn_thread(child, "child")
+    for _ in range(3):
+        wf.execute("echo", text)
+
+
+@built
+def built_dynamic_task(wf, text):
+    wf.execute(wf.format("ec{0}", "ho"), wf.execute("echo", text))
+
+
+@built
+def built_failure(wf, text):
+    wf.execute("echo", text)
+    wf.handle_error(wf.execute("echo", text.cast_to_int().cast_to_str()), lambda thread: thread.execute("echo", text))
+    wf.execute("echo", wf.execute("echo", text))
+
+
+@built
+def built_interruptible(wf, text):
+    wf.add_interrupt_handler("moved", lambda thread: thread.execute("echo", text), str)
+    wf.execute("echo", wf.execute("echo", text))
+
+
+def _named(*programs):
+    return {each.name: each for each in programs}
+
+
+ORDINARY = {
+    "job": echo,
+    "job-with-default": note,
+    "job-with-options": echo.options(queue="urgent", retries=1, timeout=2 * HOUR),
+    "job-with-id": echo.options(id="a_b"),
+    "job-with-masks": hide,
+    "job-with-record": load,
+    **_named(sequence, no_steps, records, conditions_and_loops, saga, retry_policy, held_failures, sleeping, waiting),
+    **_named(branches, masks, named_queues, logs_and_draws, searchable, built_sequence, built_values),
+}
+"""These take the straight path from their start to their deletion."""
+
+PROGRAMS = {
+    **ORDINARY,
+    "failing-job": refuse,
+    "limited-job": echo.options(limit=lock),
+    "delayed-job": echo.options(delay=SECOND),
+    "expiring-job": echo.options(expires=HOUR),
+    "job-unless-waiting": echo.options(unless_waiting="key"),
+    **_named(masked_queue, computed_options, limited_call, locked_block, time_limits, elapsed_timeout, compensated),
+    **_named(cleanup_in_branch, failing_code, oversized_argument, race, race_won_at_once, failing_branch, parent),
+    **_named(interruptible, condition, later_events, sending, restarting, dropped_history, long_computation),
+    **_named(built_branches, built_condition, built_threads, built_dynamic_task, built_failure, built_interruptible),
+}
