@@ -37,7 +37,7 @@ def _result_key(id: CommandId) -> bytes:
 
 
 def _client_key(command: Command, id: ClientId) -> bytes:
-    return keys.CLIENT_RESULT + keys.text(command.tenant) + keys.text(command.principal) + keys.text(id.text)
+    return keys.CLIENT_RESULT + keys.text(command.tenant) + keys.text(command.principal) + keys.rare_text(id.text)
 
 
 def _digest(command: Command) -> bytes:
@@ -106,10 +106,10 @@ def remember(view: View, command: Command, result: Result, now_ms: int) -> None:
     The wrong partition's refusal is not stored under the client's id, with which the command must still be able to run.
     """
     packed = _pack(command, result)
-    view.put(_result_key(command.id), packed)
-    if command.client_id is not None and routing.refused_slot(result) is None:
+    if command.client_id is None or routing.refused_slot(result) is not None:
+        view.put(_result_key(command.id), packed)
+    else:
         _remember_client(view, command, command.client_id, packed, now_ms)
-        _expire_client_ids(view, command.tenant, now_ms, limits.CLIENT_IDS_EXPIRED_PER_COMMAND)
 
 
 def raise_floor(view: View, floor: CommandId) -> None:
@@ -148,14 +148,18 @@ def forget_ended(view: View, process: Process) -> None:
     view.delete(keys.of_process(keys.ENDED_SESSION, *process))
 
 
-def _age_key(tenant: str, created_ms: int, key: bytes) -> bytes:
-    return keys.CLIENT_RESULT_BY_AGE + keys.text(tenant) + keys.long(created_ms) + key
+@keys.cached(1024)
+def _by_age(tenant: str) -> bytes:
+    """Returns the prefix of the keys that continue with an id's creation time and its key."""
+    return keys.CLIENT_RESULT_BY_AGE + keys.text(tenant)
 
 
+@keys.cached(1024)
 def _count_key(tenant: str) -> bytes:
     return keys.META + b"client-ids" + keys.text(tenant)
 
 
+@keys.cached(1024)
 def _floor_key(tenant: str) -> bytes:
     return keys.META + b"client-id-floor" + keys.text(tenant)
 
@@ -170,11 +174,13 @@ def _client_floor(view: View, tenant: str, now_ms: int) -> int:
 
 
 def _remember_client(view: View, command: Command, id: ClientId, packed: bytes, now_ms: int) -> None:
-    key, count = _client_key(command, id), _number(view, _count_key(command.tenant))
-    age_key = _age_key(command.tenant, id.created_ms, key)
-    view.write({key: packed, age_key: b"", _count_key(command.tenant): keys.long(count + 1)})
-    if count == 0:
-        _start_expiry_timer(view, command.tenant, now_ms)
+    tenant, key = command.tenant, _client_key(command, id)
+    by_age, count = _by_age(tenant), _number(view, _count_key(tenant)) + 1
+    age_key = by_age + keys.long(id.created_ms) + key
+    view.write({_result_key(command.id): packed, key: packed, age_key: b"", _count_key(tenant): keys.long(count)})
+    if count == 1:
+        _start_expiry_timer(view, tenant, now_ms)
+    _expire_client_ids(view, tenant, now_ms, limits.CLIENT_IDS_EXPIRED_PER_COMMAND)
 
 
 def _start_expiry_timer(view: View, tenant: str, now_ms: int) -> None:
@@ -199,21 +205,19 @@ def _on_client_ids_expired(context: Context, subject: Empty, created_ms: int) ->
 
 def _expire_client_ids(view: View, tenant: str, now_ms: int, most: int) -> int:
     """Deletes up to `most` of the tenant's oldest ids that exceed the age or number limit. Returns how many."""
-    count = _number(view, _count_key(tenant))
-    prefix = keys.CLIENT_RESULT_BY_AGE + keys.text(tenant)
-    too_old = now_ms - limits.CLIENT_ID_AGE_MS_MAX
-    removed, floor = 0, 0
-    for age_key, _ in view.scan(prefix, keys.after(prefix)):
-        created = int.from_bytes(age_key[len(prefix) : len(prefix) + 8], "big")
-        kept_enough = count - removed <= limits.CLIENT_IDS_PER_TENANT_MAX
-        if removed == most or (created >= too_old and kept_enough):
+    prefix, count = _by_age(tenant), _number(view, _count_key(tenant))
+    young = prefix + keys.long(max(now_ms - limits.CLIENT_ID_AGE_MS_MAX, 0))
+    start, removed, floor = prefix, 0, 0
+    while removed < most:  # Usually there is at most one, and then `first` is cheaper than a scan.
+        stop = young if count - removed <= limits.CLIENT_IDS_PER_TENANT_MAX else keys.after(prefix)
+        if (oldest := view.first(start, stop)) is None:
             break
-        view.delete(age_key)
-        view.delete(age_key[len(prefix) + 8 :])
-        removed, floor = removed + 1, created + 1
+        age_key, start = oldest[0], oldest[0] + b"\0"
+        view.write({age_key: None, age_key[len(prefix) + 8 :]: None})
+        removed, floor = removed + 1, int.from_bytes(age_key[len(prefix) : len(prefix) + 8], "big") + 1
     if removed:
-        view.put(_count_key(tenant), keys.long(count - removed))
-        view.put(_floor_key(tenant), keys.long(max(floor, _number(view, _floor_key(tenant)))))
+        floor = max(floor, _number(view, _floor_key(tenant)))
+        view.write({_count_key(tenant): keys.long(count - removed), _floor_key(tenant): keys.long(floor)})
     return removed
 
 

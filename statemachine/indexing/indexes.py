@@ -327,10 +327,10 @@ def _variable_facts(context: IndexedContext, variable: Variable) -> Facts | None
     if spec.name.startswith(TASK_PREFIX):
         return None  # A standalone task has no searchable variable, so its plan need not be looked up.
     plan = context.plan(wf_spec_key(context.tenant, spec))
-    declared = None if plan is None else plan.variables.get(variable.id.name)
-    if declared is None or not (declared.searchable or declared.json_indexes):
+    if plan is None or not plan.indexed_variables or (name := variable.id.name) not in plan.indexed_variables:
         return None
-    texts = index_texts(variable.id.name, variable.value, declared.searchable, declared.json_indexes)
+    declared = plan.variables[name]
+    texts = index_texts(name, variable.value, declared.searchable, declared.json_indexes)
     return _version_of(spec), tuple(texts)
 
 
@@ -338,8 +338,7 @@ def _variable_work(context: IndexedContext, variable: Variable) -> int:
     if variable.value.WhichOneof("value") not in ("json_obj", "json_arr"):
         return 0
     plan = context.plan(wf_spec_key(context.tenant, variable.wf_spec_id))
-    declared = None if plan is None else plan.variables.get(variable.id.name)
-    return indexing_work(variable.value) if declared and (declared.searchable or declared.json_indexes) else 0
+    return indexing_work(variable.value) if plan is not None and variable.id.name in plan.indexed_variables else 0
 
 
 def _variable_groups(tenant: str, facts: Facts) -> tuple[bytes, ...]:

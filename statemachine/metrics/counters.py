@@ -119,9 +119,11 @@ def _metrics(window: MetricWindow) -> Message:
 
 def _add(timing: CountAndTiming, count: int, least_ms: int, most_ms: int, sum_ms: int) -> None:
     """Adds samples to a timing. A latency of 0 ms does not count for the minimum."""
+    timing.count += count
+    if not (least_ms or most_ms or sum_ms):  # A call that finds a worker at once has two such changes.
+        return
     if least_ms and not 0 < timing.min_latency_ms <= least_ms:
         timing.min_latency_ms = least_ms
-    timing.count += count
     if most_ms > timing.max_latency_ms:
         timing.max_latency_ms = most_ms
     timing.total_latency_ms += sum_ms

@@ -157,6 +157,7 @@ class Plan:
         self.variables: dict[str, ThreadVarDef] = {}
         for thread in self.threads.values():
             self.variables.update(thread.variables)
+        self.indexed_variables = {name for name, each in self.variables.items() if each.searchable or each.json_indexes}
         self.has_conditions = any("wait_for_condition" in thread.kinds for thread in self.threads.values())
         waits = (each.node.external_event for thread in self.threads.values() for each in thread.nodes.values())
         self.events_since_start = sorted(

@@ -39,12 +39,11 @@ class Runs:
         self.moves = [(old, new) for old, new in zip(self.running, self.completed, strict=True) if old != new]
         self.retention = retention_rules.choose(context, plan.name, plan.retention)
         self.is_retention_declared = self.retention == plan.retention
-        self.indexed_variables = {name for name, each in plan.variables.items() if each.searchable or each.json_indexes}
         kinds = {kind for thread in plan.threads.values() for kind in thread.kinds}
         self.has_children, self.has_events = "wait_for_child_wf" in kinds, "external_event" in kinds
         self.bare_parts = {keys.PART_HEAP, keys.PART_KEPT_VALUE, keys.PART_NODE_OUTPUT, keys.PART_INACTIVE_THREAD_RUN}
         """The parts of a run to which no other key refers."""
-        if not self.indexed_variables:
+        if not plan.indexed_variables:
             self.bare_parts.add(keys.PART_VARIABLE)
 
 

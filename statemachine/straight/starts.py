@@ -170,7 +170,7 @@ class Start:
             writes[prefix + part] = raw = variable.SerializeToString(deterministic=True)
             context.require_capacity(VARIABLES, len(raw))
             context.spend(work.PER_OBJECT + len(raw) // work.STORED_BYTES_PER_UNIT)
-            if name in self._runs.indexed_variables:
+            if name in self.plan.indexed_variables:
                 index_entries.update(context, VARIABLES, None, variable)
         return writes
 

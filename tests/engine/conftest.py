@@ -25,10 +25,10 @@ def every_step_writes_in_one_home(monkeypatch: pytest.MonkeyPatch) -> None:
     execute, commit = CallRunner._execute, Context.commit
     of_a_node = set[int]()
 
-    def noted(calls: CallRunner, context: Context, command: Command) -> bytes | StoredAnswer:
+    def noted(calls: CallRunner, progress: Any, context: Context, command: Command) -> bytes | StoredAnswer:
         if command.method.startswith("konik."):
             of_a_node.add(id(context))
-        return execute(calls, context, command)
+        return execute(calls, progress, context, command)
 
     def checked(context: Context) -> None:
         context.flush()

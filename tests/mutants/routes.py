@@ -16,7 +16,7 @@ MUTANTS = (
     Mutant(
         "the wrong partition's refusal is not stored under the client id",
         "konik.statemachine.dedup",
-        " and routing.refused_slot(result) is None",
+        " or routing.refused_slot(result) is not None",
         "",
         ROUTES + "test_a_refusal_is_kept_for_the_number_of_the_command_but_not_for_its_client_id",
     ),
