@@ -130,8 +130,18 @@ class Meter:
             raise LimitExceeded(f"the code between two steps exceeded the fuel limit of {FUEL_MAX:,} units")
 
     def overdraw(self, cost: int) -> None:
-        """Charges bounded work that must not be interrupted. The next `spend` raises if the fuel has run out."""
+        """Charges bounded work that must not be interrupted. The next `spend` raises if the fuel has run out.
+
+        Code that runs in every step subtracts from `fuel` itself.
+        """
         self.fuel -= cost
+
+    def try_spend(self, cost: int) -> bool:
+        """Charges the sum of several `spend` calls, unless one of them would raise or end a slice."""
+        if cost > self.fuel:
+            return False
+        self.fuel -= cost
+        return True
 
     def count(self, cost: int) -> None:
         """Adds to `used`, but leaves the program its fuel. Another limit must bound that work."""

@@ -3,6 +3,8 @@
 from collections.abc import Callable
 from typing import Any, TypeAlias
 
+from msgspec import Struct
+
 Value: TypeAlias = Any
 """A value of a program. `values/kinds.py` lists the classes."""
 
@@ -15,14 +17,11 @@ class HeapObject:
     address: int
 
 
-class Reference:
+class Reference(Struct, eq=False):
     """Stands in a container for a stored value that has not been loaded. Programs never see one."""
 
-    __slots__ = ("_load", "address")
-
-    def __init__(self, address: int, load: Callable[[int], Value]) -> None:
-        self.address = address
-        self._load = load
+    address: int
+    _load: Callable[[int], Value]
 
     def load(self) -> Value:
         return self._load(self.address)

@@ -12,7 +12,7 @@ from konik.statemachine.programs.host import Host
 from konik.statemachine.programs.meter import FUEL_MAX, LimitExceeded, Meter
 from konik.statemachine.programs.module import Module
 from konik.statemachine.programs.objects import HeapObject, Value
-from konik.statemachine.programs.runtime import Definitions, Frame, Runtime, Slot
+from konik.statemachine.programs.runtime import Definitions, Runtime, Slot
 from konik.statemachine.programs.session import Rebinding, Session
 from konik.statemachine.programs.storage.heap import UNBOUND
 from konik.statemachine.programs.values.iteration import items_of
@@ -25,24 +25,15 @@ _DRAWS_SKIPPED: Final = 2**48
 _UNREACHABLE: Final = 2**30
 
 
-class _WatchedSlot(Slot):
+class _WatchedSlot(Slot, kw_only=True):
     """Reports its assignments, each of which sets `rebound` after the value. Other slots pay nothing for that."""
 
-    __slots__ = ("_on_assigned", "_rebound")
+    on_assigned: Callable[[Slot], None]
 
-    def __init__(self, name: str, on_assigned: Callable[[Slot], None]) -> None:
-        self._on_assigned = on_assigned
-        super().__init__(0, name)
-
-    @property
-    def rebound(self) -> bool:
-        return self._rebound
-
-    @rebound.setter
-    def rebound(self, is_rebound: bool) -> None:
-        self._rebound = is_rebound
-        if is_rebound:
-            self._on_assigned(self)
+    def __setattr__(self, name: str, value: object) -> None:
+        Slot.__setattr__(self, name, value)
+        if name == "rebound" and value:
+            self.on_assigned(self)
 
 
 class _WatchedRuntime(Runtime):
@@ -142,7 +133,9 @@ class ProbingSession(Session):
         self._watch()
 
     def _watch(self) -> None:
-        self._runtime.slots = {(0, name): _WatchedSlot(name, self._watcher.on_assigned) for name in self._watched}
+        self._runtime.slots = {
+            (0, name): _WatchedSlot(0, name, on_assigned=self._watcher.on_assigned) for name in self._watched
+        }
 
     def count_again(self) -> None:
         self.assignments.clear()
@@ -195,19 +188,19 @@ class ProbingSession(Session):
     @property
     def draws(self) -> int:
         """How many blocks of random bytes the run has used."""
-        return self._runtime.heap.cells.header.draws
+        return self._runtime.open_heap().cells.header.draws
 
     def is_since_skip(self, draw: int) -> bool:
         """Returns whether the draw of that number comes after the latest `skip_draws`."""
         return draw // _DRAWS_SKIPPED == self.draws // _DRAWS_SKIPPED
 
     def skip_draws(self) -> None:
-        self._runtime.heap.cells.header.draws += _DRAWS_SKIPPED
+        self._runtime.open_heap().cells.header.draws += _DRAWS_SKIPPED
 
     @property
     def heap_bytes(self) -> int:
         """The size of the heap at the last commit."""
-        return self._runtime.heap.cells.header.size
+        return self._runtime.open_heap().cells.header.size
 
     def used_by(self, thread: int) -> list[tuple[int, str]]:
         """Returns the owner and the name of all that the thread has read or assigned since the last commit."""
@@ -219,7 +212,7 @@ class ProbingSession(Session):
     def has_type(self, thread: int, name: str) -> bool:
         """Returns whether the code or the name's present value says how a value from outside is read."""
         runtime = self._runtime
-        runtime.frame, runtime.stack = Frame(runtime, thread, ()), 0
+        runtime.switch_to(thread)
         return type(variable_types.type_of(runtime, thread, name)) is not type(runtime.definitions.any_type)
 
     def inferred_type(self, name: str) -> object:
@@ -262,7 +255,7 @@ class ProbingSession(Session):
     def _look(self, thread: int, name: str, use: Callable[[Value], T]) -> T | None:
         """Returns None if the name has no value, or if `use` raises. It has fuel of its own."""
         runtime = self._runtime
-        runtime.frame, runtime.stack = Frame(runtime, thread, ()), 0
+        runtime.switch_to(thread)
         runtime.refill()
         try:
             with decimal.localcontext(DECIMAL_CONTEXT):

@@ -8,6 +8,8 @@ from datetime import datetime, time
 from hashlib import blake2b
 from typing import Any, Final, TypeAlias
 
+from msgspec import Struct
+
 from konik.api.pb.node_run_pb2 import LogLine
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
@@ -31,6 +33,7 @@ from konik.statemachine.programs.values.zones import ZoneRules, offset_of
 Code: TypeAlias = Callable[["Frame"], Value]
 """A linked expression, which returns its value, or linked statements (see `statements.py`)."""
 
+_START_COST: Final = 20
 _NAME_COST: Final = 60
 """Finding the owner of a name, and storing the name at commit."""
 _ZONE_COST: Final = 100
@@ -74,18 +77,15 @@ class Definitions:
         return next((self.exceptions[name] for name in error.classes if name in self.exceptions), (None, self.any_type))
 
 
-class Slot:
+class Slot(Struct, eq=False):
     """One name of one thread. `value` is UNREAD until the name is read or assigned."""
 
-    __slots__ = ("changed", "name", "rebound", "thread", "value")
-
-    def __init__(self, thread: int, name: str) -> None:
-        self.thread = thread
-        self.name = name
-        self.value: Value = UNREAD
-        self.changed = False
-        self.rebound = False
-        """False if the name has only been decoded from its Variable, which then keeps the value that it was given."""
+    thread: int
+    name: str
+    value: Value = UNREAD
+    changed: bool = False
+    rebound: bool = False
+    """False if the name has only been decoded from its Variable, which then keeps the value that it was given."""
 
 
 class Runtime(Meter):
@@ -93,10 +93,10 @@ class Runtime(Meter):
 
     __slots__ = (
         "_has_packed_whole",
-        "_heap",
         "definitions",
         "drawn",
         "frame",
+        "heap",
         "host",
         "is_logging",
         "logs",
@@ -109,7 +109,7 @@ class Runtime(Meter):
     """The frame of the running program. Functions take their thread from it."""
 
     def __init__(self, definitions: Definitions, host: Host) -> None:
-        super().__init__(FUEL_MAX, definitions.language)
+        Meter.__init__(self, FUEL_MAX, definitions.language)
         self.decimal_context = definitions.decimal_context
         self.definitions = definitions
         self.drawn: list[tuple[int, str]] = []
@@ -123,31 +123,41 @@ class Runtime(Meter):
         """By owner and name."""
         self.visible_slots: dict[int, dict[str, Slot]] = {}
         """By the thread that uses them."""
-        self._heap: Heap | None = None
+        self.heap: Heap | None = None
+        """None until `open_heap`, because a session that uses no name must not read it."""
         self._has_packed_whole = False
 
-    @property
-    def heap(self) -> Heap:
-        if self._heap is None:
-            self._heap = Heap(self.host, self, self.definitions.codec)
-        return self._heap
+    def open_heap(self) -> Heap:
+        if self.heap is None:
+            self.heap = Heap(self.host, self, self.definitions.codec)
+        return self.heap
+
+    def start(self, thread: int, places: HostSequence[str], stack: int) -> "Frame":
+        """Charges the start of a program or an expression, and returns its frame."""
+        self.frame = frame = Frame(self, thread, places, self.visible_slots.setdefault(thread, {}), {})
+        self.place, self.stack = places[0] if places else "", stack
+        self.spend(_START_COST)
+        return frame
+
+    def switch_to(self, thread: int) -> None:
+        """Prepares for using a thread's names outside a program."""
+        self.frame, self.stack = Frame(self, thread, (), self.visible_slots.setdefault(thread, {}), {}), 0
 
     def commit(self) -> None:
         """Stores the heap, and forgets everything that was loaded from it."""
-        if self._heap is not None:
-            self._heap.commit()
-        self.slots, self.visible_slots, self._heap = {}, {}, None
+        if self.heap is not None:
+            self.heap.commit()
+        self.slots, self.visible_slots, self.heap = {}, {}, None
         self.has_packed_values = False
 
     def close(self) -> None:
         """Breaks the reference cycles, which would keep the whole transaction in memory until a full collection."""
-        if self._heap is not None:
-            self._heap.close()
-        self.slots, self.visible_slots, self._heap = {}, {}, None
-        self.frame = self.host = None  # type: ignore[assignment]
+        if self.heap is not None:
+            self.heap.close()
+        self.slots = self.visible_slots = self.heap = self.frame = self.host = None  # type: ignore[assignment]
 
     def identity(self, value: HeapObject) -> int:
-        return self.heap.reserve_address(value)
+        return self.open_heap().reserve_address(value)
 
     def zone_rules(self, zone: object) -> ZoneRules | None:
         """Returns the module's rules for a named zone, if it has any, and charges for using them."""
@@ -174,21 +184,24 @@ class Runtime(Meter):
         return None if period is None else period.abbreviation
 
     def slot(self, thread: int, name: str) -> Slot:
-        self.overdraw(_NAME_COST)
-        owner = self.host.owner(thread, name)
+        self.fuel -= _NAME_COST
+        owner = self.host.owner(thread, name) if thread else 0
         slot = self.slots.setdefault((owner, name), Slot(owner, name))
         self.visible_slots.setdefault(thread, {})[name] = slot
         return slot
 
     def read(self, slot: Slot) -> Value:
         """Returns a name's value or UNBOUND. A name that was never assigned takes the value of its Variable."""
-        if slot.value is UNREAD:
-            slot.value = value = self.heap.read_name(slot.thread, slot.name)
+        if slot.value is not UNREAD:
+            return slot.value
+        value = (self.heap or self.open_heap()).read_name(slot.thread, slot.name)
+        if value is UNREAD:
+            value = self._decode_variable(slot)
+            slot.changed = value is not UNBOUND
+        else:
             slot.changed = isinstance(value, HeapObject) and not value.address  # It is stored inside the name's cell.
-        if slot.value is UNREAD:
-            slot.value = self._decode_variable(slot)
-            slot.changed = slot.value is not UNBOUND
-        return slot.value
+        slot.value = value
+        return value
 
     def _decode_variable(self, slot: Slot) -> Value:
         declared = self.definitions.variables.get(slot.name)
@@ -207,7 +220,7 @@ class Runtime(Meter):
             return None
         if value.tags and version.TAGGED_VALUES.is_in(self.language):
             return None
-        if self.heap.cells.header.size > HEAP_BYTES_PACKING_MAX:
+        if self.open_heap().cells.header.size > HEAP_BYTES_PACKING_MAX:
             return None
         if (form := self.definitions.codec.forms.of_whole(declared, text[0] == "[")) is None:
             return None
@@ -220,8 +233,8 @@ class Runtime(Meter):
         function = self.definitions.functions[function_id]
         self.spend(15 + function.cost + 2 * len(function.parameters))
         self.enter(function.frames)
-        place = self.place
-        frame = Frame(self, self.frame.thread, self.frame.places)
+        place, caller = self.place, self.frame
+        frame = Frame(self, caller.thread, caller.places, self.visible_slots.setdefault(caller.thread, {}), {})
         _bind(function, frame, arguments, keywords)
         signal = function.body(frame)
         self.place = place
@@ -231,7 +244,7 @@ class Runtime(Meter):
     def random_bits(self) -> int:
         """Returns 512 bits that nobody can predict without the host's seed."""
         self.spend(30)
-        header = self.heap.cells.header
+        header = self.open_heap().cells.header
         header.draws += 1
         self.drawn.append((header.draws, self.place))
         key = blake2b(self.host.seed(header.draws)).digest()
@@ -258,17 +271,15 @@ def _bind(function: Function, frame: "Frame", arguments: list[Value], keywords: 
             frame.locals[parameter] = function.defaults[parameter](frame)
 
 
-class Frame:
+class Frame(Struct, eq=False):
     """One activation of a program or function."""
 
-    __slots__ = ("locals", "places", "runtime", "slots", "thread")
-
-    def __init__(self, runtime: Runtime, thread: int, places: HostSequence[str]) -> None:
-        self.runtime = runtime
-        self.thread = thread
-        self.places = places
-        self.slots = runtime.visible_slots.setdefault(thread, {})
-        self.locals: dict[str, Value] = {}
+    runtime: Runtime
+    thread: int
+    places: HostSequence[str]
+    slots: dict[str, Slot]
+    """The thread's part of `Runtime.visible_slots`."""
+    locals: dict[str, Value]
 
 
 @dataclass(slots=True, frozen=True)

@@ -1,12 +1,16 @@
 """Runs the programs of one run against its heap."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Final, NamedTuple, TypeVar
+from operator import attrgetter
+from typing import Final, TypeVar
+
+from msgspec import Struct
 
 from konik.api.pb.node_run_pb2 import Failure, LogLine
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
 from konik.statemachine.programs import failures, variable_types
+from konik.statemachine.programs.codec.messages import plain_message
 from konik.statemachine.programs.errors import BUILT_IN_ERRORS, Error, Raised
 from konik.statemachine.programs.host import Host
 from konik.statemachine.programs.meter import FUEL_MAX, HEAP_BYTES_MAX, LimitExceeded, Meter
@@ -15,16 +19,18 @@ from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.operations.comparison import truth
 from konik.statemachine.programs.runtime import Frame, Runtime
 from konik.statemachine.programs.storage.cells import name_key
-from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD, is_inline
+from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD
 from konik.statemachine.programs.values.decimals import default_decimals
 
 T = TypeVar("T")
 
-_START_COST: Final = 20
 _REPORT_FUEL: Final = FUEL_MAX // 10
 """The least fuel for turning an exception into a failure, and for reading a flag."""
 _HEAP_RESERVE: Final = HEAP_BYTES_MAX // 4
 """What `finally` and `undo` may still store after a run has reached the heap limit."""
+
+_is_changed: Final = attrgetter("changed")
+_value_of: Final = attrgetter("value")
 
 
 class ProgramFailed(Exception):
@@ -37,7 +43,7 @@ class ProgramFailed(Exception):
         """Whether the failure must be masked even if the program is not."""
 
 
-class Rebinding(NamedTuple):
+class Rebinding(Struct, frozen=True):
     """A declared variable was rebound. `scalar` is false for a value that can change without being rebound."""
 
     thread: int
@@ -56,58 +62,55 @@ class Session:
     _RUNTIME = Runtime
 
     def __init__(self, module: Module, host: Host) -> None:
-        self._runtime = self._RUNTIME(module.definitions, host)
-        self.meter: Meter = self._runtime
-        self.logs: list[LogLine] = self._runtime.logs
-        self.drawn = self._runtime.drawn
+        self._runtime = runtime = self._RUNTIME(module.definitions, host)
+        self.meter: Meter = runtime
+        self.logs: list[LogLine] = runtime.logs
+        self.drawn = runtime.drawn
 
     def __del__(self) -> None:
         self._runtime.close()
 
     def run(self, program: Program, thread: int, places: Sequence[str] = ()) -> int:
         """Returns the number of the edge by which the program leaves its node. Raises ProgramFailed."""
-
-        def run(frame: Frame) -> int:
-            header = frame.runtime.heap.cells.header
+        runtime = self._runtime
+        try:
+            frame = runtime.start(thread, places, program.frames)
+            header = (runtime.heap or runtime.open_heap()).cells.header
             if header.size <= HEAP_BYTES_MAX:
                 header.size_allowed = HEAP_BYTES_MAX
             elif header.size > header.size_allowed > HEAP_BYTES_MAX:
                 raise _heap_limit()  # The reserve is used up too.
-            edge: int = program.code(frame) or 0
+            edge: int = default_decimals().run(program.code, frame) or 0
             if header.size > header.size_allowed:
                 # Raised after the program, which may record the result of a step that needs compensating.
                 header.size_allowed = header.size + _HEAP_RESERVE
                 raise _heap_limit()
             return edge
-
-        return self._guarded(run, program.frames, thread, places)
+        except (LimitExceeded, Raised) as cause:
+            raise self._failed(cause) from None
 
     def evaluate(self, expression: Expression, thread: int, places: Sequence[str] = ()) -> VariableValue:
         """Raises ProgramFailed."""
-
-        def evaluate(frame: Frame) -> VariableValue:
-            frame.runtime.spend(expression.cost)
-            return expression.type.encode(expression.code(frame), frame.runtime)
-
-        return self._guarded(evaluate, expression.frames, thread, places)
+        try:
+            return default_decimals().run(_encoded, expression, self._runtime.start(thread, places, expression.frames))
+        except (LimitExceeded, Raised) as cause:
+            raise self._failed(cause) from None
 
     def reread(self, expression: Expression, value: VariableValue) -> VariableValue:
         """Decodes a value with the expression's type, and encodes it again. Raises ProgramFailed."""
         declared, runtime = expression.type, self._runtime
-        return self._guarded(lambda _: declared.encode(declared.decode(value, runtime), runtime), 0, 0, ())
+        return self._guarded(lambda _: declared.encode(declared.decode(value, runtime), runtime), 0)
 
-    def _guarded(self, action: Callable[[Frame], T], frames: int, thread: int, places: Sequence[str]) -> T:
-        runtime = self._runtime
-        runtime.frame = frame = Frame(runtime, thread, places)
-        runtime.place, runtime.stack = places[0] if places else "", frames
+    def _guarded(self, action: Callable[[Frame], T], thread: int) -> T:
         try:
-            runtime.spend(_START_COST)
-            return default_decimals().run(action, frame)
-        except LimitExceeded as limit:
-            failure, is_masked = self._limit_failure(limit), False
-        except Raised as exception:
-            failure, is_masked = default_decimals().run(self._failure, exception.error), exception.error.is_masked
-        raise ProgramFailed(failure, is_masked)
+            return default_decimals().run(action, self._runtime.start(thread, (), 0))
+        except (LimitExceeded, Raised) as cause:
+            raise self._failed(cause) from None
+
+    def _failed(self, cause: LimitExceeded | Raised) -> ProgramFailed:
+        if isinstance(cause, LimitExceeded):
+            return ProgramFailed(self._limit_failure(cause))
+        return ProgramFailed(default_decimals().run(self._failure, cause.error), cause.error.is_masked)
 
     def _limit_failure(self, limit: LimitExceeded) -> Failure:
         return failures.plain_failure(BUILT_IN_ERRORS["LimitExceeded"], str(limit), self._runtime.place)
@@ -133,7 +136,7 @@ class Session:
     def is_true(self, name: str, thread: int) -> bool:
         """Tests a flag of a thread. An unbound name is false."""
         runtime = self._runtime
-        runtime.frame, runtime.stack = Frame(runtime, thread, ()), 0
+        runtime.switch_to(thread)
         try:
             with runtime.reserve(_REPORT_FUEL):
                 value = default_decimals().run(runtime.read, runtime.slot(thread, name))
@@ -151,7 +154,7 @@ class Session:
         """Makes a name take the value of its Variable again when it is next read."""
         slot = self._runtime.slot(thread, name)
         slot.value, slot.changed, slot.rebound = UNREAD, False, False
-        self._runtime.heap.delete_name(slot.thread, name)
+        self._runtime.open_heap().delete_name(slot.thread, name)
 
     def assign(
         self,
@@ -177,7 +180,7 @@ class Session:
             slot = runtime.slot(thread, name)
             slot.value, slot.changed, slot.rebound = decoded, True, True
 
-        self._guarded(assign, 0, thread, ())
+        self._guarded(assign, thread)
 
     def as_declared(self, thread: int, name: str, *, is_strict: bool) -> Value:
         """Returns an input as its declared type reads it, or UNBOUND. Raises ProgramFailed if it does not fit.
@@ -187,7 +190,10 @@ class Session:
 
         def decode(frame: Frame) -> Value:
             runtime, definitions = frame.runtime, frame.runtime.definitions
-            declared, held = definitions.variables.get(name, definitions.any_type), runtime.heap.read_name(thread, name)
+            declared, held = (
+                definitions.variables.get(name, definitions.any_type),
+                runtime.open_heap().read_name(thread, name),
+            )
             if held is UNBOUND:
                 return UNBOUND
             value = runtime.host.variable(thread, name) if held is UNREAD else declared.encode(held, runtime)
@@ -195,11 +201,11 @@ class Session:
                 return UNBOUND
             return declared.decode_strictly(value, runtime) if is_strict else declared.decode(value, runtime)
 
-        return self._guarded(decode, 0, thread, ())
+        return self._guarded(decode, thread)
 
     def rename(self, thread: int, names: Iterable[str], kept: Mapping[str, str]) -> None:
         """Unbinds `names`, which this session has not used. `kept` maps new names to those whose values they take."""
-        self._runtime.heap.cells.rename(
+        self._runtime.open_heap().cells.rename(
             [name_key(thread, name) for name in names],
             {name_key(thread, new): name_key(thread, old) for new, old in kept.items()},
         )
@@ -209,12 +215,12 @@ class Session:
         definitions = self._runtime.definitions
         if version.PACKED_VALUES.is_in(definitions.language):
             if definitions.codec.forms.digest != successor.definitions.codec.forms.digest:
-                self._runtime.heap.packing.keep_classes()
+                self._runtime.open_heap().packing.keep_classes()
 
     @property
     def has_record_keys(self) -> bool:
         """Whether the run has ever used a record as a key of a dict or set."""
-        return bool(self._runtime.heap.cells.header.record_keys) or self.meter.has_hashed_records
+        return bool(self._runtime.open_heap().cells.header.record_keys) or self.meter.has_hashed_records
 
     def commit(self) -> list[Rebinding]:
         """Stores everything that programs have written. It cannot fail, because they have paid for it."""
@@ -222,19 +228,21 @@ class Session:
 
     def _commit(self) -> list[Rebinding]:
         runtime, changes = self._runtime, []
-        if runtime.has_packed_values:
-            runtime.heap.count_holders([slot.value for slot in runtime.slots.values() if slot.changed])
-        for slot in runtime.slots.values():
-            if not slot.changed:
-                continue
-            value, is_declared = slot.value, slot.name in runtime.definitions.variables
-            if value is UNBOUND and not is_declared:
-                runtime.heap.delete_name(slot.thread, slot.name)
-            else:
-                runtime.heap.write_name(slot.thread, slot.name, value)
-            if is_declared and slot.rebound:
-                known = value if is_inline(value) else UNREAD
-                changes.append(Rebinding(slot.thread, slot.name, not isinstance(value, HeapObject), known))
+        changed = [*filter(_is_changed, runtime.slots.values())]
+        if changed or runtime.has_packed_values:
+            heap = runtime.heap or runtime.open_heap()
+            if runtime.has_packed_values:
+                heap.count_holders(map(_value_of, changed))
+            declared = runtime.definitions.variables
+            for slot in changed:
+                thread, name, value = slot.thread, slot.name, slot.value
+                if value is UNBOUND and name not in declared:
+                    heap.delete_name(thread, name)
+                    continue
+                is_known = heap.write_name(thread, name, value)
+                if slot.rebound and name in declared:
+                    is_scalar = is_known or not isinstance(value, HeapObject)
+                    changes.append(Rebinding(thread, name, is_scalar, value if is_known else UNREAD))
         runtime.commit()
         return changes
 
@@ -243,23 +251,19 @@ class Session:
 
         `known` is a `Rebinding.value`, which saves opening the heap.
         """
-        definitions = self._runtime.definitions
-        declared = definitions.variables.get(name, definitions.any_type)
-        # Only the value's own scalar type is sure to need no runtime, and hardly any fuel.
-        if getattr(declared, "kind", None) is type(known):
-            try:
-                return declared.encode(known, Meter(FUEL_MAX, definitions.language))
-            except Raised:
-                pass
+        declared = self._runtime.definitions.variables.get(name)
+        # Only the value's own scalar type is sure to write it as it is.
+        if getattr(declared, "kind", None) is type(known) and (message := plain_message(known)) is not None:
+            return message
         return default_decimals().run(self._render, name, thread)
 
     def _render(self, name: str, thread: int) -> VariableValue | None:
         definitions, host = self._runtime.definitions, self._runtime.host
         for declared in (definitions.variables.get(name, definitions.any_type), definitions.any_type):
             runtime = Runtime(definitions, host)
-            runtime.frame = Frame(runtime, thread, ())
+            runtime.switch_to(thread)
             try:
-                value: Value = runtime.heap.read_name(host.owner(thread, name), name)
+                value: Value = runtime.open_heap().read_name(host.owner(thread, name), name)
                 if value is UNREAD or value is UNBOUND:
                     return None
                 return declared.encode(variable_types.readable(runtime, value), runtime)
@@ -270,6 +274,12 @@ class Session:
             finally:
                 runtime.close()
         return None
+
+
+def _encoded(expression: Expression, frame: Frame) -> VariableValue:
+    runtime = frame.runtime
+    runtime.spend(expression.cost)
+    return expression.type.encode(expression.code(frame), runtime)
 
 
 def _heap_limit() -> LimitExceeded:

@@ -47,7 +47,7 @@ def type_of(runtime: Runtime, thread: int, name: str) -> WireType:
     if name in definitions.variables:
         return definitions.variables[name]
     if _has_gaps(described := _compiled(runtime, name)):
-        held = runtime.heap.read_name(thread, name)
+        held = runtime.open_heap().read_name(thread, name)
         if type(held) is Deque:
             return _DequeType(runtime, held)
         if held is not UNREAD and held is not UNBOUND and held is not None:

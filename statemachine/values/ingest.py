@@ -12,6 +12,7 @@ from konik.statemachine.values.errors import EvaluationError, InvalidValue, Malf
 from konik.statemachine.values.struct_defs import StructDefs, pin, struct_defs_named
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.value import (
+    KIND_OF_CASE,
     NULL,
     ancestors,
     of_json_arr,
@@ -27,6 +28,8 @@ _FIRST_SECOND = -62_135_596_800
 _LAST_SECOND = 253_402_300_799
 """9999-12-31T23:59:59Z, the latest timestamp that protobuf allows."""
 
+_PLAIN: dict[str | None, int] = {case: KIND_OF_CASE[case] for case in ("int", "str", "double", "bool", "bytes")}
+"""The fields whose every content is valid, with their types."""
 _CONTAINERS = ("struct", "array", "map")
 
 _NO_OBJECT = "Error deserializing JSON Obj"
@@ -42,7 +45,10 @@ def ingest(value: VariableValue, declared: TypeDefinition | None, what: str, str
 
     Raises InvalidValue, or its subclass MalformedJson.
     """
-    checked = _checked(value, what, struct_defs)
+    case = value.WhichOneof("value")
+    if case in _PLAIN and declared is not None and declared.primitive_type == _PLAIN[case] and not value.time_zone:
+        return value
+    checked = _checked(value, case, what, struct_defs)
     if declared is None and (declared := types.own_type(checked)) is not None:
         for id in struct_defs_named(declared):
             pin(id, struct_defs)
@@ -65,15 +71,15 @@ def ingest_output(output: VariableValue, declared: TypeDefinition | None, struct
     return normal
 
 
-def _checked(value: VariableValue, what: str, meter: WorkMeter) -> VariableValue:
+def _checked(value: VariableValue, case: str | None, what: str, meter: WorkMeter) -> VariableValue:
     zone = str(value.time_zone)
     if zone and (len(zone.encode()) > TIME_ZONE_BYTES_MAX or not value.HasField("utc_timestamp")):
         raise InvalidValue(f"{what}: only a TIMESTAMP has a time zone, of at most {TIME_ZONE_BYTES_MAX} bytes")
-    match value.WhichOneof("value"):
+    match case:
         case "json_obj":
-            return with_tags_of(value, _normal_json(value.json_obj, of_json_obj, f"{what}: {_NO_OBJECT}", meter))
+            return with_tags_of(value, _normal_json(value.json_obj, of_json_obj, what, _NO_OBJECT, meter))
         case "json_arr":
-            return with_tags_of(value, _normal_json(value.json_arr, of_json_arr, f"{what}: {_NO_LIST}", meter))
+            return with_tags_of(value, _normal_json(value.json_arr, of_json_arr, what, _NO_LIST, meter))
         case "utc_timestamp":
             _check_timestamp(value.utc_timestamp, what)
         case "wf_run_id":
@@ -99,19 +105,21 @@ def _checked_container(value: VariableValue, what: str, meter: WorkMeter) -> Var
 def _check_parts(container: VariableValue, what: str, meter: WorkMeter) -> None:
     """Normalises the parts in place, so that none is copied once for each level above it."""
     for part in parts(container):
-        if part.WhichOneof("value") in _CONTAINERS and not part.time_zone:
+        if (case := part.WhichOneof("value")) in _CONTAINERS and not part.time_zone:
             _check_parts(part, what, meter)
         else:
-            part.CopyFrom(_checked(part, what, meter))
+            part.CopyFrom(_checked(part, case, what, meter))
 
 
-def _normal_json(text: str, make: Callable[[str], VariableValue], refusal: str, meter: WorkMeter) -> VariableValue:
+def _normal_json(
+    text: str, make: Callable[[str], VariableValue], what: str, refusal: str, meter: WorkMeter
+) -> VariableValue:
     meter.spend(len(text) // work.COPIED_BYTES_PER_UNIT + work.json_elements(text) * work.PER_WRITTEN_ELEMENT)
     try:
         normal = json_text.normalise(text)
         return NULL if normal is None else make(normal)
     except (ValueError, EvaluationError) as error:
-        raise MalformedJson(f"{refusal}: {error}") from error
+        raise MalformedJson(f"{what}: {refusal}: {error}") from error
 
 
 def _check_timestamp(moment: Timestamp, what: str) -> None:

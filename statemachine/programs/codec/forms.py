@@ -127,8 +127,9 @@ class ContainerForm(PartForm):
 
     def packed(self, packed: Packed) -> Value:
         """Returns the unopened value."""
-        packed.meter.overdraw(_PART_COST)
-        packed.meter.has_packed_values = True
+        meter = packed.meter
+        meter.fuel -= _PART_COST
+        meter.has_packed_values = True
         value = object.__new__(self._kind)
         value.address, value.packed = 0, packed
         return value
@@ -193,21 +194,28 @@ class _RecordForm(ContainerForm):
     def packed(self, packed: Packed) -> Value:
         if not isinstance(self._cls, RecordClass):
             return Expired("an object whose class was removed")
-        record = super().packed(packed)
+        record = ContainerForm.packed(self, packed)
         record.cls = self._cls
         return record
 
     def open(self, value: Record, packed: Packed) -> None:
         document, meter = packed.document, packed.meter
         meter.spend(2 * len(self._fields))
-        fields = {name: form.value(document[key], meter) for name, key, form in self._fields}
+        fields = {}
+        for name, key, form in self._fields:
+            fields[name] = document[key] if type(form) is PartForm else form.value(document[key], meter)
         extra = _FINAL if len(document) > self._size else ""
         if self.description is None:
-            added = partial(self._current.added_field, value.cls.id, extra=extra, meter=meter)
-            fields = {name: fields[name] if name in fields else added(name) for name in value.cls.fields}
+            fields = self._with_current_fields(value.cls, fields, extra, meter)
             value.packed = None
         value.fields = packed.content = fields
         value.extra = extra
+
+    def _with_current_fields(
+        self, cls: RecordClass, old: dict[str, Value], extra: str, meter: Meter
+    ) -> dict[str, Value]:
+        added = self._current.added_field
+        return {name: old[name] if name in old else added(cls.id, name, extra, meter) for name in cls.fields}
 
 
 class ModuleForms:
@@ -216,7 +224,9 @@ class ModuleForms:
     def __init__(self, codec: Types, current: Types) -> None:
         self._codec, self._current = codec, current
         self._known: dict[tuple[Dialect, str], PartForm] = {}
-        self._of_types: dict[WireType, PartForm | None] = {}
+        self._of_types: dict[tuple[WireType, bool], ContainerForm | None] = {}
+        self.by_name: dict[str, ContainerForm] = {}
+        """What `named` has returned so far."""
 
     @cached_property
     def class_table(self) -> str:
@@ -229,12 +239,16 @@ class ModuleForms:
 
     def of_whole(self, declared: WireType, is_array: bool) -> ContainerForm | None:
         """Returns the form of a VariableValue of this type that is a JSON_ARR or a JSON_OBJ."""
-        if declared not in self._of_types:
-            try:
-                self._of_types[declared] = self._form(declared.description, VARIABLE, 0)
-            except _NoForm:
-                self._of_types[declared] = None
-        form = self._of_types[declared]
+        try:
+            return self._of_types[declared, is_array]
+        except KeyError:
+            return self._of_types.setdefault((declared, is_array), self._new_whole(declared, is_array))
+
+    def _new_whole(self, declared: WireType, is_array: bool) -> ContainerForm | None:
+        try:
+            form = self._form(declared.description, VARIABLE, 0)
+        except _NoForm:
+            return None
         if isinstance(form, _OptionalForm):
             form = form.inner
         if isinstance(form, _AnyForm):
@@ -245,6 +259,7 @@ class ModuleForms:
         _, dialect, described = name.split(" ", 2)
         form = self._known.get((int(dialect), described)) or self._form(json.loads(described), int(dialect), 0)
         assert isinstance(form, ContainerForm)
+        self.by_name[name] = form
         return form
 
     def _form(self, node: Any, dialect: Dialect, depth: int) -> PartForm:

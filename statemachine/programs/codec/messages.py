@@ -20,10 +20,10 @@ from konik.statemachine.values.value import parse_wf_run_id
 
 Document: TypeAlias = Any
 
-_MESSAGE_COST: Final = 25
+MESSAGE_COST: Final = 25
 """Reading or writing one VariableValue."""
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
-_SCALAR_CASES: Final = {bool: "bool", int: "int", float: "double", str: "str", bytes: "bytes"}
+SCALAR_CASES: Final = {bool: "bool", int: "int", float: "double", str: "str", bytes: "bytes"}
 _ENCODER: Final = json.JSONEncoder(
     separators=(",", ":"), ensure_ascii=False, default=lambda part: part.document if type(part) is Tagged else str(part)
 )
@@ -84,7 +84,7 @@ def document_of(value: VariableValue, meter: Meter, with_tags: bool = False) -> 
 
 
 def _document(value: VariableValue, meter: Meter, with_tags: bool) -> Document:
-    meter.spend(_MESSAGE_COST)
+    meter.spend(MESSAGE_COST)
     match case := value.WhichOneof("value"):
         case None:
             return None
@@ -135,6 +135,17 @@ def message_of(document: Document, meter: Meter) -> VariableValue:
     return message
 
 
+def plain_message(value: bool | int | float | str | None) -> VariableValue | None:
+    """Like `message_of`, without charging or checking the size. Returns None if protobuf cannot hold the value."""
+    message = VariableValue()
+    if value is not None:
+        try:
+            setattr(message, SCALAR_CASES[type(value)], value)
+        except ValueError:  # It has more than 64 bits, or half of a surrogate pair.
+            return None
+    return message
+
+
 def _too_large(meter: Meter) -> LimitExceeded:
     limits = f"{VALUE_BYTES_MAX:,} bytes or the nesting limit of {JSON_DEPTH_MAX} levels"
     advice = f". {USE_STORED}" if version.STORED_ADVICE.is_in(meter.language) else ""
@@ -143,14 +154,14 @@ def _too_large(meter: Meter) -> LimitExceeded:
 
 def _fill(message: VariableValue, document: Document, meter: Meter, depth: int) -> None:
     """`depth` counts the enclosing structs, arrays and maps. Inside them, a list is an ARRAY and a dict is a MAP."""
-    meter.spend(_MESSAGE_COST)
+    meter.spend(MESSAGE_COST)
     if meter.has_tags:
         document = _fill_tags(message, document, meter, depth)
     kind = type(document)
     if depth == VALUE_DEPTH_MAX and kind in (list, dict, StructDocument):
         raise LimitExceeded(f"a struct exceeded the nesting limit of {VALUE_DEPTH_MAX} levels")
-    if kind in _SCALAR_CASES:
-        setattr(message, _SCALAR_CASES[kind], document)
+    if kind in SCALAR_CASES:
+        setattr(message, SCALAR_CASES[kind], document)
     elif kind is datetime:
         _fill_timestamp(message, document)
     elif kind is RunIdDocument:

@@ -10,29 +10,42 @@ from decimal import Decimal
 from types import NoneType
 from typing import ClassVar, Final
 
+from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import version
 from konik.statemachine.programs.codec import times
-from konik.statemachine.programs.codec.messages import Document, RunIdDocument
+from konik.statemachine.programs.codec.messages import (
+    MESSAGE_COST,
+    SCALAR_CASES,
+    Document,
+    RunIdDocument,
+    plain_message,
+)
 from konik.statemachine.programs.codec.tags import Tagged
 from konik.statemachine.programs.codec.wire_type import (
+    ATTEMPT_COST,
+    ATTEMPT_FRAMES,
     EXACT,
     LIBRARY,
     NATIVE,
     PYDANTIC,
+    VARIABLE,
     Dialect,
     Tolerance,
     WireType,
     escaped,
 )
 from konik.statemachine.programs.errors import raised, value_error
-from konik.statemachine.programs.meter import Meter
+from konik.statemachine.programs.meter import STACK_MAX, TEXT_PER_UNIT, Meter
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.values.kinds import Uuid, checked_decimal, checked_int
-
-INT64: Final = range(-(2**63), 2**63)
+from konik.statemachine.values.numbers import INT_MAX, INT_MIN
 
 _TEXT_MAX: Final = 200
 """The length of a string that stands for a number, a UUID or a time."""
 _PARSE_COST: Final = 18
+_READ_COST: Final = 2
+_SHORT_MAX: Final = 100_000
+"""The length of a string that is sure to be within every size limit."""
 
 _INTEGER: Final = re.compile(r"[-+]?[0-9]+")
 _DECIMAL: Final = re.compile(
@@ -61,7 +74,7 @@ class ScalarType(WireType):
 
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if type(document) is self.kind:
-            meter.spend(2)
+            meter.spend(_READ_COST)
             return document
         meter.spend(self.parse_cost)
         if type(document) is Tagged:
@@ -96,6 +109,35 @@ class ScalarType(WireType):
         """Returns the value of a short string. Raises the host's ValueError or OverflowError."""
 
 
+class FieldType(ScalarType):
+    """A type whose values are what one field of a VariableValue holds. Most of them need no document."""
+
+    def encode(self, value: Value, meter: Meter) -> VariableValue:
+        kind = type(value)
+        if kind is not self.kind or (kind is str and len(value) > _SHORT_MAX) or not (message := plain_message(value)):
+            return super().encode(value, meter)
+        self.dump(value, meter, VARIABLE)  # This charges for it.
+        meter.spend(MESSAGE_COST)
+        return message
+
+    def link_field_reader(self, language: int) -> Callable[[VariableValue, Meter], Value]:
+        """Returns a function that decodes a value in this type's own field, for the same fuel as `decode`.
+
+        That function returns None, and charges nothing, for any other value and near a limit.
+        """
+        case, is_text = SCALAR_CASES[self.kind], self.kind is str
+        cost = MESSAGE_COST + _READ_COST + (ATTEMPT_COST if version.UNCHECKED_ANNOTATIONS.is_in(language) else 0)
+
+        def read(message: VariableValue, meter: Meter) -> Value:
+            if message.WhichOneof("value") != case or message.tags or meter.stack + ATTEMPT_FRAMES > STACK_MAX:
+                return None
+            value = getattr(message, case)
+            length = len(value) if is_text else 0
+            return value if length <= _SHORT_MAX and meter.try_spend(cost + length // TEXT_PER_UNIT) else None
+
+        return read
+
+
 class PlainType(ScalarType):
     """A type whose values are their own documents."""
 
@@ -114,11 +156,11 @@ class NullType(PlainType):
     name, kind = "None", NoneType
 
 
-class BoolType(PlainType):
+class BoolType(PlainType, FieldType):
     name, kind = "bool", bool
 
 
-class StrType(PlainType):
+class StrType(PlainType, FieldType):
     name, kind = "str", str
 
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
@@ -134,7 +176,7 @@ class StrType(PlainType):
         return value
 
 
-class IntType(ScalarType):
+class IntType(FieldType):
     name, kind = "int", int
 
     def owns(self, value: Value) -> bool:
@@ -142,7 +184,7 @@ class IntType(ScalarType):
 
     def dump(self, value: int, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(8)
-        if value in INT64:
+        if INT_MIN <= value <= INT_MAX:
             return int(value)
         if dialect in NATIVE:
             raise raised("OverflowError", "the number does not fit into INT, which has 64 bits; send it as a Decimal")
@@ -156,7 +198,7 @@ class IntType(ScalarType):
         return checked_int(int(_matching(_INTEGER, text)))
 
 
-class FloatType(ScalarType):
+class FloatType(FieldType):
     name, kind = "float", float
 
     def dump(self, value: float, meter: Meter, dialect: Dialect) -> Document:

@@ -7,7 +7,7 @@ from konik.statemachine import version
 from konik.statemachine.programs.codec import times
 from konik.statemachine.programs.codec.containers import ArrayType, DictType
 from konik.statemachine.programs.codec.messages import Document, RunIdDocument, compact, parse
-from konik.statemachine.programs.codec.scalars import INT64, SCALAR_TYPES
+from konik.statemachine.programs.codec.scalars import SCALAR_TYPES
 from konik.statemachine.programs.codec.tags import Tagged, Tags, bare, join, split, tagged
 from konik.statemachine.programs.codec.wire_type import (
     JSON,
@@ -28,6 +28,7 @@ from konik.statemachine.programs.values.classes import EnumMember
 from konik.statemachine.programs.values.kinds import Deque, List, Opaque, Record, type_name
 from konik.statemachine.programs.values.mappings import Dict
 from konik.statemachine.programs.values.packed import Packable, Packed
+from konik.statemachine.values.numbers import INT_MAX, INT_MIN
 
 RUN_ID: Final = "WfRunId"
 _MARKED: Final = ("Stored[", "Sealed[", "Stored+Sealed[")
@@ -132,7 +133,7 @@ class AnyType(WireType):
         if kind is Deque and version.TAGGED_VALUES.is_in(meter.language):
             return self._write_deque(value, meter, dialect)
         # A VariableValue holds only 64 bits, so a larger integer takes its JSON form.
-        if kind is int and dialect == VARIABLE and value not in INT64:
+        if kind is int and dialect == VARIABLE and not INT_MIN <= value <= INT_MAX:
             dialect = JSON
         return (self._by_class.get(kind) or self._type_of(value)).dump(value, meter, dialect)
 

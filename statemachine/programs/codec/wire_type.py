@@ -20,6 +20,7 @@ from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.values.kinds import Opaque, plain
 from konik.statemachine.programs.values.packed import COPIED_PER_UNIT, JSON_PER_UNIT, Packable, Packed, is_unchanged
+from konik.statemachine.values.value import of_json_arr, of_json_obj
 
 T = TypeVar("T")
 
@@ -56,6 +57,8 @@ OPAQUE: Final = 4
 """Also any other value in a field or item. Its class is not known, so a program fails if it computes with it."""
 
 ERROR_COST: Final = 50
+ATTEMPT_COST: Final = 4
+ATTEMPT_FRAMES: Final = 2
 
 
 class Misfit(Raised):
@@ -115,7 +118,7 @@ class WireType(ABC):
         if isinstance(value, Packable) and (packed := self.source_of(value, VARIABLE)) is not None:
             text = packed.text
             meter.spend(30 + len(text) // COPIED_PER_UNIT)
-            return VariableValue(json_arr=text) if text[0] == "[" else VariableValue(json_obj=text)
+            return of_json_arr(text) if text[0] == "[" else of_json_obj(text)
         return message_of(None if value is None else self.write(value, meter, VARIABLE), meter)
 
     def inner_dialect(self, dialect: Dialect) -> Dialect:
@@ -197,8 +200,8 @@ class WireType(ABC):
 def attempt(meter: Meter, work: Callable[..., T], *arguments: object) -> T | Raised:
     """Returns the result of `work`, or the TypeError or ValueError with which it refused a value."""
     stack = meter.stack
-    meter.spend(4)
-    meter.enter(2)
+    meter.spend(ATTEMPT_COST)
+    meter.enter(ATTEMPT_FRAMES)
     try:
         return work(*arguments)
     except Raised as refusal:

@@ -167,7 +167,7 @@ def find_method(runtime: Runtime, value: Value, name: str) -> BoundMethod:
         if type(value) not in operations:
             receiver = plain(runtime, value)
     if type(receiver) in operations:
-        return lambda arguments, keywords: operations[type(receiver)](runtime, [receiver, *arguments], keywords)
+        return lambda arguments, keywords: operations[type(receiver)].call(runtime, [receiver, *arguments], keywords)
     if type(value) not in library.attributes.get(name, ()):
         raise _no_attribute(runtime, value, name)
 

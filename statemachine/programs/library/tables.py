@@ -49,16 +49,20 @@ class Operation:
         self._takes_rest = rest is not None
         self._rest_classes = _classes(rest.annotation) if rest else ()
         self.keywords = None if any(each.kind is each.VAR_KEYWORD for each in parameters) else self._keywords
+        self._counts = frozenset(range(len(self._required), len(self._positional) + 1))
+        """The numbers of positional arguments that need no further check."""
+        self._positional_classes = [self._classes[name] for name in self._positional]
 
-    def __call__(self, runtime: Runtime, arguments: list[Value], keywords: dict[str, Value]) -> Value:
-        runtime.spend(_CALL_COST + len(arguments))
-        if keywords or not len(self._required) <= len(arguments) <= len(self._positional):
-            self._check_arity(len(arguments), keywords)
+    def call(self, runtime: Runtime, arguments: list[Value], keywords: dict[str, Value]) -> Value:
+        count, accepted = len(arguments), self._positional_classes
+        runtime.spend(_CALL_COST + count)
+        if keywords or count not in self._counts:
+            self._check_arity(count, keywords)
+            accepted = accepted + [self._rest_classes] * (count - len(accepted))
         for number, argument in enumerate(arguments):
-            classes = self._classes[self._positional[number]] if number < len(self._positional) else self._rest_classes
-            if classes and type(argument) not in classes:
+            if (classes := accepted[number]) and type(argument) not in classes:
                 arguments[number] = self._converted(runtime, argument, classes)
-        for name, argument in keywords.items():
+        for name, argument in keywords.items() if keywords else ():
             if name in self._keywords and self._classes[name] and type(argument) not in self._classes[name]:
                 keywords[name] = self._converted(runtime, argument, self._classes[name])
         runtime.enter(_CALL_FRAMES)

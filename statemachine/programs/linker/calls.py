@@ -9,7 +9,7 @@ from konik.statemachine.programs import failures
 from konik.statemachine.programs.codec import models
 from konik.statemachine.programs.codec.records import FINAL_KEY, RecordType
 from konik.statemachine.programs.documents import expect, expect_name, expect_names
-from konik.statemachine.programs.errors import InvalidProgram, unsupported, value_error
+from konik.statemachine.programs.errors import Error, InvalidProgram, unsupported, value_error
 from konik.statemachine.programs.library.attributes import TYPES, TYPES_SINCE, find_method, is_instance
 from konik.statemachine.programs.library.tables import LIBRARIES
 from konik.statemachine.programs.linker.expressions import link_items
@@ -18,13 +18,15 @@ from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.operations.comparison import find_member
 from konik.statemachine.programs.operations.text import to_repr
 from konik.statemachine.programs.runtime import Code, Frame, Lambda, LambdaCode
-from konik.statemachine.programs.values.classes import EnumClass, ExceptionClass, RecordClass, UserClass
+from konik.statemachine.programs.values.classes import EnumClass, EnumMember, ExceptionClass, RecordClass, UserClass
 from konik.statemachine.programs.values.kinds import BuiltInClass, Record
 
 form: Final = EXPRESSIONS.form
 
 _FACTORY_FRAMES_MAX: Final = 20
 _FACTORY_COST_MAX: Final = 100
+_WITH_USER_CLASS: Final = frozenset((Record, EnumMember, Error))
+"""The values whose classes can override a built-in method."""
 
 
 def _arguments(linking: Linking, node: Node) -> Callable[[Frame], list[Value]]:
@@ -45,7 +47,9 @@ def _call(linking: Linking, name: Node, argument_nodes: Node, keyword_nodes: Nod
     if operation is None:
         raise InvalidProgram(f"there is no built-in function {name}")
     arguments, keywords = _arguments(linking, argument_nodes), _keywords(linking, keyword_nodes)
-    return lambda frame: operation(frame.runtime, arguments(frame), keywords(frame))
+    if not keyword_nodes:
+        return lambda frame: operation.call(frame.runtime, arguments(frame), {})
+    return lambda frame: operation.call(frame.runtime, arguments(frame), keywords(frame))
 
 
 @form("method")
@@ -53,7 +57,15 @@ def _method(linking: Linking, source: Node, node: Node, argument_nodes: Node, ke
     receiver, name = linking.expression(source), expect_name(node, "the name of a method")
     arguments, keywords = _arguments(linking, argument_nodes), _keywords(linking, keyword_nodes)
     linking.cost += 4
-    return lambda frame: find_method(frame.runtime, receiver(frame), name)(arguments(frame), keywords(frame))
+    operations = LIBRARIES[linking.definitions.language].methods.get(name, {})
+
+    def call(frame: Frame) -> Value:
+        value = receiver(frame)
+        if (kind := type(value)) in operations and kind not in _WITH_USER_CLASS:
+            return operations[kind].call(frame.runtime, [value, *arguments(frame)], keywords(frame))
+        return find_method(frame.runtime, value, name)(arguments(frame), keywords(frame))
+
+    return call
 
 
 @form("require_method")

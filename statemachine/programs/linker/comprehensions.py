@@ -100,13 +100,16 @@ def _local_names(target: Node) -> list[str]:
 def _producer(elements: Iterator[Value], frame: Frame, names: list[str]) -> Callable[[], Value]:
     """Generators of one expression share a frame, so each puts its loop variables back before it continues."""
     own: dict[str, Value] = {}
+    shared, cost = frame.locals, len(names) // 4
 
     def produce() -> Value:
-        frame.runtime.spend(len(names) // 4)
-        frame.locals.update(own)
+        frame.runtime.spend(cost)
+        shared.update(own)
         try:
             element = next(elements, DONE)
-            own.update({name: frame.locals[name] for name in names if name in frame.locals})
+            for name in names:
+                if name in shared:
+                    own[name] = shared[name]
             return element
         except Raised as exception:
             if "StopIteration" not in exception.error.classes:

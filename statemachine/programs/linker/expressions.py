@@ -8,13 +8,14 @@ from google.protobuf.message import DecodeError
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
 from konik.statemachine.programs import failures
+from konik.statemachine.programs.codec.scalars import FieldType
 from konik.statemachine.programs.codec.wire_type import NULLABLE, OPAQUE
 from konik.statemachine.programs.documents import expect, expect_name
 from konik.statemachine.programs.errors import InvalidProgram, Raised, raised
 from konik.statemachine.programs.library.attributes import get_attribute
 from konik.statemachine.programs.linker.linking import EXPRESSIONS, Linking, Node, starred
 from konik.statemachine.programs.meter import INT_BITS_MAX, TEXT_PER_UNIT
-from konik.statemachine.programs.objects import Value
+from konik.statemachine.programs.objects import Reference, Value
 from konik.statemachine.programs.operations.arithmetic import OPERATORS, UNARY_OPERATORS, binary, unary
 from konik.statemachine.programs.operations.comparison import COMPARISONS, truth
 from konik.statemachine.programs.operations.containers import get_item
@@ -23,7 +24,7 @@ from konik.statemachine.programs.runtime import Code, Frame
 from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD
 from konik.statemachine.programs.storage.packing import SHORT_MAX
 from konik.statemachine.programs.values.iteration import items_of
-from konik.statemachine.programs.values.kinds import List, Tuple, integer_limit, mismatch, type_name
+from konik.statemachine.programs.values.kinds import List, Record, Tuple, integer_limit, mismatch, type_name
 from konik.statemachine.programs.values.mappings import Dict, Set
 
 form: Final = EXPRESSIONS.form
@@ -96,6 +97,12 @@ def link_items(linking: Linking, nodes: Node) -> Callable[[Frame], list[Value]]:
     parts = [(starred(node), linking.expression(node[1] if starred(node) else node)) for node in nodes]
     if not any(is_starred for is_starred, _ in parts):
         codes = [code for _, code in parts]
+        if not any(type(node) is list for node in nodes):
+            constants = list(nodes)
+            return lambda frame: constants.copy()
+        if len(codes) == 1:
+            (only,) = codes
+            return lambda frame: [only(frame)]
         return lambda frame: [code(frame) for code in codes]
 
     def gather(frame: Frame) -> list[Value]:
@@ -242,7 +249,18 @@ def _item(linking: Linking, source: Node, index: Node) -> Code:
 @form("attribute")
 def _attribute(linking: Linking, source: Node, node: Node) -> Code:
     owner, name = linking.expression(source), expect_name(node, "an attribute")
-    return lambda frame: get_attribute(frame.runtime, owner(frame), name)
+
+    def read(frame: Frame) -> Value:
+        value = owner(frame)
+        if type(value) is Record:
+            if (packed := value.packed) is not None and packed.content is None:
+                packed.open(value)  # Reading `fields` would do that too, by way of an exception.
+            if name in (fields := value.fields):
+                field = fields[name]
+                return field.load() if type(field) is Reference else field
+        return get_attribute(frame.runtime, value, name)
+
+    return read
 
 
 @form("fstring")
@@ -278,17 +296,23 @@ def _output(linking: Linking, described: Node) -> Code:
     declared = linking.definitions.codec.link(described)
     linking.cost += 30
     linking.name_uses += 1
+    read_field = declared.link_field_reader(linking.definitions.language) if isinstance(declared, FieldType) else None
 
     def decode(frame: Frame) -> Value:
-        host = frame.runtime.host
+        runtime = frame.runtime
+        host = runtime.host
         if (output := host.output(frame.thread)) is None:
             return None
-        if (value := frame.runtime.pack(declared, output)) is not None:
-            assert value.packed is not None
-            value.packed.lender = host.task_guid(frame.thread) if len(value.packed.text) > SHORT_MAX else ""
+        if read_field is not None and (scalar := read_field(output, runtime)) is not None:
+            return scalar
+        if (value := runtime.pack(declared, output)) is not None:
+            packed = value.packed
+            assert packed is not None
+            if len(packed.text) > SHORT_MAX:
+                packed.lender = host.task_guid(frame.thread)
             return value
-        is_unchecked = version.UNCHECKED_ANNOTATIONS.is_in(frame.runtime.language) and host.is_result(frame.thread)
-        return declared.decode(output, frame.runtime, OPAQUE if is_unchecked else NULLABLE)
+        is_unchecked = version.UNCHECKED_ANNOTATIONS.is_in(runtime.language) and host.is_result(frame.thread)
+        return declared.decode(output, runtime, OPAQUE if is_unchecked else NULLABLE)
 
     return decode
 

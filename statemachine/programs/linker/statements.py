@@ -330,11 +330,14 @@ def _at(linking: Linking, node: Node) -> Code:
     linking.place_count = max(linking.place_count, number + (place is None))
     linking.cost -= 1
 
-    def run(frame: Frame) -> None:
-        if place is not None or number < len(frame.places):
-            frame.runtime.place = frame.places[number] if place is None else place
+    def select(frame: Frame) -> None:
+        if number < len(places := frame.places):
+            frame.runtime.place = places[number]
 
-    return run
+    def name(frame: Frame) -> None:
+        frame.runtime.place = node
+
+    return select if place is None else name
 
 
 # Targets

@@ -7,7 +7,7 @@ incremental: a commit deletes about as much as it writes. Cycles are only delete
 
 import json
 import math
-from dataclasses import dataclass
+from collections.abc import Sequence
 from functools import lru_cache
 from typing import Any, Final, TypeAlias
 
@@ -32,6 +32,7 @@ NAMES: Final = b"n"
 """The prefix of the cells of names."""
 _CLASS_TABLES: Final = b"k"
 _HEADER_KEY: Final = b"h"
+_SEPARATOR: Final = ord("|")
 _READ_COST: Final = 50
 """Reading a cell, and checking at commit whether it has changed."""
 _BYTES_PER_UNIT: Final = 16
@@ -45,8 +46,9 @@ _Job: TypeAlias = tuple[int, str, int, int]
 """Cells to delete: an address, a part, and the start and stop of a range of numbers."""
 
 
-@dataclass(slots=True)
-class Header:
+class Header(msgspec.Struct, array_like=True, gc=False):
+    """It is stored as its numbers, separated by spaces."""
+
     last_address: int = 0
     size: int = 0
     """The bytes of all cells."""
@@ -58,15 +60,8 @@ class Header:
     record_keys: int = 0
     """1 once a record has been hashed by its fields. A migration must then not change the fields of such classes."""
 
-    def __bytes__(self) -> bytes:
-        return b"%d %d %d %d %d %d" % (
-            self.last_address,
-            self.size,
-            self.size_allowed,
-            self.garbage,
-            self.draws,
-            self.record_keys,
-        )
+
+_decode_header: Final = msgspec.json.Decoder(Header).decode
 
 
 @lru_cache(maxsize=1024)
@@ -118,13 +113,10 @@ def float_item(value: float) -> msgspec.Raw:
     return msgspec.Raw(repr(value) if math.isfinite(value) else json.dumps(value))
 
 
-def _json(payload: Any) -> bytes:
+def _standard_json(payload: Any) -> bytes:
     """The standard library defines the text. msgspec gives the same much faster, but refuses lone surrogates."""
-    try:
-        return _encode(payload)
-    except UnicodeEncodeError:
-        text = json.dumps(payload, ensure_ascii=False, separators=(",", ":"), default=lambda raw: float(bytes(raw)))
-        return text.encode(errors="surrogatepass")
+    text = json.dumps(payload, ensure_ascii=False, separators=(",", ":"), default=lambda raw: float(bytes(raw)))
+    return text.encode(errors="surrogatepass")
 
 
 def _payload(cell: bytes) -> Any:
@@ -136,13 +128,9 @@ def _payload(cell: bytes) -> Any:
 
 
 def _references(cell: bytes) -> list[int]:
-    return _numbers(cell.partition(b"|")[0])
-
-
-def _numbers(text: bytes) -> list[int]:
-    """Parses integers that are separated by spaces. As JSON, that is several times faster than with `int`."""
-    numbers: list[int] = _decode(b"[" + text.replace(b" ", b",") + b"]")
-    return numbers
+    """They are separated by spaces. Parsing them as JSON is several times faster than with `int`."""
+    addresses: list[int] = _decode(b"[" + cell.partition(b"|")[0].replace(b" ", b",") + b"]")
+    return addresses
 
 
 class Cells:
@@ -151,9 +139,10 @@ class Cells:
     def __init__(self, storage: Storage, meter: Meter) -> None:
         self._storage = storage
         self._meter = meter
-        self._stored_header = storage.get(_HEADER_KEY)
-        self.header = Header() if self._stored_header is None else Header(*_numbers(self._stored_header))
-        self._last_stored_address = self.header.last_address
+        stored = storage.get(_HEADER_KEY)
+        self.header = header = Header() if stored is None else _decode_header(b"[" + stored.replace(b" ", b",") + b"]")
+        self._stored_header = msgspec.structs.replace(header)
+        self._last_stored_address = header.last_address
         self._count_changes: dict[int, int] = {}
         self._work = 0
 
@@ -166,32 +155,42 @@ class Cells:
 
     def read(self, key: bytes) -> Any:
         """Returns a cell's JSON, or None. Never raises, so that it cannot interrupt a change to a collection."""
-        cell = self._storage.get(key)
-        self._meter.overdraw(_READ_COST + len(cell or b"") // _BYTES_PER_UNIT)
-        return None if cell is None else _payload(cell)
+        if (cell := self._storage.get(key)) is None:
+            self._meter.fuel -= _READ_COST
+            return None
+        self._meter.fuel -= _READ_COST + len(cell) // _BYTES_PER_UNIT
+        return _payload(cell)
 
-    def write(self, key: bytes, payload: Any, references: list[int], is_new: bool = False) -> None:
+    def write(self, key: bytes, payload: Any, references: Sequence[int], is_new: bool = False) -> None:
         """Stores a cell. Each float in the payload must be a `float_item`."""
-        addresses = _encode(references)[1:-1].replace(b",", b" ") if references else b""
-        cell = addresses + b"|" + _json(payload)
-        old = None if is_new else self._storage.get(key)
-        if cell != old:
-            self._replace(key, old, cell, references)
-
-    def _replace(self, key: bytes, old: bytes | None, cell: bytes, references: list[int]) -> None:
-        self._storage.put(key, cell)
-        self._work += 1 + len(references)
-        self.header.size += len(key) + len(cell)
+        try:
+            cell = b"|" + _encode(payload)
+        except UnicodeEncodeError:
+            cell = b"|" + _standard_json(payload)
         if references:
+            cell = _encode(references)[1:-1].replace(b",", b" ") + cell
+        old = None if is_new else self._storage.get(key)
+        if cell == old:
+            return
+        self._storage.put(key, cell)
+        self._work += 1
+        if references:
+            self._work += len(references)
             self._count(references, 1)
-        if old is not None:
-            self._release(key, old)
+        if old is None:
+            self.header.size += len(key) + len(cell)
+        else:
+            self.header.size += len(cell) - len(old)
+            if old[0] != _SEPARATOR:
+                self._count(_references(old), -1)
 
     def delete(self, key: bytes) -> bytes | None:
         old = self._storage.get(key)
         if old is not None:
             self._storage.delete(key)
-            self._release(key, old)
+            self.header.size -= len(key) + len(old)
+            if old[0] != _SEPARATOR:
+                self._count(_references(old), -1)
         return old
 
     def read_text(self, name: str) -> str:
@@ -226,30 +225,25 @@ class Cells:
         """Deletes the cells of `keys`. `kept` maps new keys to the deleted keys whose cells they get."""
         cells = {key: self.delete(key) for key in keys}
         for new, old in kept.items():
-            if (cell := cells[old]) is not None and cell != (present := self._storage.get(new)):
-                self._replace(new, present, cell, _references(cell))
+            if (cell := cells[old]) is not None:
+                self.write(new, msgspec.Raw(cell.partition(b"|")[2]), _references(cell))
 
-    def _release(self, key: bytes, old: bytes) -> None:
-        self.header.size -= len(key) + len(old)
-        if old[:1] != b"|":
-            self._count(_references(old), -1)
-
-    def _count(self, addresses: list[int], change: int) -> None:
+    def _count(self, addresses: Sequence[int], change: int) -> None:
         changes = self._count_changes
         for address in addresses:
             changes[address] = changes.get(address, 0) + change
 
     def finish(self) -> None:
         """Stores the reference counts, deletes some garbage, and stores the header."""
+        header = self.header
         jobs = self._store_counts() if self._count_changes else []
-        self._last_stored_address = self.header.last_address
-        if jobs or self.header.garbage:
+        if jobs or header.garbage:
+            self._last_stored_address = header.last_address
             self._collect(jobs, _COLLECTED_MIN + self._work)
-        self.header.record_keys |= self._meter.has_hashed_records
-        header = bytes(self.header)
-        # A heap that has never stored anything needs no header.
-        if header != self._stored_header and (self._stored_header is not None or self.header != Header()):
-            self._storage.put(_HEADER_KEY, header)
+        if self._meter.has_hashed_records:
+            header.record_keys = 1
+        if header != self._stored_header:  # So a heap that has never stored anything has none.
+            self._storage.put(_HEADER_KEY, _encode(header)[1:-1].replace(b",", b" "))
 
     def _store_counts(self) -> list[_Job]:
         """Returns a job for each object whose count has reached 0. Most counts are 1, so that count is not stored."""

@@ -26,7 +26,7 @@ from konik.statemachine.programs.storage.cells import (
     parts,
 )
 from konik.statemachine.programs.storage.packing import Packing
-from konik.statemachine.programs.storage.scalars import scalar, scalar_text
+from konik.statemachine.programs.storage.scalars import range_text, scalar, scalar_text
 from konik.statemachine.programs.values.classes import ISO_CALENDAR_DATE, RecordClass
 from konik.statemachine.programs.values.iteration import Cursor, DequeCursor, Enumerate, TableCursor, Zip
 from konik.statemachine.programs.values.kinds import Deque, Expired, List, Opaque, Record, Sequence, Tuple
@@ -49,6 +49,12 @@ UNREAD: Final = object()
 _INLINE_MAX: Final = 64
 _INLINE_NOT_ASCII_MAX: Final = 24
 _INLINE_INT_BOUND: Final = 2**128
+
+_ITEM_COST: Final = 1
+"""Loading an item of a cell. A reference and the text of a scalar cost more."""
+_REFERENCE_COST: Final = 3
+_SCALAR_COST: Final = 20
+_LOAD_FRAMES: Final = 8
 
 _TABLE: Final = ("first", "version")
 _STORED: Final[dict[str, tuple[type, tuple[str, ...]]]] = {
@@ -105,7 +111,6 @@ class Heap:
         self.cells = Cells(storage, meter)
         self._meter = meter
         self._codec = codec
-        self._classes = codec.classes
         self._loaded: dict[int, Value] = {}
         self._old_parts: dict[int, tuple[range, range]] = {}
         """The pages and buckets of each paged object that was loaded."""
@@ -126,23 +131,28 @@ class Heap:
     def read_name(self, thread: int, name: str) -> Value:
         """Returns the name's value, UNBOUND if it was deleted, or UNREAD if it has no cell."""
         payload = self.cells.read(name_key(thread, name))
-        return UNREAD if payload is None else loaded(self._values(payload)[0])
+        if payload is None:
+            return UNREAD
+        item = payload[0]
+        if type(item) is list and item and type(item[0]) is int:
+            self._meter.fuel -= _ITEM_COST + _REFERENCE_COST
+            return self._load(item[0])
+        return self._values(payload)[0]
 
     def _values(self, items: list[Any]) -> list[Value]:
         """Replaces the items of a payload by their values, in place."""
-        cost = len(items)
+        cost = _ITEM_COST * len(items)
         for position, item in enumerate(items):
-            if type(item) is dict:
-                items[position] = self.packing.load_item(item)
-            elif type(item) is not list:
-                continue
-            elif not item:
-                items[position] = GAP
-            elif type(item[0]) is int:
-                items[position], cost = Reference(item[0], self._load), cost + 3
-            else:
-                items[position], cost = scalar(self._classes, item[0]), cost + 20
-        self._meter.overdraw(cost)
+            if type(item) is list:
+                if not item:
+                    items[position] = GAP
+                elif type(item[0]) is int:
+                    items[position], cost = Reference(item[0], self._load), cost + _REFERENCE_COST
+                else:
+                    items[position], cost = scalar(self._codec.classes, item[0]), cost + _SCALAR_COST
+            elif type(item) is dict:
+                items[position] = (self._packing or self.packing).load_item(item)
+        self._meter.fuel -= cost
         return items
 
     def _load(self, address: int) -> Value:
@@ -153,18 +163,26 @@ class Heap:
         head = self.cells.read(object_key(address))
         if head[0] == "scalar":
             self._long_scalars.setdefault(head[2], address)
-            value = scalar(self._classes, head[2])
+            value = scalar(self._codec.classes, head[2])
         elif head[0] == PACKED:
-            value = self.packing.load_head(address, head)
+            value = (self._packing or self.packing).load_head(address, head)
             if isinstance(value, Packable):
                 value.address = address
                 self._unwritten.append(value)
         else:
-            self._meter.enter(8)
-            value = self._restore(address, head)
-            self._meter.leave(8)
+            self._meter.enter(_LOAD_FRAMES)
+            value = self._restore_cursor(address, head[2]) if head[0] == "cursor" else self._restore(address, head)
+            self._meter.stack -= _LOAD_FRAMES
         self._loaded[address] = value
         return value
+
+    def _restore_cursor(self, address: int, state: list[Any]) -> Cursor:
+        """`_restore` for the object that most loops load in each round."""
+        cursor = object.__new__(Cursor)
+        source, position, cursor.step = self._values(state)
+        cursor.address, cursor.source, cursor.position = address, loaded(source), loaded(position)
+        self._unwritten.append(cursor)
+        return cursor
 
     def _restore(self, address: int, head: list[Any]) -> Value:
         kind, attributes = _STORED[head[0]]
@@ -178,7 +196,7 @@ class Heap:
                 setattr(value, attributes[position], loaded(each))
         if kind is Record:
             class_id, names, fields = content
-            value.cls = ISO_CALENDAR_DATE if class_id == ISO_CALENDAR_DATE.id else self._classes.get(class_id)
+            value.cls = ISO_CALENDAR_DATE if class_id == ISO_CALENDAR_DATE.id else self._codec.classes.get(class_id)
             if not isinstance(value.cls, RecordClass):
                 return Expired("an object whose class was removed")
             value.extra, *values = self._values(fields)
@@ -235,13 +253,19 @@ class Heap:
             value.address = -self.cells.new_address()
         return abs(value.address)
 
-    def count_holders(self, named: list[Value]) -> None:
+    def count_holders(self, named: Iterable[Value]) -> None:
         """Call it before writing names to these values, if the session has met packed values."""
-        self.packing.count_holders(named, self._unwritten.copy(), _parts)
+        (self._packing or self.packing).count_holders(named, self._unwritten.copy(), _parts)
 
-    def write_name(self, thread: int, name: str, value: Value) -> None:
+    def write_name(self, thread: int, name: str, value: Value) -> bool:
+        """Returns whether the value is its own item, so that reading the name would give the same."""
+        if is_inline(value):
+            self.cells.write(name_key(thread, name), [value], ())
+            return True
         references: list[int] = []
-        self.cells.write(name_key(thread, name), self._items([value], references), references)
+        item = self._object_item(value, references) if type(value) in _NAMES else self._items([value], references)[0]
+        self.cells.write(name_key(thread, name), [item], references)
+        return False
 
     def delete_name(self, thread: int, name: str) -> None:
         self.cells.delete(name_key(thread, name))
@@ -249,7 +273,10 @@ class Heap:
     def commit(self) -> None:
         """Stores the loaded objects that have changed, and everything new that they or the written names reach."""
         while self._unwritten:
-            self._store(self._unwritten.pop())
+            if type(value := self._unwritten.pop()) is Cursor:
+                self._store_cursor(value)
+            else:
+                self._store(value)
         self.cells.finish()
         self.close()
 
@@ -263,12 +290,12 @@ class Heap:
         """Returns the items that stand for the values, and appends the addresses among them to `references`."""
         items: list[Any] = []
         for value in values:
-            if type(value) is Reference:
+            if (kind := type(value)) is Reference:
                 references.append(value.address)
                 items.append([value.address])
-            elif type(value) in _NAMES:
+            elif kind in _NAMES:
                 items.append(self._object_item(value, references))
-            elif is_inline(value):
+            elif value is None or is_inline(value):
                 items.append(value)
             else:
                 items.append(self._scalar_item(value, references))
@@ -278,7 +305,7 @@ class Heap:
         if (address := value.address) <= 0:
             if self._packing is not None and (text := self._packing.item(value)) is not None:
                 return text
-            address = value.address = self.reserve_address(value)
+            address = value.address = -address or self.cells.new_address()
             self._unwritten.append(value)
         references.append(address)
         return [address]
@@ -303,6 +330,16 @@ class Heap:
             address = self._long_scalars[text] = self.cells.new_address()
             self.cells.write(object_key(address), ["scalar", None, text], [], is_new=True)
         return address
+
+    def _store_cursor(self, cursor: Cursor) -> None:
+        """`_store` for the object that most loops store in each round."""
+        source, address = cursor.source, cursor.address
+        references: list[int] = []
+        if type(source) is range and len(text := range_text(source)) <= _INLINE_NOT_ASCII_MAX:
+            state = [[text], cursor.position, cursor.step]  # A short range has only small positions.
+        else:
+            state = self._items((source, cursor.position, cursor.step), references)
+        self.cells.write(object_key(address), ["cursor", None, state], references, self.cells.is_new(address))
 
     def _store(self, value: Value) -> None:
         kind, address = type(value), value.address
@@ -341,8 +378,10 @@ class Heap:
             return
         if value.packed is None:
             for number, page in content.pages.items():
-                if (held := objects_in(page)) and any(part.address or self.packing.item(part) is None for part in held):
-                    content.changed.add(number)
+                for part in objects_in(page):
+                    if part.address or self.packing.item(part) is None:
+                        content.changed.add(number)
+                        break
             return
         known = set(objects_in(content))
         items = content.as_stored()
@@ -374,9 +413,11 @@ class Heap:
         return [start, stop, count], [len(index)]
 
 
-def _parts(value: HeapObject) -> list[Value]:
-    """Returns the loaded objects that an object holds."""
+def _parts(value: Value) -> list[Value]:
+    """Returns the loaded objects that an object holds, perhaps among other values."""
     kind = type(value)
+    if kind is Cursor:
+        return [value.source]
     if kind not in _NAMES:
         return []
     if isinstance(value, Packable):
@@ -387,7 +428,7 @@ def _parts(value: HeapObject) -> list[Value]:
         held = []
     if kind in _STATE:
         held += _STATE[kind](value)
-    if isinstance(value, Error):
+    if kind is Error:
         held += [value.attributes, value.cause, value.content, value.failure, *value.arguments]
     return held
 

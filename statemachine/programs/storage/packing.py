@@ -6,6 +6,7 @@ text. Each session that opens a long value parses all of it, so it is stored as 
 """
 
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import Any, Final
 
 from konik.statemachine.programs.codec import Codec
@@ -28,33 +29,36 @@ class Packing:
         self._holders: dict[HeapObject, int] = {}
         self._texts: dict[int, tuple[str, int]] = {}
         """For each loaded value with a long text: the name of the text's cell, and its size."""
-        self._forms: dict[str, ContainerForm] = {}
+        self._heads: dict[int, tuple[str, int]] = {}
+        """The form and the openings in each head that was loaded. Nothing else in a head can change."""
+        self._foreign_forms: dict[str, ContainerForm] = {}
 
     # Loading
 
     def load_item(self, item: dict[str, str]) -> Value:
         ((name, text),) = item.items()
-        form = self._forms.get(name) or self._form(name)
+        form = self._codec.forms.by_name.get(name) or self._foreign_forms.get(name) or self._form(name)
         return form.packed(Packed(form, self._meter, text))
 
     def load_head(self, address: int, head: list[Any]) -> Value:
         """A head is `[PACKED, null, form, openings, text]`, or has the name and size of the text's cell instead."""
         _, _, name, openings, text = head
+        self._heads[address] = name, openings
+        form = self._codec.forms.by_name.get(name) or self._form(name)
         if isinstance(text, list):
             cell, _ = self._texts[address] = text[0], text[1]
-            packed = Packed(form := self._form(name), self._meter, lambda: self._cells.read_text(cell))
-        else:
-            packed = Packed(form := self._form(name), self._meter, text)
+            text = partial(self._cells.read_text, cell)
+        packed = Packed(form, self._meter, text)
         packed.openings = openings
         return form.packed(packed)
 
     def _form(self, name: str) -> ContainerForm:
         digest, forms = name.partition(" ")[0], self._codec.forms
-        if digest != forms.digest:
-            table = self._cells.read_class_table(digest)
-            self._meter.count(len(table))
-            forms = self._codec.foreign_forms(table)
-        form = self._forms[name] = forms.named(name)
+        if digest == forms.digest:
+            return forms.named(name)
+        table = self._cells.read_class_table(digest)
+        self._meter.count(len(table))
+        form = self._foreign_forms[name] = self._codec.foreign_forms(table).named(name)
         return form
 
     # Storing
@@ -92,7 +96,7 @@ class Packing:
         if not (self._is_private(value) and is_unchanged(value, self._is_private)):
             return None
         packed = value.packed
-        return {packed.form.name: packed.text} if len(packed.text) <= SHORT_MAX else None
+        return {packed.form.name: text} if len(text := packed.text) <= SHORT_MAX else None
 
     def store_head(self, value: Packable) -> bool:
         """Stores a value that has an address as text. Returns False if it needs ordinary cells instead."""
@@ -102,6 +106,8 @@ class Packing:
             is_long = cell is not None or len(packed.text) > SHORT_MAX
             openings = packed.openings + (is_long and packed.content is not None)
             if openings <= OPENINGS_MAX:
+                if self._heads.get(address) == (packed.form.name, openings):
+                    return True
                 if is_long and cell is None:
                     cell = self._cells.write_text(address, packed.text, packed.lender)
                 head = [PACKED, None, packed.form.name, openings, cell or packed.text]

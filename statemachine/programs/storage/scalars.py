@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from datetime import date, datetime, time, timedelta, timezone, tzinfo
 from decimal import Decimal
+from functools import lru_cache
 from typing import Final
 
 from konik.statemachine.programs.objects import Value
@@ -42,6 +43,16 @@ def _clock(kind: type[datetime] | type[time], text: str) -> datetime | time:
     return kind.fromisoformat(wall_clock).replace(tzinfo=_zone(zone), fold=int(fold))
 
 
+def range_text(value: range) -> str:
+    return f"r{value.start} {value.stop} {value.step}"
+
+
+@lru_cache(maxsize=256)
+def _range(text: str) -> range:
+    """It is cached because a loop loads its range in every round."""
+    return range(*map(int, text.split()))
+
+
 def _member_text(member: EnumMember) -> str:
     identifier = f"#{member.value}" if member.name is None else f".{member.name}"
     return f"e{len(member.cls.id)} {member.cls.id}{identifier}"
@@ -67,7 +78,7 @@ _WRITERS: Final[dict[type, Callable[[Value], str]]] = {
     timedelta: lambda value: f"l{value // _MICROSECOND}",
     timezone: lambda value: "z" + _zone_text(value),
     Zone: lambda value: "z" + _zone_text(value),
-    range: lambda value: f"r{value.start} {value.stop} {value.step}",
+    range: range_text,
     Uuid: lambda value: f"u{value.number:x}",
     EnumMember: _member_text,
     BuiltInClass: lambda value: "y" + value.name,
@@ -85,7 +96,7 @@ _READERS: Final[dict[str, Callable[[str], Value]]] = {
     "t": lambda text: _clock(time, text),
     "l": lambda text: int(text) * _MICROSECOND,
     "z": _zone,
-    "r": lambda text: range(*map(int, text.split())),
+    "r": _range,
     "u": lambda text: Uuid(int(text, 16)),
     "y": BuiltInClass,
     "f": TableFunction,
@@ -102,8 +113,8 @@ def scalar_text(value: Value) -> str:
 
 def scalar(classes: Classes, text: str) -> Value:
     """Reverses `scalar_text`. A class that a migration has removed gives an `Expired`."""
+    if (read := _READERS.get(text[0])) is not None:
+        return read(text[1:])
     if text[0] == "e":
         return _member(classes, text[1:])
-    if text[0] == "c":
-        return classes.get(text[1:]) or Expired("a class that was removed")
-    return _READERS[text[0]](text[1:])
+    return classes.get(text[1:]) or Expired("a class that was removed")

@@ -8,7 +8,7 @@ from konik.statemachine.programs.errors import raised, unsupported, value_error
 from konik.statemachine.programs.meter import OBJECT_COST, Meter, check_size
 from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.values.classes import EnumClass, EnumMember
-from konik.statemachine.programs.values.kinds import Deque, Record, Sequence, Tuple, mismatch, plain, type_name
+from konik.statemachine.programs.values.kinds import Deque, List, Record, Sequence, Tuple, mismatch, plain, type_name
 from konik.statemachine.programs.values.mappings import GAP, AnySet, DictView, HashTable
 
 DONE: Final = object()
@@ -42,11 +42,16 @@ class Cursor(Iterator):
 
     def advance(self, meter: Meter) -> Value:
         meter.spend(4)
-        items = self.source.items if isinstance(self.source, Sequence) else self.source
-        if not 0 <= self.position < (range_length(items) if type(items) is range else len(items)):
+        source, position = self.source, self.position
+        if type(source) is range:
+            size = range_length(source)
+        else:
+            source = source.items if isinstance(source, Sequence) else source
+            size = len(source)
+        if not 0 <= position < size:
             self.source = ""  # An exhausted iterator stays exhausted when its list grows.
             return DONE
-        item = items[self.position]
+        item = source[position]
         self.position += self.step
         return item
 
@@ -200,6 +205,8 @@ def _container(meter: Meter, value: Value) -> Value:
 
 def iterator(meter: Meter, value: Value) -> Iterator:
     """Implements `iter(value)`."""
+    if type(value) in (List, range):
+        return Cursor(meter, value)
     if isinstance(value, Iterator):
         return value
     source = _container(meter, value)

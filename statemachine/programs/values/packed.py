@@ -7,7 +7,10 @@ record's field has to say that the text is outdated: a `PagedList` records its o
 
 from abc import abstractmethod
 from collections.abc import Callable
+from itertools import chain
 from typing import TYPE_CHECKING, Any, Final, Protocol
+
+from msgspec import Struct
 
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import HeapObject, Value
@@ -23,6 +26,7 @@ HEAP_BYTES_PACKING_MAX: Final = 4_000_000
 leaves out: reading one field of each of many results must cost a program no more than if they had been decoded."""
 
 _CONTENT: Final = frozenset(("items", "fields", "extra", "entries", "index", "first", "version"))
+_is_object: Final = HeapObject.__instancecheck__
 
 
 class Form(Protocol):
@@ -38,35 +42,41 @@ class Form(Protocol):
         """Sets all attributes for the value's content, or raises before it has set one."""
 
 
-class Packed:
+class Packed(Struct, eq=False):
     """The JSON that a value came from. It starts with the text or the document, and computes the other on demand."""
 
-    __slots__ = ("_document", "_text", "content", "form", "lender", "meter", "openings")
+    form: Form
+    meter: Meter
+    _text: str | Callable[[], str] | None
+    _document: Any = None
+    content: PagedList | dict[str, Value] | None = None
+    """The items or fields, once the value is open."""
+    lender: str = ""
+    """The guid of the task whose stored result is this text."""
+    openings: int = 0
+    """How many earlier sessions have opened the value."""
 
-    def __init__(self, form: Form, meter: Meter, text: str | Callable[[], str] | None, document: Any = None) -> None:
-        self.form, self.meter, self._text, self._document = form, meter, text, document
-        self.content: PagedList | dict[str, Value] | None = None
-        """The items or fields, once the value is open."""
-        self.lender = ""
-        """The guid of the task whose stored result is this text."""
-        self.openings = 0
-        """How many earlier sessions have opened the value."""
+    def open(self, value: "Packable") -> None:
+        self.meter.spend(10)
+        self.form.open(value, self)
 
     @property
     def text(self) -> str:
-        if self._text is None:
-            self._text = json_text.write_tree(self._document)
-            self.meter.overdraw(20 + len(self._text) // JSON_PER_UNIT)
-        elif not isinstance(self._text, str):
-            self._text = self._text()
-        return self._text
+        if isinstance(text := self._text, str):
+            return text
+        if text is None:
+            text = self._text = json_text.write_stored(self._document)
+            self.meter.fuel -= 20 + len(text) // JSON_PER_UNIT
+        else:
+            text = self._text = text()
+        return text
 
     @property
     def document(self) -> Any:
         """It is shared, so do not change it."""
         if self._document is None:
-            self.meter.count(10 + len(self.text) // JSON_PER_UNIT)
-            self._document = json_text.parse_stored(self.text)
+            self.meter.count(10 + len(text := self.text) // JSON_PER_UNIT)
+            self._document = json_text.parse_stored(text)
         return self._document
 
 
@@ -76,13 +86,6 @@ class Packable(HeapObject):
     __slots__ = ("packed",)
 
     packed: Packed | None
-
-    def source(self) -> Packed | None:
-        """Returns `packed`, unless the value's own items or fields have changed."""
-        packed = self.packed
-        if packed is None or type(packed.content) is not PagedList:
-            return packed
-        return packed if self.content() is packed.content and not packed.content.changed else None
 
     @abstractmethod
     def content(self) -> Any:
@@ -94,30 +97,27 @@ class Packable(HeapObject):
             packed = self.packed if name in _CONTENT else None
             if packed is None or packed.content is not None:
                 raise AttributeError(name)
-            packed.meter.spend(10)
-            packed.form.open(self, packed)
+            packed.open(self)
             return getattr(self, name)
 
 
 def objects_in(content: PagedList | list[Value] | dict[str, Value]) -> list[Value]:
     """Returns the parts that are objects, and loads nothing."""
-    objects: list[Value] = []
-    if isinstance(content, PagedList):
-        for page in content.pages.values():
-            objects += objects_in(page)
-    else:
-        for part in content.values() if type(content) is dict else content:
-            if isinstance(part, HeapObject):
-                objects.append(part)
-    return objects
+    if isinstance(content, dict):
+        return [*filter(_is_object, content.values())]
+    return [*filter(_is_object, content if isinstance(content, list) else chain(*content.pages.values()))]
 
 
 def is_unchanged(value: HeapObject, allows: Callable[[HeapObject], bool] | None = None) -> bool:
     """Returns whether the packed text still says what the value and its parts are, and `allows` each opened part."""
-    if not isinstance(value, Packable) or (packed := value.source()) is None:
+    if not isinstance(value, Packable) or (packed := value.packed) is None:
         return False
-    for part in () if packed.content is None else objects_in(packed.content):
-        packed.meter.overdraw(3)
+    if (content := packed.content) is None:
+        return True
+    if type(content) is PagedList and (value.content() is not content or content.changed):
+        return False
+    for part in objects_in(content):
+        packed.meter.fuel -= 3
         if not (is_unchanged(part, allows) and (allows is None or allows(part))):
             return False
     return True

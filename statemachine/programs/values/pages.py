@@ -46,8 +46,8 @@ class PagedList:
 
     def __getitem__(self, index: int) -> Value:
         number, offset = divmod(self.start + index, PAGE_ITEMS)
-        self._meter.overdraw(3)
-        value = self.page(number)[offset]
+        self._meter.fuel -= 3
+        value = (self.pages.get(number) or self.page(number))[offset]
         return value.load() if type(value) is Reference else value
 
     def __setitem__(self, index: int, value: Value) -> None:

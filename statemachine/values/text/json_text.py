@@ -50,6 +50,8 @@ _ALL_DIGITS_ZERO: Final = bytes.maketrans(b"123456789", b"0" * 9)
 _LONG_NUMBER: Final = b"0" * len(str(INT_MAX))
 _SCIENTIFIC: Final = re.compile(r"(?:^|[:,\[])-?(?:[0-9]{8,}+\.|[0-9](?:\.[0-9]++)?e|0\.000)")
 """Finds every float that `repr` and `double_text` write differently, and a few strings."""
+_COUNTED_MAX: Final = 2_000
+"""Up to this length, a document usually has fewer brackets than it may have levels."""
 _PEELED_LEVELS_MAX: Final = 8
 _WRITTEN_CHARACTERS_MAX: Final = 26 * JSON_PATH_VISITS_MAX
 """Enough for the longest list of aggregates, so that an infinity in it is reported before its length."""
@@ -98,6 +100,12 @@ def write_tree(document: Json) -> str:
     return write(document) if _has_scientific_float(text) else _finished(text)
 
 
+def write_stored(document: Json) -> str:
+    """Like `write_tree`, for a part of a document from `parse_stored`. msgspec would write NaN as `null`."""
+    text = msgspec.json.encode(document).decode()
+    return write(document) if _has_scientific_float(text) else _finished(text)
+
+
 def normalise(text: str) -> str | None:
     """Returns the stored form of JSON, or None for an empty string and `null`. Raises like `parse` and `write`."""
     if (quick := _read_quickly(text)) is not None:
@@ -115,7 +123,7 @@ def _read_quickly(text: str) -> tuple[Json, str] | None:
     if text[:1] not in ("{", "[") or ("\\" in text and "\\u0022" in text) or _is_too_deep(text):
         return None
     try:
-        has_long_number = _LONG_NUMBER in text.encode().translate(_ALL_DIGITS_ZERO)
+        has_long_number = text.encode().translate(_ALL_DIGITS_ZERO).find(_LONG_NUMBER) >= 0
         document = (_PLAIN_LONG_DECODER if has_long_number else _PLAIN_DECODER).decode(text)
         written = msgspec.json.encode(document).decode()  # Raises for a lone surrogate.
     except (ValueError, msgspec.DecodeError):
@@ -126,16 +134,16 @@ def _read_quickly(text: str) -> tuple[Json, str] | None:
 
 def _has_scientific_float(text: str) -> bool:
     """The regular expression takes longer than serialising, so a search for fixed strings comes first."""
-    zeros = text.encode(errors="replace").translate(_ALL_DIGITS_ZERO)
+    zeros = text.encode("ascii", "replace").translate(_ALL_DIGITS_ZERO).decode()
     # With all digits turned into zeros, these are the floats from 1e7 up, with an exponent, or below 1e-3.
-    is_possible = b"00000000." in zeros or b"0e" in zeros or b"0.000" in zeros
+    is_possible = "00000000." in zeros or "0e" in zeros or "0.000" in zeros
     return is_possible and _SCIENTIFIC.search(text) is not None
 
 
 def _escaped(text: str) -> str:
-    for character, escape in _HTML_ESCAPES.items():
+    for character in _HTML_ESCAPES:
         if character in text:  # This search is far faster than that of `replace`.
-            text = text.replace(character, escape)
+            text = text.replace(character, _HTML_ESCAPES[character])
     return text
 
 
@@ -262,6 +270,8 @@ def _require_finite(number: float) -> None:
 def _is_too_deep(text: str) -> bool:
     """The JSON may be malformed. The answer is correct at least for the part before the first error."""
     if len(text) <= JSON_DEPTH_MAX:
+        return False
+    if len(text) <= _COUNTED_MAX and text.count("{") + text.count("[") <= JSON_DEPTH_MAX:
         return False
     if "\\" not in text or '\\"' not in text:  # Every quote then starts or ends a string, and most have no bracket.
         text = text.encode(errors="replace").translate(None, _NO_STRUCTURE).replace(b'""', b"").decode()

@@ -77,10 +77,11 @@ class Evaluator:
 
     def run(self, node: NodePlan, keeps_compensations: bool = False) -> str:
         """Runs a program node and returns the name of the next node."""
-        link = self._programs.without_handover if keeps_compensations else self._programs.statements
+        programs, text = self._programs, node.program
         try:
             self.meter.spend(limits.FUEL_PER_PROGRAM)
-            edge = self._session.run(link(node.program), self._thread, node.places)
+            program = programs.without_handover(text) if keeps_compensations else programs.statements(text)
+            edge = self._session.run(program, self._thread, node.places)
         except LimitExceeded as error:
             raise NodeFailed(failures.limit_exceeded(str(error))) from None
         except ProgramFailed as error:
@@ -174,7 +175,8 @@ class Evaluator:
             return
         if self._session.drawn and version.VALUE_IDENTITY.is_active(run.context.txn):
             seeds.record(run, first := self._session.drawn[0][0], self.host.seed(first))
-        mirror.update(run, self._session, changes, self._thread)
+        if changes or run.plan.has_indexed_documents:
+            mirror.update(run, self._session, changes, self._thread)
         if run.plan.has_conditions:
             wakeups.wake_all(run, wakeups.WATCHING_ALL, removes=True)
             if wakeups.first(run, wakeups.WATCHING) is not None:

@@ -80,8 +80,8 @@ class RunHost(ReadOnlyHost):
     """See `At.waited_ms`. The wait's arguments are computed as of its original start."""
 
     def __init__(self, run: Run) -> None:
-        super().__init__(run.context, run.prefix)
-        self._run = run
+        self._run, self._reader, self._prefix = run, run.context, run.prefix
+        self._heap = run.prefix + keys.PART_HEAP
         self.step_output: VariableValue | None = None
         self.failure: Failure | None = None
         self.read: dict[bytes, None] | None = None

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.programs.module import link_module
-from konik.statemachine.programs.session import ProgramFailed, Session
+from konik.statemachine.programs.session import ProgramFailed, Rebinding, Session
 from tests.unit.statemachine.programs.harness import PythonRun
 from tests.unit.statemachine.programs.lowering import lower
 from tests.unit.statemachine.programs.memory import NOW_MS
@@ -37,7 +37,7 @@ def test_an_input_is_decoded_once_and_rendered_from_the_heap(run):
     assert run.step("total").classes[0] == "UnboundLocalError"
     run.step("given.append(3)")
     run.step("total = sum(given)")
-    assert run.changes == [(0, "total", True, 6)]
+    assert run.changes == [Rebinding(0, "total", True, 6)]
     reader = Session(run.module, run.host)
     assert reader.render("total", 0) == VariableValue(int=6)
     assert json.loads(reader.render("given", 0).json_arr) == [1, 2, 3]
