@@ -220,7 +220,7 @@ def _offer_tickets(context: Context, request: Any) -> Empty:
     process = Process(request.node, request.nonce)
     queue.confirm_delivery(context, process, _holders(context, process, request.delivered))
     if request.term == meta.term(context.txn):
-        queue.poll(context, process, request.tickets)
+        queue.poll(context, process, request.tickets, queue.take)
     return Empty()
 
 

@@ -1,9 +1,8 @@
 """What the straight path knows of each message. A message with any other field takes the general path."""
 
 from itertools import count
-from typing import Final
+from typing import Any, Final
 
-from google.protobuf.descriptor import Descriptor
 from google.protobuf.descriptor_pb2 import DescriptorProto, FieldDescriptorProto, FileDescriptorProto
 from google.protobuf.descriptor_pool import DescriptorPool
 from google.protobuf.message import Message
@@ -55,7 +54,7 @@ class Shape:
         return known.ByteSize() == len(raw)
 
 
-def _copy_fields(source: Descriptor, names: str, target: DescriptorProto) -> None:
+def _copy_fields(source: Any, names: str, target: DescriptorProto) -> None:
     for name in names.split():
         field = source.fields_by_name[name]
         copy = target.field.add(name=name, number=field.number, type=field.type)
