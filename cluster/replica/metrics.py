@@ -114,7 +114,7 @@ class ReplicaMetrics:
     def labelled(self) -> dict[str, Labelled]:
         """Returns the current values of the metrics that have labels besides the node, except for the backlogs."""
         changes = self.services.machine.changes.items()
-        paths = {
+        paths: dict[tuple[str, ...], float] = {
             (method, "general" if reason else "straight", reason): count
             for (method, reason), count in self.services.machine.paths.items()
         }

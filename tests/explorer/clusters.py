@@ -16,14 +16,14 @@ from konik.sdk.registration.workflows import register_workflows
 from konik.statemachine import budget, limits
 from konik.statemachine.registry import METHODS, Kind
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import WF_RUNS
+from konik.statemachine.storage.tables import DEFINITIONS, WF_RUNS
 from konik.statemachine.topology import slots
 from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Endless, Engine, MemoryView
 from tests.engine.partitions import routed
 from tests.engine.partitions.harness import Partitioned
 from tests.explorer import library
-from tests.explorer.constructs import RoutedTask, Switchable
+from tests.explorer.constructs import RoutedTask
 from tests.explorer.variants import NamedChild
 
 LIMITS = {"INTERRUPT_HANDLERS_MAX": 2, "REQUESTS_QUEUED_MAX": 2}
@@ -42,8 +42,16 @@ _BOOKKEEPING = frozenset(
 """Tables that record how a state was reached, and that no run reads."""
 
 
-def _switch_rules(engine):
-    return {key: value for key, value in engine.view.pairs.items() if key.startswith(keys.SWITCH_RULE)}
+def _evict(machine, changed):
+    """Compiled WfSpecs stay cached unless a switch rule changes, because a revision always has the same code."""
+    plans = machine._transactions.plans
+    for key in changed:
+        if (table := key[:1]) == keys.SWITCH_RULE:
+            machine.replaced()
+        elif table == keys.WF_SPEC:
+            plans.links.clear()
+        elif table in DEFINITIONS or table == keys.TASK_SET:
+            plans.evict(key)
 
 
 class OnePartition:
@@ -55,7 +63,6 @@ class OnePartition:
 
     def __init__(self, program):
         self.program = program
-        self._has_switches = bool(program.find(Switchable))
         self.engines = self._start()
         self.replaced = {}
         """By the step that has started it, each replaced child as the API has last shown it."""
@@ -189,16 +196,11 @@ class OnePartition:
         return engines, self.is_connected, self.replaced
 
     def restore(self, snapshot):
-        """The machines keep their caches of definitions, because a revision always has the same code.
-
-        Switch rules differ between histories, so a machine forgets what it has cached if its rules change.
-        """
         engines, self.is_connected, self.replaced = snapshot
         for engine, (view, *counters) in zip(self.engines, engines, strict=True):
-            rules = _switch_rules(engine) if self._has_switches else None
+            changed = {key for key, _ in engine.view.pairs.items() ^ view.items()}
             engine.view.restore(view)
-            if rules is not None and rules != _switch_rules(engine):
-                engine.machine.replaced()
+            _evict(engine.machine, changed)
             engine.index, engine.now_ms, engine.number, engine.tickets = counters
             engine.deliveries.clear()
             engine.effects.clear()

@@ -106,7 +106,7 @@ def lowered(limit, value, *points, of=BASIC):
 
 
 lowered("SENT_PER_ENTRY_MAX", 0, UNSTARTED, RUNNING)
-lowered("WORK_PER_PHASE_MAX", 50, UNSTARTED, RUNNING)
+lowered("WORK_PER_PHASE_MAX", 50, UNSTARTED, RUNNING, of=[*BASIC, "built-condition"])
 lowered("FUEL_PER_PHASE_MAX", 0, UNSTARTED, RUNNING, of=JOB + PYTHON)
 lowered("DELETED_PER_TRANSACTION_MAX", 2, FINISHED)
 

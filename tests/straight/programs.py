@@ -119,7 +119,7 @@ def saga(text: str) -> None:
 
 @kept
 def retry_policy(text: str) -> None:
-    echo.options(retries=5, backoff=SECOND, jitter=0.5, non_retryable=(KeyError,), timeout=2 * HOUR)(text)
+    echo.options(retries=5, backoff=SECOND, jitter=0.5, non_retryable=(KeyError,), timeout=DAY)(text)
     echo.options(retry_on=(OSError,))(text)
 
 
@@ -169,8 +169,8 @@ def logs_and_draws(text: str) -> None:
 
 @workflow(retention=DAY, searchable=["text"])
 def searchable(text: str) -> None:
-    state: Annotated[str, Var(searchable=True)] = echo(text)
-    state = echo(state + "!")
+    text = echo(text + "!")
+    echo(text)
 
 
 @kept
