@@ -56,9 +56,6 @@ SLICE_KEYS = 250
 
 PROGRESS_KEYS = 10_000
 
-EMPTY_RANGES_MAX = 1_000
-"""How many empty ranges are cached. The heads of queues are looked up repeatedly."""
-
 CACHED_VALUES_MAX, CACHED_VALUE_BYTES_MAX = 1_000, 256
 """The limits of the cache of verified values. Every command reads a few small ones, such as its principal."""
 
@@ -119,10 +116,8 @@ class Image:
         self._pins: set[Pin] = set()
         self._generation = 0
         """How often the read transaction was replaced. A scan fails if this changes while it runs."""
-        self._empty_ranges: set[tuple[bytes, bytes]] = set()
-        """Ranges known to be empty in the read transaction. Cleared when that transaction is replaced."""
-        self._cached: dict[bytes, bytes] = {}
-        """Values of the read transaction that were verified recently. Cleared like `_empty_ranges`, or when full."""
+        self.cached: dict[bytes, bytes | None] = {}
+        """Recent results of `get`. Cleared when it is full, and when the read transaction is replaced."""
 
     def _open(self) -> None:
         try:
@@ -140,32 +135,36 @@ class Image:
 
     def _begin_reading(self) -> None:
         self._read = self._environment.begin()
+        self._cursor = self._read.cursor()
         self._slow_read = self._environment.begin()
         """The state thread's read transaction. It sees the same commit as the event loop's."""
 
     def _end_reading(self) -> None:
         self._generation += 1
-        self._empty_ranges.clear()
-        self._cached.clear()
+        self.cached.clear()
         self._read.abort()
         self._slow_read.abort()
 
     def get(self, key: bytes) -> bytes | None:
         """The value under `key`, or None. Raises CorruptState if the record is damaged."""
-        if key in self._cached:
-            return self._cached[key]
         try:
             record = self._read.get(key)
         except DAMAGE as error:
             raise _corrupt(key, error) from error
-        if record is None:
-            return None
-        value = unseal(key, record)
-        if len(value) <= CACHED_VALUE_BYTES_MAX:
-            if len(self._cached) >= CACHED_VALUES_MAX:
-                self._cached.clear()
-            self._cached[key] = value
+        value = None if record is None else unseal(key, record)
+        if value is None or len(value) <= CACHED_VALUE_BYTES_MAX:
+            if len(self.cached) >= CACHED_VALUES_MAX:
+                self.cached.clear()
+            self.cached[key] = value
         return value
+
+    def pairs(self, keys: list[bytes]) -> list[tuple[bytes, bytes]]:
+        """Those of the keys that exist, with their values. Raises CorruptState."""
+        try:
+            found = zip(keys, map(self._read.get, keys), strict=True)
+            return [(key, unseal(key, record)) for key, record in found if record is not None]
+        except DAMAGE as error:
+            raise _corrupt(keys[0], error) from error
 
     def holds(self, key: bytes) -> bool:
         """Whether there is a record under `key`, which is not verified."""
@@ -208,16 +207,17 @@ class Image:
 
     def has_in(self, start: bytes, stop: bytes) -> bool:
         """Whether there is a record with start <= key < stop, which is not verified."""
-        if (start, stop) in self._empty_ranges:
-            return False
+        return self.first_key(start) < stop
+
+    def first_key(self, start: bytes) -> bytes:
+        """The first key from `start` on, in any table, or HEAD. Its record is not verified."""
         try:
-            with self._read.cursor() as cursor:
-                found = bool(cursor.set_range(start)) and cursor.key() < stop
+            key: bytes = self._cursor.key() if self._cursor.set_range(start) else HEAD
         except DAMAGE as error:
             raise _corrupt(start, error) from error
-        if not found and len(self._empty_ranges) < EMPTY_RANGES_MAX:
-            self._empty_ranges.add((start, stop))
-        return found
+        if key < start:
+            raise _corrupt(start, ValueError("keys are out of order"))
+        return key
 
     def verify(self, start: bytes, records: int, pause: Callable[[], None] = lambda: None) -> bytes | None:
         """Verify up to `records` records from `start`. Returns the key to continue at, or None at the end.

@@ -4,14 +4,18 @@ It is the sum, modulo 2**128, of a hash of every pair. It can therefore be updat
 old pair's hash and add the new one's. It depends neither on the order of writes nor on when a replica takes
 checkpoints. It detects bugs and damage, not forgery, so a fast hash is enough.
 
-A write only records the change. A `Fold` later folds the changes up to one point in time into the sum, in slices, while
-the applier keeps writing. A fold must therefore never read the current state. It takes the old hash of a key from its
-`Epoch`: the one that an earlier fold added, or else that of the value at the last freeze.
+A `Fold` folds the changes up to one point in time into the sum, in slices, while the applier keeps writing. It must
+therefore never read the current state. It takes the old hash of a key from its `Epoch`: the one that an earlier fold
+added, or else that of the value at the last freeze.
+
+The first fold of an epoch takes its changes from the store's overlay, and only later writes are recorded here. A busy
+replica takes checkpoints more often than it compares checksums, so it records few of its writes.
 """
 
 from collections import deque
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
+from itertools import islice, starmap
 
 from xxhash import xxh3_128_intdigest
 
@@ -19,8 +23,10 @@ MODULUS = 1 << 128
 SLICE_KEYS = 300
 """How many changed keys one step of a fold counts: about 1 ms."""
 
-Lookup = Callable[[bytes], bytes | None]
-"""Returns the value that a key had at a fixed point in time, or None."""
+Lookup = Callable[[list[bytes]], Iterable[tuple[bytes, bytes]]]
+"""Returns those of the keys that existed at a fixed point in time, with their values at that time."""
+
+Changes = dict[bytes, bytes | None]
 
 
 def pair_hash(key: bytes, value: bytes) -> int:
@@ -42,14 +48,14 @@ class Epoch:
 class Fold:
     """An incremental computation of the checksum at one point in time. Iterate to the end, then read `sum`."""
 
-    def __init__(self, owner: "StateChecksum", epoch: Epoch, changes: dict[bytes, bytes | None]) -> None:
+    def __init__(self, owner: "StateChecksum", epoch: Epoch, changes: Iterator[tuple[bytes, bytes | None]]) -> None:
         self.sum: int | None = None
         """The checksum. None while work is left, and permanently if a snapshot has replaced the state."""
         self.last = False
         """Whether this is the last fold of its epoch, so that its hashes need not be kept."""
         self.epoch = epoch
         self._owner, self._changes = owner, changes
-        """`_changes` holds the changes since the previous fold that are not counted yet."""
+        """`_changes` yields the changes since the previous fold that are not counted yet."""
         self._abandoned = False
         """Whether the state was replaced before the fold was finished."""
 
@@ -63,18 +69,15 @@ class Fold:
 
     def step(self, total: int) -> int:
         """Count one more slice of changes, and return the new total."""
-        counted, lookup, changes = self.epoch.counted, self.epoch.lookup, self._changes
-        for _ in range(min(SLICE_KEYS, len(changes))):
-            key, value = changes.popitem()
-            old = counted.pop(key, None)
-            if old is None:
-                before = lookup(key)
-                old = 0 if before is None else pair_hash(key, before)
-            new = 0 if value is None else pair_hash(key, value)
-            total += new - old
-            if not self.last:
-                counted[key] = new
-        if not changes:
+        counted, changes = self.epoch.counted, dict(islice(self._changes, SLICE_KEYS))
+        total -= sum(starmap(pair_hash, self.epoch.lookup([key for key in changes if key not in counted])))
+        if counted:
+            total -= sum([counted.pop(key, 0) for key in changes])
+        hashes = [0 if value is None else pair_hash(key, value) for key, value in changes.items()]
+        total += sum(hashes)
+        if not self.last:
+            counted.update(zip(changes, hashes, strict=True))
+        if len(changes) < SLICE_KEYS:
             self.sum = total % MODULUS
         return total % MODULUS
 
@@ -89,7 +92,9 @@ class StateChecksum:
     def __init__(self, total: int, lookup: Lookup) -> None:
         """`total` is the checksum of the state that `lookup` reads."""
         assert 0 <= total < MODULUS
-        self._changes: dict[bytes, bytes | None] = {}
+        self.is_recording = False
+        """Whether this epoch has had a fold, so that every write must be passed to `record`."""
+        self._changes: Changes = {}
         """The new value, or None, of each key changed since the last fold started."""
         self._total = total
         """The sum including all changes counted so far."""
@@ -109,18 +114,25 @@ class StateChecksum:
                 if key not in self._epoch.counted:
                     del noted[key]
 
-    def begin_checksum(self) -> Fold:
+    def begin_checksum(self, since_freeze: Changes) -> Fold:
         """Start computing the checksum of the current state. Later writes do not affect it."""
-        fold = Fold(self, self._epoch, self._changes)
-        self._changes = {}
-        self._folds.append(fold)
+        fold = self._begin(_drained(self._changes if self.is_recording else since_freeze.copy()))
+        self.is_recording = True
         return fold
 
-    def freeze(self, lookup: Lookup) -> Fold:
-        """Like `begin_checksum`, but also start a new epoch. `lookup` must read the state as it is now."""
-        fold = self.begin_checksum()
+    def freeze(self, since_freeze: Changes, lookup: Lookup) -> Fold:
+        """Like `begin_checksum`, but also start a new epoch.
+
+        `since_freeze` must not change until the fold has finished, and `lookup` must read the state as it is now.
+        """
+        fold = self._begin(_drained(self._changes) if self.is_recording else iter(since_freeze.items()))
         fold.last = True
-        self._epoch = Epoch(lookup)
+        self._epoch, self.is_recording = Epoch(lookup), False
+        return fold
+
+    def _begin(self, changes: Iterator[tuple[bytes, bytes | None]]) -> Fold:
+        self._changes = {}
+        self._folds.append(fold := Fold(self, self._epoch, changes))
         return fold
 
     def counted_to_freeze(self) -> bool:
@@ -138,3 +150,9 @@ class StateChecksum:
         """End all folds without a result, since the state was replaced."""
         while self._folds:
             self._folds.popleft().abandon()
+
+
+def _drained(changes: Changes) -> Iterator[tuple[bytes, bytes | None]]:
+    """Yields the changes and removes them, so that their memory is freed in slices too."""
+    while changes:
+        yield changes.popitem()

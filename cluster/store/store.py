@@ -9,20 +9,17 @@ It has three layers, and a key in an upper layer hides the same key below:
 The store is used only on the event loop, and never writes to disk itself.
 """
 
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from heapq import merge
 from operator import itemgetter
 
+from konik.cluster.store.errors import CorruptState
+from konik.cluster.store.fronts import Fronts
 from konik.cluster.store.image import HEAD, TABLES, Checkpoint, Image
-from konik.cluster.store.overlay import Change, Overlay, overlaid
+from konik.cluster.store.overlay import Overlay, Pair, overlaid
 from konik.cluster.store.progress import Copies
 from konik.cluster.store.state_checksum import MODULUS, Fold, StateChecksum, pair_hash
-from konik.statemachine.storage.gaps import Gaps
-
-TOMBSTONES_WALKED_MAX = 4
-"""A scan that skips this many tombstones before its first pair caches their range as empty. A cached range is extended
-even by one tombstone, or the last few of a queue would be skipped again until the next checkpoint."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,12 +57,18 @@ class Store:
         self.frozen: Overlay | None = None
         """The middle layer, from `freeze` until `settle`: the changes that a checkpoint is writing. They are immutable,
         and stay visible here until the image has them."""
-        self._hash = StateChecksum(checkpoint.hash, image.get)
-        """The checksum of all three layers. Every write must be recorded in it."""
-        self._gaps = Gaps()
-        """Ranges that have no key in any layer. Every put must be reported to it."""
+        self._hash = StateChecksum(checkpoint.hash, image.pairs)
+        """The checksum of all three layers."""
+        self._lower = [self._image_layer()]
+        """The layers under the live overlay, from the top."""
         self.scrubbed = b"\0"
         """The key at which `scrub` continues."""
+
+    def _image_layer(self) -> tuple[Overlay | Image, Fronts]:
+        def is_hidden(key: bytes) -> bool:
+            return key in self.live.pairs or (self.frozen is not None and key in self.frozen.pairs)
+
+        return self.image, Fronts(lambda start, _: self.image.first_key(start), is_hidden)
 
     # Reading and writing
 
@@ -75,6 +78,8 @@ class Store:
         if key in pairs:
             return pairs[key]
         if self.frozen is not None and key in (pairs := self.frozen.pairs):
+            return pairs[key]
+        if key in (pairs := self.image.cached):
             return pairs[key]
         return self.image.get(key)
 
@@ -94,11 +99,8 @@ class Store:
 
     def _change(self, changes: Mapping[bytes, bytes | None]) -> None:
         vanished = self.live.write(changes, self.image.holds if self.frozen is None else self._holds_below)
-        self._hash.record(changes, vanished)
-        if tables := self._gaps.tables:
-            for key, value in changes.items():
-                if value is not None and key[0] in tables:
-                    self._gaps.fill(key)
+        if self._hash.is_recording:
+            self._hash.record(changes, vanished)
 
     def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
         """The pairs with start <= key < stop, ascending. Both bounds must be in one table.
@@ -107,53 +109,42 @@ class Store:
         checkpoint. Writes during a scan are safe, but the scan may or may not see them.
         """
         _check_range(start, stop)
-        leapt = self._gaps.leap(start) if start[0] in self._gaps.tables else start
-        if leapt >= stop:
-            return
-        pairs = self._layered(leapt, stop)
-        tombstones, first = 0, next(pairs, None)
-        while first is not None and first[1] is None:
-            tombstones, first = tombstones + 1, next(pairs, None)
-        if tombstones >= (TOMBSTONES_WALKED_MAX if leapt == start else 1):
-            self._gaps.add(start, stop if first is None else first[0])
-        if first is None or first[1] is None:
-            return
-        yield first[0], first[1]
-        for key, value in pairs:
-            if value is not None:
-                yield key, value
+        head, pairs = self.live.first_key(start, stop), self.live.scan(start, stop)
+        for layer, fronts in self._lower:
+            if (front := fronts.find(start, head)) < stop:
+                head, pairs = min(head, front), overlaid(pairs, layer.scan(front, stop))
+        if head < stop:
+            yield from self._undeleted(pairs)
 
     def scan_back(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
-        """Like `scan`, but descending. It steps over every tombstone since the last checkpoint."""
+        """Like `scan`, but descending. It steps over every key that was deleted since the last checkpoint."""
         _check_range(start, stop)
         layers = (self.live, self.frozen, self.image)  # where two have a key, the upper one counts
         changes = [layer.scan_back(start, stop) for layer in layers if layer is not None]
         last = None
-        for key, value in merge(*changes, key=itemgetter(0), reverse=True):
-            if key != last and value is not None:
+        for key, value in self._undeleted(merge(*changes, key=itemgetter(0), reverse=True)):
+            if key != last:
                 yield key, value
             last = key
 
+    def _undeleted(self, pairs: Iterable[Pair]) -> Iterator[Pair]:
+        live, frozen = self.live.pairs, {} if self.frozen is None else self.frozen.pairs
+        for key, stored in pairs:
+            if (value := live[key] if key in live else frozen.get(key, stored)) is not None:
+                yield key, value
+
     def first(self, start: bytes, stop: bytes) -> tuple[bytes, bytes] | None:
-        """The first pair that `scan` would yield, or None.
-
-        It is cheap if only the live overlay has keys in the range, as at the front of a queue.
-        """
+        """The first pair that `scan` would yield, or None."""
         _check_range(start, stop)
-        leapt = self._gaps.leap(start) if start[0] in self._gaps.tables else start
-        if leapt >= stop:
+        key = self.live.tables[start[0]].first(start, stop)
+        for _, fronts in self._lower:
+            if (front := fronts.find(start, key)) < key:
+                key = front
+        if key == stop:
             return None
-        if (self.frozen is None or not self.frozen.touches(start[0])) and not self.image.has_in(leapt, stop):
-            return self.live.first(leapt, stop)
-        return next(self.scan(start, stop), None)
-
-    def _layered(self, start: bytes, stop: bytes) -> Iterator[Change]:
-        pairs: Iterator[Change] = self.image.scan(start, stop)
-        if self.frozen is not None and self.frozen.touches(start[0]):
-            pairs = overlaid(self.frozen.scan(start, stop), pairs)
-        if self.live.touches(start[0]):
-            pairs = overlaid(self.live.scan(start, stop), pairs)
-        return pairs
+        if (value := self.get(key)) is None:
+            raise CorruptState(f"the state is damaged at key {key!r:.200} and must be rebuilt: keys are out of order")
+        return key, value
 
     def _holds_below(self, key: bytes) -> bool:
         """Whether `key` would still be there without the live overlay."""
@@ -165,7 +156,7 @@ class Store:
 
     def begin_checksum(self) -> Fold:
         """Start computing the checksum of the current state. Iterate the fold to its end, then read its `sum`."""
-        return self._hash.begin_checksum()
+        return self._hash.begin_checksum(self.live.pairs)
 
     def recount(self) -> int:
         """Compute the state checksum from scratch, by reading the whole state. For tests and tools."""
@@ -188,11 +179,15 @@ class Store:
         assert self.frozen is None, "a checkpoint must not begin before the last one is settled"
         frozen, image = self.live, self.image
         self.frozen, self.live = frozen, Overlay()
+        self._lower.insert(0, (frozen, Fronts(frozen.first_key, self.live.pairs.__contains__)))
 
-        def lookup(key: bytes) -> bytes | None:
-            return frozen.pairs[key] if key in frozen.pairs else image.get(key)
+        def lookup(keys: list[bytes]) -> list[Pair]:
+            if self.frozen is not frozen:  # The image has its changes by now.
+                return image.pairs(keys)
+            changed = [(key, value) for key in keys if (value := frozen.pairs.get(key)) is not None]
+            return changed + image.pairs([key for key in keys if key not in frozen.pairs])
 
-        return self._hash.freeze(lookup)
+        return self._hash.freeze(frozen.pairs, lookup)
 
     def settle(self, checkpoint: Checkpoint) -> Overlay:
         """Drop the frozen overlay, which is now durable as `checkpoint`. Returns it, to be freed in slices."""
@@ -201,7 +196,7 @@ class Store:
         assert checkpoint.index >= self.checkpoint.index, "a checkpoint must not be older than the last one"
         assert self._hash.counted_to_freeze(), "the checksum must be computed before old values are dropped"
         self.image.renew()
-        self.frozen, self.checkpoint = None, checkpoint
+        self.frozen, self.checkpoint, self._lower = None, checkpoint, [self._image_layer()]
         if self.on_settled is not None:
             self.on_settled(frozen.pairs.keys())
         return frozen

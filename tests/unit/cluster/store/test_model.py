@@ -1,5 +1,6 @@
 """Whatever happens in whatever order, a store is a plain dict that a crash sets back to its last checkpoint."""
 
+import random
 from itertools import count
 
 import pytest
@@ -7,8 +8,8 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from konik.cluster.store import checkpoint as checkpoint_module
+from konik.cluster.store import fronts, table_keys
 from konik.cluster.store import state_checksum as hash_module
-from konik.cluster.store import store as store_module
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
 
 KEYS = st.tuples(st.sampled_from(b"ab"), st.integers(0, 12)).map(bytes)
@@ -27,7 +28,9 @@ NAMES = count()
 @pytest.fixture
 def small(monkeypatch: pytest.MonkeyPatch) -> None:
     """Limits so small that a short history meets them."""
-    monkeypatch.setattr(store_module, "TOMBSTONES_WALKED_MAX", 1)
+    monkeypatch.setattr(fronts, "HIDDEN_KEYS_WALKED_MAX", 1)
+    monkeypatch.setattr(fronts, "STARTS_MAX", 3)
+    monkeypatch.setattr(table_keys, "CHUNK_KEYS", 1)
     monkeypatch.setattr(hash_module, "SLICE_KEYS", 2)
     monkeypatch.setattr(checkpoint_module, "DRAIN_SLICE_KEYS", 2)
 
@@ -143,3 +146,17 @@ def test_two_replicas_that_mark_and_checkpoint_at_other_times_have_equal_hashes(
         sums.append(history.folds[-1][0])
         history.end()
     assert sums[0].sum == sums[1].sum is not None
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_a_long_history_that_reads_after_every_step(bench, small, seed: int) -> None:
+    """What a read has learned about a lower layer must survive writes and a freeze, but not the checkpoint's end."""
+    chance, history = random.Random(seed), History(bench)
+    for _ in range(600):
+        key = bytes([table := chance.choice(b"ab"), chance.randint(0, 12)])
+        steps = ("put", key, chance.randbytes(1)), ("delete", key), ("turn",), ("checkpoint",), ("mark",), ("run",)
+        ((name, *arguments),) = chance.choices(steps, (20, 20, 4, 2, 1, 1))
+        getattr(history, name)(*arguments)
+        history.get(key)
+        chance.choice((history.first, history.scan))(table, chance.choice((0, 0, 3, 7)), chance.randint(0, 13))
+    history.end()

@@ -1,10 +1,11 @@
 import gc
+import random
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from konik.cluster.store import overlay as module
+from konik.cluster.store import table_keys as module
 from konik.cluster.store.overlay import Overlay, overlaid
 
 KEYS = st.binary(min_size=1, max_size=2).map(lambda tail: b"t" + tail)
@@ -49,7 +50,8 @@ def test_a_scan_is_sorted_and_complete_also_after_changes_behind_an_earlier_scan
     apply(overlay, changes)
     list(overlay.scan(b"t", b"u"))
     apply(overlay, later)
-    expected = sorted((key, value) for key, value in overlay.pairs.items() if start <= key < stop)
+    expected = sorted((key, value) for key, value in overlay.pairs.items() if start <= key < stop and value is not None)
+    assert overlay.first_key(start, stop) == (expected[0][0] if expected else stop)
     assert list(overlay.scan(start, stop)) == expected
     assert list(overlay.scan_back(start, stop)) == expected[::-1]
 
@@ -67,13 +69,18 @@ def test_a_scan_sorts_its_own_range_at_once_and_the_rest_of_many_keys_in_portion
     assert [key for key, _ in overlay.scan(b"t", b"u")] == keys
 
 
-def test_a_table_is_touched_when_it_has_a_change() -> None:
-    overlay = Overlay()
-    put(overlay, b"t1", b"")
-    assert overlay.touches(b"t"[0])
-    assert not overlay.touches(b"s"[0])
-    list(overlay.scan(b"t", b"u"))
-    assert overlay.touches(b"t"[0])
+@pytest.mark.parametrize("seed", range(10))
+def test_keys_stay_in_order_while_chunks_split_and_empty(monkeypatch: pytest.MonkeyPatch, seed: int) -> None:
+    for name, value in {"CHUNK_KEYS": 2, "COPIED_KEYS_MAX": 2, "SORTED_AT_ONCE_MAX": 5}.items():
+        monkeypatch.setattr(module, name, value)
+    chance, overlay, keys = random.Random(seed), Overlay(), [b"t%02d" % number for number in range(40)]
+    for _ in range(200):
+        kind = chance.choice(["put", "put", "put_tombstone", "forget"])
+        apply(overlay, [(kind, key, b"v") for key in chance.sample(keys, chance.choice([1, 4, 35]))])
+        start, stop = sorted(chance.choices(keys, k=2))
+        expected = [(key, b"v") for key in keys if start <= key < stop and overlay.pairs.get(key)]
+        assert overlay.first_key(start, stop) == (expected[0][0] if expected else stop)
+        assert list(overlay.scan(start, stop)) == expected == list(overlay.scan_back(start, stop))[::-1]
 
 
 def test_changes_during_a_scan_do_not_disturb_it() -> None:

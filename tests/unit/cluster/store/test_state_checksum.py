@@ -6,8 +6,27 @@ from hypothesis import strategies as st
 from konik.cluster.store.state_checksum import MODULUS, SLICE_KEYS, StateChecksum, pair_hash
 
 
-def nothing(key: bytes) -> bytes | None:
-    return None
+class State:
+    """Keeps the changes since the last freeze for a checksum, as the store does."""
+
+    def __init__(self, held: dict[bytes, bytes]) -> None:
+        self.checksum, self.changes = StateChecksum(total(held), lookup_in(held)), {}
+
+    def write(self, changes: dict[bytes, bytes | None]) -> None:
+        self.changes.update(changes)
+        if self.checksum.is_recording:
+            self.checksum.record(changes, ())
+
+    def begin_checksum(self):
+        return self.checksum.begin_checksum(self.changes)
+
+    def freeze(self, held: dict[bytes, bytes]):
+        changes, self.changes = self.changes, {}
+        return self.checksum.freeze(changes, lookup_in(held))
+
+
+def lookup_in(held: dict[bytes, bytes]):
+    return lambda keys: [(key, held[key]) for key in keys if key in held]
 
 
 def total(pairs: dict[bytes, bytes]) -> int:
@@ -17,9 +36,9 @@ def total(pairs: dict[bytes, bytes]) -> int:
 @settings(derandomize=True)
 @given(st.dictionaries(st.binary(min_size=1, max_size=3), st.binary(max_size=3), min_size=1))
 def test_each_pair_counts_once_whatever_the_order(pairs: dict[bytes, bytes]) -> None:
-    state = StateChecksum(0, nothing)
+    state = State({})
     for key, value in reversed(pairs.items()):
-        state.record({key: value}, ())
+        state.write({key: value})
     fold = state.begin_checksum()
     list(fold)
     assert fold.sum == total(pairs)
@@ -31,13 +50,13 @@ def test_bytes_cannot_move_between_key_and_value_unnoticed() -> None:
 
 
 def test_a_mark_counts_what_was_there_at_its_moment_though_it_is_worked_out_later() -> None:
-    state = StateChecksum(0, nothing)
-    state.record({b"a": b"1"}, ())
+    state = State({})
+    state.write({b"a": b"1"})
     first = state.begin_checksum()
-    state.record({b"a": b"2"}, ())
-    state.record({b"b": b"3"}, ())
+    state.write({b"a": b"2"})
+    state.write({b"b": b"3"})
     second = state.begin_checksum()
-    state.record({b"a": None}, ())
+    state.write({b"a": None})
     third = state.begin_checksum()
     list(third)
     assert first.sum == total({b"a": b"1"})
@@ -46,9 +65,9 @@ def test_a_mark_counts_what_was_there_at_its_moment_though_it_is_worked_out_late
 
 
 def test_a_fold_is_done_in_slices() -> None:
-    state = StateChecksum(0, nothing)
+    state = State({})
     for number in range(2 * SLICE_KEYS + 1):
-        state.record({b"%d" % number: b""}, ())
+        state.write({b"%d" % number: b""})
     fold = state.begin_checksum()
     assert len(list(fold)) == 3
     assert list(fold) == []
@@ -56,9 +75,9 @@ def test_a_fold_is_done_in_slices() -> None:
 
 def test_a_sum_starts_from_what_a_checkpoint_held() -> None:
     held = {b"a": b"old", b"b": b"same"}
-    state = StateChecksum(total(held), held.get)
-    state.record({b"a": None}, ())
-    state.record({b"c": b"new"}, ())
+    state = State(held)
+    state.write({b"a": None})
+    state.write({b"c": b"new"})
     fold = state.begin_checksum()
     list(fold)
     assert fold.sum == total({b"b": b"same", b"c": b"new"})
@@ -66,10 +85,10 @@ def test_a_sum_starts_from_what_a_checkpoint_held() -> None:
 
 def test_old_values_are_those_of_the_epoch_also_across_a_freeze() -> None:
     before, after = {b"a": b"0"}, {b"a": b"1"}
-    state = StateChecksum(total(before), before.get)
-    state.record({b"a": b"1"}, ())
-    frozen = state.freeze(after.get)
-    state.record({b"a": b"2"}, ())
+    state = State(before)
+    state.write({b"a": b"1"})
+    frozen = state.freeze(after)
+    state.write({b"a": b"2"})
     later = state.begin_checksum()
     list(later)
     assert frozen.sum == total(after)
@@ -77,9 +96,9 @@ def test_old_values_are_those_of_the_epoch_also_across_a_freeze() -> None:
 
 
 def test_an_abandoned_fold_ends_without_a_sum() -> None:
-    state = StateChecksum(0, nothing)
-    state.record({b"a": b"1"}, ())
+    state = State({})
+    state.write({b"a": b"1"})
     fold = state.begin_checksum()
-    state.abandon()
+    state.checksum.abandon()
     assert list(fold) == []
     assert fold.sum is None

@@ -2,7 +2,7 @@ import os
 
 import pytest
 
-from konik.cluster.store import store as module
+from konik.cluster.store import fronts
 from konik.cluster.store.errors import CorruptState
 from konik.statemachine.storage.transaction import KEY_BYTES_MAX
 
@@ -89,27 +89,25 @@ def test_a_dropped_scan_pins_nothing(bench) -> None:
     assert store.occupancy().used_bytes == early
 
 
-def test_the_front_of_a_queue_is_found_without_walking_its_tombstones_again(bench) -> None:
+def test_the_front_of_a_queue_is_found_without_walking_its_tombstones_again(bench, monkeypatch) -> None:
     store = bench.store()
     for number in range(300):
         store.put(b"q%03d" % number, b"")
     bench.checkpoint(store, 1)
-    walked = []
-    layered = store._layered
-
-    def counting(start: bytes, stop: bytes):
-        walked.append(0)
-        for pair in layered(start, stop):
-            walked[-1] += 1
-            yield pair
-
-    store._layered = counting
+    monkeypatch.setattr(fronts, "STARTS_MAX", 1)
+    walked, first_key, scan = [], store.image.first_key, store.image.scan
+    store.image.first_key = lambda start: walked.append(start) or first_key(start)
+    store.image.scan = lambda start, stop: (walked.append(pair) or pair for pair in scan(start, stop))
     for number in range(300):
+        if number == 200:
+            store.freeze()
+        store.first(b"a", b"b")
+        walked.clear()
         key, _ = next(store.scan(b"q", b"r"))
+        assert len(walked) <= fronts.HIDDEN_KEYS_WALKED_MAX + 2
         assert key == b"q%03d" % number
         store.delete(key)
     assert next(store.scan(b"q", b"r"), None) is None
-    assert max(walked) <= module.TOMBSTONES_WALKED_MAX + 1
     store.put(b"q150", b"back")
     assert list(store.scan(b"q", b"r")) == [(b"q150", b"back")]
 
@@ -123,7 +121,7 @@ def test_a_queue_that_has_left_the_disk_is_not_looked_for_there(bench, length: i
     while (front := store.first(b"q", b"r")) is not None:
         store.delete(front[0])
     store.put(b"q999", b"new")
-    store.image.scan = lambda start, stop: pytest.fail("the disk is scanned")
+    store.image.scan = store.image.first_key = lambda *_: pytest.fail("the disk is scanned")
     assert store.first(b"q", b"r") == (b"q999", b"new")
 
 
