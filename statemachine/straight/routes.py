@@ -24,7 +24,8 @@ class Route:
         tenant = context.tenant
         plan = context.plan(wf_spec_key(tenant, WfSpecId.FromString(wf_spec_id)))
         signatures = revisions.signatures(context, task)
-        if plan is None or signatures is None:
+        assert plan is not None, "the WfSpec of a TaskRun is gone"
+        if signatures is None:
             raise Declined("deleted definition")
         self.plan, self.task, self.queue, self.signature = plan, task, queue, signatures.of(revision)
         self.subject = tenant, TASK_METRIC, task

@@ -127,8 +127,6 @@ def on_retention_expired(context: Context, timer: Timer) -> None:
             for each in RunInputs.FromString(raw).inputs[:]:
                 deleted.append(indexes.wf_runs_with_input(tenant, plan.name, each.path, each.text) + suffix)
         else:
-            if part == keys.PART_INCIDENT_CAUSE:
-                raise Declined("incident")
             deletion.remove_part(context, part, key, raw)
     txn.write(dict.fromkeys(deleted))
     if node_runs:

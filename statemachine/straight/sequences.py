@@ -23,7 +23,8 @@ def on_success(run: Run, call: Call) -> None:
     key = run.prefix + node_run_part(0, position)
     try:
         node_run = steps.waiting(context, key)
-        if node_run.task.task_run_id.SerializeToString() != call.id or suspension.find(run) is not None:
+        assert node_run.task.task_run_id.SerializeToString() == call.id, "the only thread does not wait for this call"
+        if suspension.find(run) is not None:
             raise Declined("state of the step")
         left, edge, step = linked(context, _following, run.plan, node_run.node_name)
     except Declined:

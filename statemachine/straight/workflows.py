@@ -60,7 +60,7 @@ def _leave_task(output: VariableValue, run: Run, number: int) -> list[int]:
 def _start_task(run: Run, thread: ThreadRun, node: NodePlan, programs: Evaluator) -> bool:
     """Replaces `transitions.arrive`, unless it returns False."""
     try:
-        if thread.HasField("pending_failure") or thread.is_unwinding or run.plan.has_blocks:
+        if thread.HasField("pending_failure") or thread.is_unwinding or run.may_have_blocks:
             raise Declined("state of the thread")
         step = linked(run.context, steps.of_node, run.plan, thread.thread_spec_name, node.name)
     except Declined:
