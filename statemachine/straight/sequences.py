@@ -51,6 +51,5 @@ def _following(context: Context, plan: Plan, name: str) -> tuple[NodePlan, EdgeP
     if edge.condition is not None or plan.has_conditions:
         raise Declined("condition")
     step = steps.of_node(context, plan, plan.entrypoint.name, edge.sink)
-    if step.queue is not None:
-        raise Declined("option of the call")
+    assert step.queue is None, "only a WfSpec with a module can name a queue"
     return left, edge, step

@@ -43,7 +43,7 @@ RUNS = 250
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    with Cluster(tmp_path_factory.mktemp("cluster"), checkpoint_commands=200) as cluster:
+    with Cluster(tmp_path_factory.mktemp("cluster"), checkpoint_commands=200, general_node="node-3") as cluster:
         yield cluster.bootstrap()
 
 
@@ -53,7 +53,7 @@ def read(cluster: Cluster, node: Node) -> dict[tuple[str, ...], float]:
         families = list(text_string_to_metric_families(answer.read().decode()))
     found = {}
     for sample in (sample for family in families for sample in family.samples):
-        told = ("method", "status", "tenant", "task_def", "change")
+        told = ("method", "status", "tenant", "task_def", "change", "path", "reason")
         labels = (sample.labels[label] for label in told if label in sample.labels)
         found[sample.name.removeprefix("konik_"), *labels] = sample.value
     return found
@@ -86,6 +86,16 @@ def test_the_figures_of_a_node_move_with_its_work(cluster: Cluster) -> None:
     assert found["role",] == 2
     assert found["rpcs_total", "RunWf", "OK"] == RUNS
     assert found["rpc_seconds_count", "RunWf"] == RUNS and found["rpc_seconds_sum", "RunWf"] > 0
+
+
+def test_each_node_counts_the_path_that_its_setting_allows(cluster: Cluster) -> None:
+    with PublishedClient(cluster.leader().client) as client:
+        client.deploy("nothing", lambda wf: None)
+        client.run("nothing")
+    straight, general = (("apply_paths_total", "RunWf", *labels) for labels in (("straight", ""), ("general", "off")))
+    eventually(lambda: straight in read(cluster, cluster["node-1"]), "node-1 counts the straight path")
+    eventually(lambda: general in read(cluster, cluster["node-3"]), "node-3 counts the general path")
+    assert straight not in read(cluster, cluster["node-3"])
 
 
 def test_refused_calls_are_counted_as_such(cluster: Cluster) -> None:

@@ -5,8 +5,11 @@ from unittest.mock import patch
 
 from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_PENDING, TASK_RUNNING
 from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.standalone_pb2 import TaskOptions
 from konik.sdk import Workflow, task, workflow
 from konik.statemachine import limits, version
+from konik.statemachine.context import Context
+from konik.statemachine.names import TASK_OPTIONS
 from konik.statemachine.registry import METHODS
 from konik.statemachine.storage import keys
 from konik.statemachine.topology import routing, slots
@@ -130,6 +133,12 @@ start("exact_version", major_version=0, revision=0)
 start("unknown_version", PYTHON, major_version=7)
 start("delay", delay_ms=1_000)
 start("no_signature", JOB, task_signature="")
+start(
+    "rerun",
+    JOB,
+    task_signature="",
+    variables={"text": {"str": "ada"}, TASK_OPTIONS: {"bytes": TaskOptions(defaulted=[0]).SerializeToString()}},
+)
 start("number_for_string", variables={"text": {"int": 1}})
 start("null_input", variables={"text": {}})
 start("missing_input", variables={})
@@ -143,11 +152,18 @@ report("no_time", time=None)
 report("no_output", output=None)
 report("wrong_output", output={"bytes": b"x"})
 report("large_output", output={"str": "x" * (limits.OBJECT_BYTES_MAX - 2_000)})
-report("padded_output", ["job-with-record"], output={"json_obj": "{" + " " * limits.OBJECT_BYTES_MAX + "}"})
 report("foreign_object", ["job-with-record"], output=FOREIGN_OBJECT)
 report("failure", [*BASIC, "saga", "held-failures"], status=TASK_FAILED)
 report("returned_attempt", JOB, status=TASK_PENDING)
 report("other_attempt", JOB, attempt_number=1)
+
+
+@at(RUNNING, of=["job-with-record"])
+def padded_output(site):
+    """Today's API server keeps it out of the log. It would be small enough without its spaces."""
+    request = METHODS["ReportTask"].request(task_run_id=site.running.task_run_id, status="TASK_SUCCESS")
+    request.output.json_obj = "{" + " " * limits.OBJECT_BYTES_MAX + "}"
+    site.engine.apply(site.engine.command("ReportTask", request))
 
 
 @at(RUNNING, FINISHED)
@@ -177,6 +193,16 @@ def missing_parent(site):
     site.program = Workflow("child", lambda wf: wf.declare_str("text"), parent_wf=site.program.name)
     site.register()
     site.edits["RunWf"] = {}
+
+
+@at(UNSTARTED, of=["built-no-steps"])
+def child_with_the_id_of_a_root(site):
+    child = site.program.compile()
+    child.name, child.parent_wf_spec.wf_spec_name = "child", site.program.name
+    site.engine.call("PutWfSpec", child)
+    site.call("RunWf", wf_spec_name=site.program.name, id="a")
+    site.call("RunWf", wf_spec_name=site.program.name, id="z")
+    site.call("RunWf", wf_spec_name="child", id="z", parent_wf_run_id={"id": "a"})
 
 
 @at(UNSTARTED, of=JOB + PYTHON)
@@ -305,9 +331,21 @@ def deletion(site):
 
 @at(RUNNING)
 def unfinished_deletion(site):
-    """The report arrives while the second batch waits behind other deferred messages."""
     with patch.multiple(limits, DELETED_PER_TRANSACTION_MAX=1, SENT_PER_ENTRY_MAX=0):
         deletion(site)
+    report_before_deferred_messages(site)
+
+
+@at(RUNNING, of=BUILT)
+def suspension(site):
+    site.call("PutExternalEventDef", name="ping")
+    with patch.object(Context, "has_spent_slice", lambda context: True), patch.object(limits, "SENT_PER_ENTRY_MAX", 1):
+        site.call("PutExternalEvent", wf_run_id=site.run_id, external_event_def_id={"name": "ping"})
+    report_before_deferred_messages(site)
+
+
+def report_before_deferred_messages(site):
+    """In a cluster, they can wait behind those of other runs."""
     with patch("konik.statemachine.messages.first_deferred", lambda view: None):
         site.report()
     site.engine.machine.replaced()
@@ -326,12 +364,40 @@ def assignment(site):
 
 
 @at(RUNNING)
-def retention_rule(site):
+def short_retention(site):
+    """A run does not track a timer that is this near, so that fires even if it is obsolete."""
     site.call("PutRetention", wf_spec_name=site.wf_run.wf_spec_id.name, retention={"seconds": 60})
 
 
-@at(FINISHED)
+@at(RUNNING)
+def deletion_before_retention(site):
+    short_retention(site)
+    yield
+    deletion(site)
+
+
+@at(RUNNING)
+def replacement_before_retention(site):
+    short_retention(site)
+    yield
+    site.edits["RunWf"] = {"id": site.run_id.id, "if_exists": "IF_EXISTS_REPLACE"}
+    site.start()
+    site.work()
+    site.engine.wait(60 - site.task_seconds)
+
+
+@at(UNSTARTED, of=["no-steps"])
+def earlier_run_with_the_same_end(site):
+    site.edits["RunWf"] = {"id": "run", "if_exists": "IF_EXISTS_REPLACE"}
+    site.call("PutRetention", wf_spec_name="no-steps", retention={"seconds": 5})
+    site.start()
+    site.call("PutRetention", wf_spec_name="no-steps")
+
+
+@at(RUNNING)
 def longer_retention(site):
+    short_retention(site)
+    yield
     rule = {"wf_spec_name": site.wf_run.wf_spec_id.name, "retention": {"seconds": 10**7, "source": "OVERRIDE"}}
     site.call("PutRetention", **rule)
     site.call("CreateBulkJob", bulk_retention=rule)
@@ -357,6 +423,39 @@ def task_with_other_inputs(site):
 @at(RUNNING, FINISHED, of=[*BASIC, "searchable", "built-values"])
 def deleted_workflow(site):
     site.call("DeleteWfSpec", id=site.wf_run.wf_spec_id, force=True)
+
+
+def task_nodes(spec, thread="entrypoint"):
+    return {name: node for name, node in sorted(spec.thread_specs[thread].nodes.items()) if node.HasField("task")}
+
+
+@at(UNSTARTED, of=BUILT)
+def conditional_edges(site):
+    for node in task_nodes(spec := site.program.compile()).values():
+        node.outgoing_edges[0].condition.literal_value.bool = False
+    site.engine.call("PutWfSpec", spec)
+
+
+@at(UNSTARTED, of=BUILT)
+def revision_by_argument_types(site):
+    number = {"name": "text", "type_def": {"primitive_type": "INT"}}
+    site.call("PutTaskDef", name="echo", input_vars=[number], fingerprint="number", follows_revision=1)
+    *_, last = task_nodes(spec := site.program.compile()).values()
+    last.task.variables[0].literal_value.int = 1
+    site.engine.call("PutWfSpec", spec)
+
+
+@at(RUNNING, of=["built-threads"])
+def migrated_child_thread(site):
+    """The run keeps its version, but some of its NodeRuns get another."""
+    spec = site.program.compile()
+    spec.retention_policy.seconds_after_wf_termination += 1
+    site.engine.call("PutWfSpec", spec)
+    nodes = {name: {"new_node_name": name} for name in task_nodes(spec, "child")}
+    threads = {"child": {"new_thread_name": "child", "node_migrations": nodes}}
+    plan = {"old_wfSpec": site.wf_run.wf_spec_id, "revision": 1, "thread_migrations": threads}
+    site.call("PutWorkflowMigrationPlan", name="plan", **plan)
+    site.call("ApplyWorkflowMigrationPlan", id={"name": "plan"}, wfRun_id=site.run_id)
 
 
 @task(name="echo", retries=7, retention=programs.HOUR)

@@ -9,6 +9,7 @@ from uuid import uuid4
 
 from konik.api.pb.wf_spec_pb2 import ThreadRetentionPolicy, WorkflowRetentionPolicy
 from konik.sdk import (
+    Aborted,
     Event,
     Failure,
     Limit,
@@ -216,13 +217,30 @@ def compensated(text: str) -> None:
     refuse(text)
 
 
-@workflow(retention=DAY, hold_failures=SECOND)
-def cleanup_in_branch(text: str) -> None:
-    for each in parallel([text]):
-        try:
-            refuse(each)
-        except Refusal:
-            echo(echo(each))
+def clean_up_first(text: str) -> str:
+    try:
+        text += "!"
+    finally:
+        echo(text)
+    return echo(text)
+
+
+@kept
+def abort_during_cleanup(text: str) -> None:
+    first(lambda: echo(text), lambda: clean_up_first(text))
+
+
+def ignore_abort(text: str) -> str:
+    try:
+        sleep(HOUR)
+    except Aborted:
+        echo(text)
+    return echo(text)
+
+
+@workflow(retention=DAY, hold_failures=HOUR)
+def ignored_abort(text: str) -> None:
+    first(lambda: echo(text), lambda: ignore_abort(text))
 
 
 @kept
@@ -333,6 +351,11 @@ def built_sequence(wf, text):
 
 
 @built
+def built_no_steps(wf, text):
+    wf.complete(text)
+
+
+@built
 def built_values(wf, text):
     document, secret = wf.declare_json_obj("document", {"a": "b"}), wf.declare_str("secret", "s").masked()
     text.searchable()
@@ -358,7 +381,7 @@ def built_condition(wf, text):
 def built_threads(wf, text):
     def child(thread):
         thread.with_retention_policy(ThreadRetentionPolicy(seconds_after_thread_termination=0))
-        thread.execute("echo", text)
+        thread.execute("echo", thread.execute("echo", text))
 
     wf.spawn_thread(child, "child")
     for _ in range(3):
@@ -407,7 +430,8 @@ PROGRAMS = {
     "expiring-job": echo.options(expires=HOUR),
     "job-unless-waiting": echo.options(unless_waiting="key"),
     **_named(masked_queue, computed_options, limited_call, locked_block, time_limits, elapsed_timeout, compensated),
-    **_named(cleanup_in_branch, failing_code, oversized_argument, race, race_won_at_once, failing_branch, parent),
+    **_named(abort_during_cleanup, ignored_abort, built_no_steps),
+    **_named(failing_code, oversized_argument, race, race_won_at_once, failing_branch, parent),
     **_named(interruptible, condition, later_events, sending, restarting, dropped_history, long_computation),
     **_named(built_branches, built_condition, built_threads, built_dynamic_task, built_failure, built_interruptible),
 }
