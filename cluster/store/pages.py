@@ -16,7 +16,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from functools import lru_cache
 from pathlib import Path
-from typing import BinaryIO, Final, NamedTuple
+from typing import IO, Final, NamedTuple
 
 from konik.cluster.store.errors import CorruptState, UnknownStateFormat
 
@@ -228,7 +228,7 @@ class PageNotes:
     All notes must be written before the first is read.
     """
 
-    def __init__(self, file: BinaryIO, offsets: memoryview) -> None:
+    def __init__(self, file: IO[bytes], offsets: memoryview) -> None:
         """The file starts with `offsets`, which has the position of each page's note, or 0."""
         self._file, self._offsets, self._size = file, offsets, offsets.nbytes
         self._map: mmap.mmap | None = None
