@@ -45,56 +45,6 @@ from konik.sdk.errors import (
     WorkflowError,
     WorkflowSyntaxError,
 )
-from konik.sdk.ids import task_run_id_text, wf_run_id, wf_run_id_text
-from konik.sdk.language.completion import CompleteLater
-from konik.sdk.language.interceptors import Interceptor
-from konik.sdk.language.limits import Limit, Permit, Rate
-from konik.sdk.language.primitives import (
-    Aborted,
-    Event,
-    Failure,
-    Reminder,
-    Request,
-    WorkflowEvent,
-    ask,
-    first,
-    interrupt,
-    parallel,
-    reminder,
-    restart,
-    run_id,
-    sleep,
-    spawn,
-    timeout,
-    undo,
-    wait_until,
-)
-from konik.sdk.language.retries import RetryAfter
-from konik.sdk.language.streams import Stream
-from konik.sdk.language.task_context import TaskContext, task_context
-from konik.sdk.language.tasks import RepeatedTask, Task, TaskStart, task
-from konik.sdk.model import (
-    CorrelatedEventConfig,
-    ExponentialBackoffRetryPolicy,
-    LHErrorType,
-    LHStatus,
-    TaskStatus,
-    VariableType,
-    WaitForThreadsStrategy,
-    WfRunId,
-)
-from konik.sdk.resources.long_polls import Published
-from konik.sdk.resources.migration_reports import CarriedVariable, Finding, LoopSwitch, MigrationGroup, MigrationReport
-from konik.sdk.resources.runs import Run
-from konik.sdk.resources.schedules import SCHEDULED_TIME, Firing, Repeated, Schedule, ScheduleStatus
-from konik.sdk.resources.starts import WithOptions
-from konik.sdk.resources.stream_readers import StreamReader, SyncStreamReader
-from konik.sdk.values.conversion import from_value, to_value
-from konik.sdk.values.markers import Sealed, Stored
-from konik.sdk.values.registry import convert, struct
-from konik.sdk.values.settings import configure_values
-from konik.sdk.values.typedefs import Var
-from konik.sdk.workflow_function import WorkflowFunction, workflow
 
 if TYPE_CHECKING:
     from konik.sdk.builder import ThreadBuilder, Workflow
@@ -107,9 +57,65 @@ if TYPE_CHECKING:
     from konik.sdk.client.queues import Queue
     from konik.sdk.client.sync_client import SyncClient, SyncRun, SyncSchedule
     from konik.sdk.clock import Clock, SystemClock
+    from konik.sdk.ids import task_run_id_text, wf_run_id, wf_run_id_text
+    from konik.sdk.language.completion import CompleteLater
+    from konik.sdk.language.interceptors import Interceptor
+    from konik.sdk.language.limits import Limit, Permit, Rate
+    from konik.sdk.language.primitives import (
+        Aborted,
+        Event,
+        Failure,
+        Reminder,
+        Request,
+        WorkflowEvent,
+        ask,
+        first,
+        interrupt,
+        parallel,
+        reminder,
+        restart,
+        run_id,
+        sleep,
+        spawn,
+        timeout,
+        undo,
+        wait_until,
+    )
+    from konik.sdk.language.retries import RetryAfter
+    from konik.sdk.language.streams import Stream
+    from konik.sdk.language.task_context import TaskContext, task_context
+    from konik.sdk.language.tasks import RepeatedTask, Task, TaskStart, task
+    from konik.sdk.model import (
+        CorrelatedEventConfig,
+        ExponentialBackoffRetryPolicy,
+        LHErrorType,
+        LHStatus,
+        TaskStatus,
+        VariableType,
+        WaitForThreadsStrategy,
+        WfRunId,
+    )
     from konik.sdk.resources.jobs import BulkJob
     from konik.sdk.resources.limits import LimitKeyStatus, LimitStatus
+    from konik.sdk.resources.long_polls import Published
+    from konik.sdk.resources.migration_reports import (
+        CarriedVariable,
+        Finding,
+        LoopSwitch,
+        MigrationGroup,
+        MigrationReport,
+    )
+    from konik.sdk.resources.runs import Run
+    from konik.sdk.resources.schedules import SCHEDULED_TIME, Firing, Repeated, Schedule, ScheduleStatus
+    from konik.sdk.resources.starts import WithOptions
+    from konik.sdk.resources.stream_readers import StreamReader, SyncStreamReader
+    from konik.sdk.values.conversion import from_value, to_value
+    from konik.sdk.values.markers import Sealed, Stored
+    from konik.sdk.values.registry import convert, struct
+    from konik.sdk.values.settings import configure_values
+    from konik.sdk.values.typedefs import Var
     from konik.sdk.worker.worker import Worker
+    from konik.sdk.workflow_function import WorkflowFunction, workflow
 
 __all__ = [
     "Aborted",
@@ -235,35 +241,63 @@ __all__ = [
     "workflow",
 ]
 
-_LAZY = {
-    "Change": "client.changes",
-    "Client": "client.async_client",
-    "Clock": "clock",
-    "collect_objects": "client.collector",
-    "OpenForm": "client.open_forms",
-    "Incident": "client.incidents",
-    "LimitKeyStatus": "resources.limits",
-    "LimitStatus": "resources.limits",
-    "BulkJob": "resources.jobs",
-    "Queue": "client.queues",
-    "Resolution": "client.incidents",
-    "StepCount": "client.incidents",
-    "SubscriptionStatus": "client.changes",
-    "SyncChange": "client.changes",
-    "SyncClient": "client.sync_client",
-    "SyncRun": "client.sync_client",
-    "SyncSchedule": "client.sync_client",
-    "SystemClock": "clock",
-    "ThreadBuilder": "builder",
-    "Worker": "worker.worker",
-    "Workflow": "builder",
-    "from_environment": "client.environment",
+_NAMES_BY_MODULE = {
+    "builder": "ThreadBuilder Workflow",
+    "client.async_client": "Client",
+    "client.changes": "Change SubscriptionStatus SyncChange",
+    "client.collector": "collect_objects",
+    "client.environment": "from_environment",
+    "client.incidents": "Incident Resolution StepCount",
+    "client.open_forms": "OpenForm",
+    "client.queues": "Queue",
+    "client.sync_client": "SyncClient SyncRun SyncSchedule",
+    "clock": "Clock SystemClock",
+    "ids": "task_run_id_text wf_run_id wf_run_id_text",
+    "language.completion": "CompleteLater",
+    "language.interceptors": "Interceptor",
+    "language.limits": "Limit Permit Rate",
+    "language.primitives": (
+        "Aborted Event Failure Reminder Request WorkflowEvent ask first interrupt parallel "
+        "reminder restart run_id sleep spawn timeout undo wait_until"
+    ),
+    "language.retries": "RetryAfter",
+    "language.streams": "Stream",
+    "language.task_context": "TaskContext task_context",
+    "language.tasks": "RepeatedTask Task TaskStart task",
+    "model": (
+        "CorrelatedEventConfig ExponentialBackoffRetryPolicy LHErrorType LHStatus TaskStatus "
+        "VariableType WaitForThreadsStrategy WfRunId"
+    ),
+    "resources.jobs": "BulkJob",
+    "resources.limits": "LimitKeyStatus LimitStatus",
+    "resources.long_polls": "Published",
+    "resources.migration_reports": "CarriedVariable Finding LoopSwitch MigrationGroup MigrationReport",
+    "resources.runs": "Run",
+    "resources.schedules": "SCHEDULED_TIME Firing Repeated Schedule ScheduleStatus",
+    "resources.starts": "WithOptions",
+    "resources.stream_readers": "StreamReader SyncStreamReader",
+    "values.conversion": "from_value to_value",
+    "values.markers": "Sealed Stored",
+    "values.registry": "convert struct",
+    "values.settings": "configure_values",
+    "values.typedefs": "Var",
+    "worker.worker": "Worker",
+    "workflow_function": "WorkflowFunction workflow",
 }
-"""The module of each name that is imported on first use."""
+"""Repeats the imports that type checkers read."""
+_MODULES = {name: module for module, names in _NAMES_BY_MODULE.items() for name in names.split()}
+_SUBMODULES = {module.partition(".")[0] for module in _NAMES_BY_MODULE}
 
 
 def __getattr__(name: str) -> object:
-    """Imports a name on first use. gRPC and asyncio are slow to import, and defining a workflow needs neither."""
-    if name not in _LAZY:
+    """Imports a name on first use. Defining a workflow needs no gRPC, and many commands need no workflow language."""
+    if name in _SUBMODULES:
+        return import_module(f"{__name__}.{name}")
+    if name not in _MODULES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module(f"konik.sdk.{_LAZY[name]}"), name)
+    found = globals()[name] = getattr(import_module(f"{__name__}.{_MODULES[name]}"), name)
+    return found
+
+
+def __dir__() -> list[str]:
+    return sorted({*globals(), *__all__})

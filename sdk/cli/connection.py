@@ -1,92 +1,21 @@
-"""Connects commands to a cluster. Options take precedence over environment variables."""
+"""Gives commands a `Client` of the cluster that their options name."""
 
-import asyncio
-import os
 from collections.abc import Awaitable, Callable
 from pathlib import Path
-from typing import Annotated, TypeVar
 
-import grpc.aio
-import typer
-from google.protobuf.empty_pb2 import Empty
-
-from konik.api.pb.version_pb2 import LittleHorseVersion
-from konik.sdk.cli.errors import UsageError
-from konik.sdk.client import environment
+from konik.sdk.cli.servers import Answer, Certificates, Server, connected, diagnosed
 from konik.sdk.client.async_client import Client
-from konik.sdk.errors import DeadlineExceeded, KonikError, TokenError, Unavailable
-from konik.sdk.transport.connection import SERVICE
-from konik.sdk.transport.diagnosis import no_answer
 
-Answer = TypeVar("Answer")
-
-ANSWER_S = 3.0
-STALE_READ_S = 1.0
-
-Server = Annotated[
-    str | None,
-    typer.Option(
-        "--server",
-        metavar="HOST:PORT,…",
-        envvar=environment.SERVERS,
-        help="The servers to connect to (default: localhost:2023). One reachable server is enough.",
-    ),
-]
-Certificates = Annotated[
-    Path | None,
-    typer.Option(
-        "--certificates",
-        metavar="DIRECTORY",
-        envvar=environment.CERTIFICATES,
-        help="For TLS: a directory with ca.pem, and with certificate.pem and key.pem for a client certificate. "
-        "Other settings come from the variables of LittleHorse's clients, such as LHC_TENANT_ID.",
-    ),
-]
+__all__ = ["Certificates", "Server", "ask", "ask_cluster"]
 
 
 def ask(servers: str | None, certificates: Path | None, operation: Callable[[Client], Awaitable[Answer]]) -> Answer:
     """Runs `operation` with a client of these servers, and returns its result."""
-    if certificates is not None and not (certificates := certificates.expanduser()).is_dir():
-        raise UsageError(f"--certificates or {environment.CERTIFICATES} names {certificates}, which is not a directory")
-    options = {environment.SERVERS: servers, environment.CERTIFICATES: certificates and str(certificates)}
-    given = {name: value for name, value in options.items() if value}
-
-    async def asked() -> Answer:
-        async with Client(**environment.from_environment(os.environ | given)) as client:
-            return await operation(client)
-
-    return asyncio.run(asked())
+    return connected(Client, servers, certificates, operation)
 
 
 def ask_cluster(
     servers: str | None, certificates: Path | None, operation: Callable[[Client], Awaitable[Answer]]
 ) -> Answer:
-    """Like `ask`, but fails early with a diagnosis if no server responds within ANSWER_S."""
-
-    async def asked(client: Client) -> Answer:
-        try:
-            await client.call("GetServerVersion", Empty(), LittleHorseVersion, timeout_s=ANSWER_S)
-        except (Unavailable, DeadlineExceeded):
-            raise KonikError(await _diagnose(client)) from None
-        return await operation(client)
-
-    return ask(servers, certificates, asked)
-
-
-async def _diagnose(client: Client) -> str:
-    """Says why no server has responded. A node without a leader holds ordinary calls, but answers a stale read."""
-
-    async def answers(address: str) -> bool:
-        call = client.channel(address).unary_unary(SERVICE + "GetServerVersion", None, None)
-        try:
-            async with asyncio.timeout(STALE_READ_S):
-                await call(b"", metadata=(*await client.metadata(), ("konik-read", "stale")))
-        except (grpc.aio.AioRpcError, TimeoutError, TokenError):
-            return False
-        return True
-
-    addresses = client.servers.addresses
-    for address, is_up in zip(addresses, await asyncio.gather(*map(answers, addresses)), strict=True):
-        if is_up:
-            return f"{address} answers, but no leader could be reached within {ANSWER_S:g} s; check `konik status`"
-    return await no_answer(addresses, encrypted=client.is_encrypted)
+    """Like `ask`, but fails early with a diagnosis if no server responds."""
+    return ask(servers, certificates, diagnosed(operation))

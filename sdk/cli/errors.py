@@ -10,7 +10,7 @@ from typing import Any, NoReturn
 
 import typer
 
-from konik.sdk.cli.output import printable
+from konik.api.inputs.escapes import printable
 from konik.sdk.errors import AddressError, KonikError, RequestError, SettingError, abridged
 
 USAGE_ERROR = 2

@@ -1,32 +1,15 @@
-"""Reads the filters of `konik list` and `konik search`: NAME=VALUE, and periods."""
+"""Reads the NAME=VALUE filters of `konik list` and `konik search`."""
 
 import re
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from datetime import datetime, tzinfo
 
 from konik.api.inputs.quantities import parse_boolean, parse_integer, parse_number
-from konik.api.inputs.times import parse_time
 from konik.api.pb.wf_spec_pb2 import IndexedInput, WfSpec
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import inputs_of
 from konik.sdk.cli.parameters import Parameter
 from konik.sdk.resources.input_types import input_types
-
-
-def period(since: str | None, until: str | None, zone: tzinfo | None = None) -> tuple[datetime | None, datetime | None]:
-    """Parses --since and --until. A date includes its whole day. Raises UsageError."""
-
-    def parse(option: str, text: str | None, is_end: bool) -> datetime | None:
-        try:
-            return None if text is None else parse_time(text, zone=zone, durations_are_past=True, is_end=is_end)
-        except ValueError as error:
-            raise UsageError(f"{option}: {error}") from error
-
-    start, end = parse("--since", since, False), parse("--until", until, True)
-    if start is not None and end is not None and start > end:
-        raise UsageError(f"--since {since} is after --until {until}, so nothing can match; swap them")
-    return start, end
 
 
 def equalities(given: list[str]) -> dict[str, str]:

@@ -1,66 +1,31 @@
 """The console script `konik`.
 
-Commands of other packages come from the entry-point group `konik.commands` and are imported only when they are used, so
-that `konik status` starts fast, and works where no server is installed.
+A command is imported only when it is used, so that `konik` starts fast, and works where no server is installed. The
+SDK's commands are in `catalogue.py`, and those of other packages in the entry-point group `konik.commands`.
 """
 
 import io
 import os
 import platform
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from difflib import get_close_matches
-from importlib.metadata import EntryPoint, entry_points, version
+from importlib.metadata import entry_points, version
 from typing import Annotated, Any
 
 import typer
 from typer.core import TyperGroup
 from typer.main import get_command as command_of
+from typer.main import get_group
 
 from konik.sdk.cli.arguments import prepared
-from konik.sdk.cli.commands.administrator import administrator
-from konik.sdk.cli.commands.audit import audit
-from konik.sdk.cli.commands.backup import app as backups
-from konik.sdk.cli.commands.backup import backup
-from konik.sdk.cli.commands.bulk import app as bulk
-from konik.sdk.cli.commands.compact import compact
-from konik.sdk.cli.commands.control import abort, delete, fail, pause, rescue, resume, terminate
-from konik.sdk.cli.commands.deploy import deploy, graph, rollback, undeploy
-from konik.sdk.cli.commands.export import app as export
-from konik.sdk.cli.commands.find import call, count, get, search
-from konik.sdk.cli.commands.forms import answer, assign
-from konik.sdk.cli.commands.health import health
-from konik.sdk.cli.commands.incidents import app as incidents
-from konik.sdk.cli.commands.incidents import steps
-from konik.sdk.cli.commands.limit import app as limit
-from konik.sdk.cli.commands.member import app as member
-from konik.sdk.cli.commands.member import leader_app as leader
-from konik.sdk.cli.commands.migrate import migrate
-from konik.sdk.cli.commands.new import new
-from konik.sdk.cli.commands.objects import app as objects
-from konik.sdk.cli.commands.outcomes import events, request, result, variables
-from konik.sdk.cli.commands.partition import app as partition
-from konik.sdk.cli.commands.partition import rebalance
-from konik.sdk.cli.commands.queue import app as queue
-from konik.sdk.cli.commands.repair import rewind, set_variables
-from konik.sdk.cli.commands.retention import app as retention
-from konik.sdk.cli.commands.runs import list_runs, tail
-from konik.sdk.cli.commands.schedule import app as schedule
-from konik.sdk.cli.commands.schema import schema
-from konik.sdk.cli.commands.show import record_run, show
-from konik.sdk.cli.commands.start import interrupt, rerun, send, start
-from konik.sdk.cli.commands.status import status
-from konik.sdk.cli.commands.subscription import app as subscription
-from konik.sdk.cli.commands.worker import worker
+from konik.sdk.cli.catalogue import ALIASES, COMMANDS, Definition, load
 from konik.sdk.cli.errors import in_one_line
 from konik.sdk.cli.overview import write_overview
 
 GROUP = "konik.commands"
 INSTALL = "run pip install '.[server]' in a clone of Konik"
 ON_WINDOWS = "the server does not run on Windows; use WSL or a container"
-
-ALIASES: dict[str, Callable[..., None]] = {"run": start, "retry": rerun, "complete": answer, "stop": pause}
-"""Released names that keep working. Neither the help nor a message shows them."""
 
 _VERBS_OF_OTHER_ENGINES = {
     "cancel": "abort",
@@ -85,25 +50,37 @@ class Commands(TyperGroup):
             sys.exit(super().main(arguments, *rest, **extra))
 
     def list_commands(self, ctx: Any) -> list[str]:
-        return [*super().list_commands(ctx), *sorted(found.name for found in entry_points(group=GROUP))]
+        return [*COMMANDS, *ALIASES, "version", *sorted(found.name for found in entry_points(group=GROUP))]
 
     def format_commands(self, ctx: Any, formatter: Any) -> None:
-        names = [name for name in self.list_commands(ctx) if name not in ALIASES]
-        write_overview(formatter, names, lambda name: self.get_command(ctx, name).short_help)
+        write_overview(formatter, self._shown(ctx))
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
-        names = [name for name in self.list_commands(ctx) if name not in ALIASES]
-        meant = _VERBS_OF_OTHER_ENGINES.get(args[0], args[0])
-        if args[0] not in (*names, *ALIASES) and (similar := get_close_matches(meant, names, n=1)):
-            ctx.fail(f"No such command {args[0]!r}. Did you mean {similar[0]!r}?")
+        if self.get_command(ctx, args[0]) is None:
+            meant = _VERBS_OF_OTHER_ENGINES.get(args[0], args[0])
+            if similar := get_close_matches(meant, self._shown(ctx), n=1):
+                ctx.fail(f"No such command {args[0]!r}. Did you mean {similar[0]!r}?")
         return super().resolve_command(ctx, args)
 
     def get_command(self, ctx: Any, cmd_name: str) -> Any:
-        own = super().get_command(ctx, cmd_name)
-        if own is not None:
-            return _summarised(own)
-        found = entry_points(group=GROUP, name=cmd_name)
-        return _summarised(_load(next(iter(found)))) if found else None
+        if cmd_name not in self.commands and (definition := load(cmd_name)):
+            self.commands[cmd_name] = _built(cmd_name, definition)
+        if cmd_name in self.commands:
+            return _summarised(self.commands[cmd_name])
+        return _of_other_package(cmd_name)
+
+    def _shown(self, ctx: Any) -> list[str]:
+        return [name for name in self.list_commands(ctx) if name not in ALIASES]
+
+
+def _built(name: str, definition: Definition) -> Any:
+    """Builds one of the SDK's commands. Typer does that only for a whole application."""
+    parent = typer.Typer(add_completion=False, rich_markup_mode=None, suggest_commands=False)
+    if isinstance(definition, typer.Typer):
+        parent.add_typer(definition, name=name)
+    else:
+        parent.command(name, hidden=name in ALIASES)(definition)
+    return get_group(parent).commands[name]
 
 
 def _summarised(command: Any) -> Any:
@@ -115,20 +92,22 @@ def _summarised(command: Any) -> Any:
     return command
 
 
-def _load(found: EntryPoint) -> Any:
-    """Loads the command of an entry point, which is a Typer application or a function."""
+def _of_other_package(name: str) -> Any:
+    """Loads the command of an entry point, or returns None if there is none of this name."""
+    if (found := next(iter(entry_points(group=GROUP, name=name)), None)) is None:
+        return None
     try:
-        target: typer.Typer | Callable[..., Any] = found.load()
+        target: Definition = found.load()
     except ImportError as missing:
-        target = _unavailable(found.name, missing)
+        target = _unavailable(name, missing)
     if not isinstance(target, typer.Typer):
         single = typer.Typer(add_completion=False)
-        single.command(found.name)(target)
+        single.command(name)(target)
         target = single
     target.rich_markup_mode = None
     command = command_of(target)
-    command.name = found.name
-    return command
+    command.name = name
+    return _summarised(command)
 
 
 def _unavailable(name: str, missing: ImportError) -> typer.Typer:
@@ -156,64 +135,6 @@ app = typer.Typer(
     context_settings={"help_option_names": ["--help", "-h"], "max_content_width": 120},
     help="Konik runs durable workflows. `konik COMMAND --help` explains a command.",
 )
-app.command()(status)
-app.command()(health)
-app.command()(new)
-app.command()(graph)
-app.command()(schema)
-app.command()(deploy)
-app.command()(worker)
-app.command()(migrate)
-app.command()(rollback)
-app.command()(undeploy)
-app.command()(start)
-app.command()(result)
-app.command()(variables)
-app.command()(send)
-app.command()(interrupt)
-app.command()(request)
-app.command()(answer)
-app.command()(assign)
-app.command("list")(list_runs)
-app.command()(tail)
-app.command()(steps)
-app.command()(events)
-app.command()(show)
-app.command("record")(record_run)
-app.command()(abort)
-app.command()(terminate)
-app.command()(pause)
-app.command()(resume)
-app.command()(rescue)
-app.command()(fail)
-app.command("set")(set_variables)
-app.command()(rewind)
-app.command()(rerun)
-app.command()(delete)
-app.command()(get)
-app.command()(search)
-app.command()(count)
-app.command()(call)
-app.command()(backup)
-app.command()(audit)
-app.command()(administrator)
-app.command()(rebalance)
-app.command()(compact)
-for alias, function in ALIASES.items():
-    app.command(alias, hidden=True)(function)
-app.add_typer(backups, name="backups")
-app.add_typer(bulk, name="bulk")
-app.add_typer(retention, name="retention")
-app.add_typer(export, name="export")
-app.add_typer(incidents, name="incidents")
-app.add_typer(leader, name="leader")
-app.add_typer(limit, name="limit")
-app.add_typer(objects, name="objects")
-app.add_typer(subscription, name="subscription")
-app.add_typer(member, name="member")
-app.add_typer(partition, name="partition")
-app.add_typer(queue, name="queue")
-app.add_typer(schedule, name="schedule")
 
 
 @app.command("version")

@@ -1,14 +1,24 @@
 """The list of commands in `konik --help`, which fits on one screen."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from typing import Any, Final
 
-EVERYDAY: Final = (
-    *("new", "dev", "deploy", "worker"),
-    *("start", "result", "list", "show", "send", "answer"),
-    *("incidents", "rescue", "abort"),
-)
-"""Each has a line with its summary, in the order in which a new user needs them."""
+EVERYDAY: Final = {
+    "new": "Create a project with a workflow and its tests.",
+    "dev": "Run a cluster on this machine, for development.",
+    "deploy": "Show what changes in workflows and tasks, and make the new code current.",
+    "worker": "Run the tasks of modules and their workflows, until Ctrl-C.",
+    "start": "Start a run of a workflow or a task, and print its id.",
+    "result": "Wait for a run to finish, and print its result.",
+    "list": "List runs, the latest first.",
+    "show": "Show a run's steps, why it waits or failed, and what to do next.",
+    "send": "Send an event to the runs that wait for its key, now or later.",
+    "answer": "Answer a form that a run waits for.",
+    "incidents": "Show failed, held, retrying and stuck runs, and those without a worker, grouped by error.",
+    "rescue": "Repeat the failed step of a held or failed run, and continue.",
+    "abort": "End a run after its `finally` blocks and compensations.",
+}
+"""In the order in which a new user needs them. Each repeats its command's first sentence, so that none is imported."""
 
 GROUPS: Final = {
     "Control runs": "pause, resume, terminate, rerun, delete, schedule, limit",
@@ -24,7 +34,7 @@ GROUPS: Final = {
 }
 
 
-def write_overview(formatter: Any, names: Iterable[str], summary: Callable[[str], str]) -> None:
+def write_overview(formatter: Any, names: Iterable[str]) -> None:
     """Writes the installed commands. Those that no group has come from other packages."""
     left = dict.fromkeys(names)
 
@@ -35,7 +45,7 @@ def write_overview(formatter: Any, names: Iterable[str], summary: Callable[[str]
         return found
 
     with formatter.section("Everyday commands"):
-        formatter.write_dl([(name, summary(name)) for name in take(EVERYDAY)])
+        formatter.write_dl([(name, EVERYDAY[name]) for name in take(EVERYDAY)])
     rows = [(title, take(group.split(", "))) for title, group in GROUPS.items()]
     with formatter.section("More commands"):
         formatter.write_dl([(title, ", ".join(found)) for title, found in [*rows, ("Other", list(left))] if found])

@@ -14,7 +14,7 @@ from konik.api.pb.overview_pb2 import MachineVersion
 from konik.sdk.errors import KonikError, Unimplemented, WorkflowError
 
 if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import ApiClient
+    from konik.sdk.transport.interfaces import Caller
 
 PROGRAMS: Final = 2
 """The first version of the state machine that runs programs, and the language version of a module that states none."""
@@ -116,11 +116,11 @@ _ACTIVATION_WAIT_S, _POLL_S = 10.0, 0.05
 
 _UPGRADE_POLL_S_MAX = 30.0
 
-_ACTIVE: "WeakKeyDictionary[ApiClient, int]" = WeakKeyDictionary()
+_ACTIVE: "WeakKeyDictionary[Caller, int]" = WeakKeyDictionary()
 """The version that each client has last seen. A cluster's version never decreases."""
 
 
-async def require_version(client: "ApiClient", feature: str, alternative: str = "", *, needed: int = PROGRAMS) -> None:
+async def require_version(client: "Caller", feature: str, alternative: str = "", *, needed: int = PROGRAMS) -> None:
     """Raises WorkflowError if the cluster is too old for the feature, which the message names as its subject."""
     deadline = client.clock.monotonic() + _ACTIVATION_WAIT_S
     needs = f"{feature} needs Konik {_RELEASES[needed]} or later"
@@ -141,19 +141,19 @@ async def require_version(client: "ApiClient", feature: str, alternative: str = 
         await client.clock.sleep(_POLL_S)
 
 
-async def require_types(client: "ApiClient", task: PutTaskDefRequest) -> None:
+async def require_types(client: "Caller", task: PutTaskDefRequest) -> None:
     """Raises WorkflowError if the cluster would register a type that `is_any` as a JSON object."""
     if task.return_type.return_type.is_any or any(each.type_def.is_any for each in task.input_vars):
         feature = f"the task {task.name}, which has an untyped parameter or a union such as `str | dict`,"
         await require_version(client, feature, ", or declare a single type", needed=JOB_OPTIONS)
 
 
-async def has_version(client: "ApiClient", needed: int) -> bool:
+async def has_version(client: "Caller", needed: int) -> bool:
     """Returns whether the version is active, without waiting for it. Raises Unimplemented for LittleHorse and 0.1."""
     return _ACTIVE.get(client, 0) >= needed or (await _ask(client)).active >= needed
 
 
-async def await_version(client: "ApiClient", needed: int) -> bool:
+async def await_version(client: "Caller", needed: int) -> bool:
     """Waits until the version is active, however long an upgrade takes. Returns False for LittleHorse and 0.1."""
     pause_s = _POLL_S
     while True:
@@ -167,14 +167,14 @@ async def await_version(client: "ApiClient", needed: int) -> bool:
         pause_s = min(2 * pause_s, _UPGRADE_POLL_S_MAX)
 
 
-async def active_language(client: "ApiClient") -> int:
+async def active_language(client: "Caller") -> int:
     """Returns the newest language version that both this SDK and a cluster with programs have."""
     if _ACTIVE.get(client, 0) < LANGUAGE:
         await _ask(client)
     return min(_ACTIVE[client], LANGUAGE)
 
 
-async def _ask(client: "ApiClient") -> MachineVersion:
+async def _ask(client: "Caller") -> MachineVersion:
     version = await client.call("GetMachineVersion", Empty(), MachineVersion)
     _ACTIVE[client] = max(version.active, _ACTIVE.get(client, 0))
     return version

@@ -30,7 +30,7 @@ from konik.sdk.values.conversion import to_value
 from konik.sdk.values.records import is_record, record_of
 
 if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import ApiClient, SearchClient
+    from konik.sdk.transport.interfaces import Caller, SearchClient
 
 Page = TypeVar("Page", bound=Message)
 
@@ -66,7 +66,7 @@ class RunFilters(TypedDict, total=False):
     until: datetime | None
 
 
-async def pages(client: "ApiClient", method: str, request: Any, page_type: type[Page]) -> AsyncIterator[Page]:
+async def pages(client: "Caller", method: str, request: Any, page_type: type[Page]) -> AsyncIterator[Page]:
     """Yields each page. It starts at the first one, and overwrites `request.bookmark`."""
     request.ClearField("bookmark")
     while True:
@@ -77,12 +77,12 @@ async def pages(client: "ApiClient", method: str, request: Any, page_type: type[
         request.bookmark = page.bookmark
 
 
-async def every_page(client: "ApiClient", method: str, request: Any, page_type: type[Any]) -> list[Any]:
+async def every_page(client: "Caller", method: str, request: Any, page_type: type[Any]) -> list[Any]:
     """Returns the results of all `pages`."""
     return [result async for page in pages(client, method, request, page_type) for result in page.results]
 
 
-async def count_runs(client: "ApiClient", request: SearchWfRunRequest) -> int:
+async def count_runs(client: "Caller", request: SearchWfRunRequest) -> int:
     """Returns how many runs match. It overwrites `request.limit`."""
     request.limit = _PAGE_IDS
     return sum([len(page.results) async for page in pages(client, "SearchWfRun", request, WfRunIdList)])

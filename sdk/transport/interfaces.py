@@ -24,13 +24,8 @@ from konik.sdk.clock import Clock
 Response = TypeVar("Response", bound=Message)
 
 
-class ApiClient(Protocol):
-    """Calls the cluster's API. `Client` implements it."""
-
-    _long_poll_s: float
-    _may_block: bool
-    _tenant: str
-    _interceptors: Sequence[Any]
+class Caller(Protocol):
+    """Calls the cluster's API. `Connection` implements it."""
 
     @property
     def clock(self) -> Clock: ...
@@ -38,6 +33,15 @@ class ApiClient(Protocol):
     async def call(
         self, name: str, request: Message, answer: type[Response], *, timeout_s: float | timedelta | None = None
     ) -> Response: ...
+
+
+class ApiClient(Caller, Protocol):
+    """Also starts and reads runs. `Client` implements it."""
+
+    _long_poll_s: float
+    _may_block: bool
+    _tenant: str
+    _interceptors: Sequence[Any]
 
     async def _serving_run_id(self) -> str | None: ...
 

@@ -13,9 +13,9 @@ from rich.table import Table
 from konik.api.pb.cluster_pb2 import AuditRecord, AuditRequest
 from konik.sdk.admin.audit import read_audit
 from konik.sdk.cli.connection import Certificates, Server, ask
-from konik.sdk.cli.filters import period
 from konik.sdk.cli.output import Format, Output, print_all, printable
 from konik.sdk.cli.requests import METHODS
+from konik.sdk.cli.searches import period
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import RequestError
 

@@ -12,10 +12,10 @@ from konik.sdk.cli.arguments import Yes
 from konik.sdk.cli.commands.runs import Since
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
-from konik.sdk.cli.filters import period
 from konik.sdk.cli.output import Format, Output, print_all
-from konik.sdk.cli.parameters import current_spec
 from konik.sdk.cli.previews import CountOnly, approved, counted, spinner
+from konik.sdk.cli.searches import period
+from konik.sdk.cli.spec_names import current_spec
 from konik.sdk.cli.values import moment
 from konik.sdk.resources import deletions
 from konik.sdk.resources.jobs import BulkJob

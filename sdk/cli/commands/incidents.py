@@ -22,12 +22,13 @@ from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.cli.arguments import ListsByDefault, Yes
 from konik.sdk.cli.commands.migrate import Accept, DryRun, checked, conclude
 from konik.sdk.cli.commands.repair import Compensate, To, Values, assignment, step_of
-from konik.sdk.cli.connection import ANSWER_S, Certificates, Server, ask_cluster
+from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import inputs_of
 from konik.sdk.cli.output import LINE_EVERY_S, Format, Output, Watch, as_dict, print_all, printable, watch
-from konik.sdk.cli.parameters import spec_name
 from konik.sdk.cli.previews import CountOnly, approved, counted
+from konik.sdk.cli.servers import ANSWER_S
+from konik.sdk.cli.spec_names import spec_name
 from konik.sdk.cli.values import moment
 from konik.sdk.client import incidents
 from konik.sdk.client.async_client import Client

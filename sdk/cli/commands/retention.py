@@ -14,8 +14,8 @@ from konik.sdk.cli.arguments import Yes
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import Format, Output, print_all, printable
-from konik.sdk.cli.parameters import current_spec, spec_name
 from konik.sdk.cli.previews import CountOnly, approved, counted, spinner
+from konik.sdk.cli.spec_names import current_spec, spec_name
 from konik.sdk.cli.values import duration
 from konik.sdk.client.async_client import Client
 from konik.sdk.resources import retention

@@ -1,8 +1,9 @@
 """`konik list` lists runs, and `konik tail` follows them as they start and finish."""
 
 import time
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from copy import deepcopy
+from functools import partial
 from typing import Annotated, Any
 
 import typer
@@ -12,12 +13,10 @@ from rich.text import Text
 from konik.api.pb.calls_pb2 import OpenCall
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, RUNNING, LHStatus
 from konik.api.pb.incidents_pb2 import CurrentStep
-from konik.api.pb.overview_pb2 import RunList, RunSummary
+from konik.api.pb.overview_pb2 import RunSummary
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
-from konik.sdk.cli.commands.start import request_of
-from konik.sdk.cli.connection import Certificates, Server, ask_cluster
+from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.cli.errors import UsageError
-from konik.sdk.cli.filters import argument_values, equalities, input_values, period, refuse_doubled_equals
 from konik.sdk.cli.output import (
     REFRESH_S,
     Format,
@@ -30,18 +29,15 @@ from konik.sdk.cli.output import (
     status_text,
     watch,
 )
-from konik.sdk.cli.parameters import current_spec, parameters_of, spec_name
+from konik.sdk.cli.searches import latest_of, period
+from konik.sdk.cli.servers import C, Certificates, Server, ask_api
+from konik.sdk.cli.spec_names import spec_name
 from konik.sdk.cli.values import moment, shortened, took
-from konik.sdk.client.async_client import Client
-from konik.sdk.client.deployment.plans import stored_versions
-from konik.sdk.client.marked_places import unsearchable
-from konik.sdk.client.recordings import changed_variables
-from konik.sdk.errors import FailedPrecondition, InvalidArgument, NotFound
+from konik.sdk.errors import NotFound
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.names import TASK_PREFIX
-from konik.sdk.registration.contracts import Contract
-from konik.sdk.resources.machine_version import CALL_STATES, require_version
 from konik.sdk.resources.searches import STATES, every_page, search_request
+from konik.sdk.transport.connection import Connection
 
 PAGE = 1_000
 ENDED = (COMPLETED, ERROR, EXCEPTION)
@@ -100,47 +96,41 @@ def list_runs(
     if version is not None and workflow is None:
         raise UsageError("--version filters by a version of one workflow; name the workflow")
     start, end = period(since, until)
-    wanted = equalities(where or [])
     try:
         request = search_request(workflow, status=status, state=state, since=start, until=end)
     except ValueError as error:
         raise UsageError(str(error)) from error
     request.id_prefix, request.roots_only = (id or "").strip(), not children and workflow is None
 
-    async def read(client: Client) -> list[RunSummary]:
-        if workflow is not None:
-            request.wf_spec_name = await spec_name(client, workflow)
-        if version is not None:
-            (found,) = await stored_versions(client, request.wf_spec_name, version)
-            request.wf_spec_major_version, request.wf_spec_revision = found.major_version, found.revision
-        if where:
-            return await _latest_where(client, request, wanted, limit)
-        try:
-            runs = await _latest(client, request, limit)
-        except InvalidArgument:
-            if workflow is not None:
-                await current_spec(client, workflow)  # Its message for an unknown name is clearer than the cluster's.
-            raise
-        if workflow is not None and not runs:
-            await current_spec(client, workflow)  # Raises if the name is misspelt.
-        return runs
+    if where or version is not None:
+        # These import most of the SDK, which no other search needs.
+        from konik.sdk.cli.commands.run_filters import filtered
+        from konik.sdk.cli.connection import ask_cluster
 
-    async def in_full(client: Client) -> list[dict[str, Any]]:
+        find = filtered(request, version, where or [], limit)
+        _print(partial(ask_cluster, server, certificates), find, output, watched)
+    else:
+        _print(partial(ask_api, server, certificates), partial(latest_of, workflow, request, limit), output, watched)
+
+
+def _print(
+    ask: Callable[..., Any], find: Callable[[C], Awaitable[list[RunSummary]]], output: Format, watched: bool
+) -> None:
+    async def in_full(client: C) -> list[dict[str, Any]]:
         runs = list[dict[str, Any]]()
-        for summary in await read(client):
+        for summary in await find(client):
             with suppress(NotFound):  # It was deleted after the search.
                 added = {name: value for name, value in as_dict(summary).items() if name in ("call_state", "inputs")}
-                runs.append(as_dict(await client.get_wf_run(summary.id)) | added)
+                runs.append(as_dict(await client.call("GetWfRun", summary.id, WfRun)) | added)
         return runs
 
     def table() -> Table:
-        return _table(ask_cluster(server, certificates, read))
+        return _table(ask(find))
 
     if watched:
         watch(time.sleep, table)
     else:
-        runs = [] if output is Format.TABLE else ask_cluster(server, certificates, in_full)
-        print_all(output, runs, table)
+        print_all(output, [] if output is Format.TABLE else ask(in_full), table)
 
 
 def tail(
@@ -150,7 +140,7 @@ def tail(
 ) -> None:
     """Print a line each time a new run starts or finishes, until Ctrl-C."""
 
-    async def follow(client: Client) -> None:
+    async def follow(client: Connection) -> None:
         known: dict[str, int] = {}
         request = SearchWfRunRequest(wf_spec_name=await spec_name(client, workflow) or None, limit=PAGE)
         request.earliest_start.GetCurrentTime()
@@ -159,7 +149,7 @@ def tail(
                 name = wf_run_id_text(id)
                 if known.get(name) in ENDED:
                     continue
-                run = await client.get_wf_run(id)
+                run = await client.call("GetWfRun", id, WfRun)
                 if known.get(name) != run.status:
                     known[name] = run.status
                     at = moment(run.end_time if run.status in ENDED else run.start_time)
@@ -169,68 +159,7 @@ def tail(
             await client.clock.sleep(REFRESH_S)
 
     with suppress(KeyboardInterrupt):
-        ask_cluster(server, certificates, follow)
-
-
-async def _latest_where(
-    client: Client, search: SearchWfRunRequest, where: dict[str, str], limit: int
-) -> list[RunSummary]:
-    """Filters by inputs for a path, and by current values for a variable's name.
-
-    The two are the same for a searchable parameter that the workflow never assigns, so the index is tried first.
-    """
-    spec = await current_spec(client, search.wf_spec_name)
-    if spec.id.name.startswith(TASK_PREFIX):
-        arguments, search = argument_values(await parameters_of(client, spec), where), deepcopy(search)
-        search.input_filters.extend(search_request(None, where=arguments).input_filters)
-        if not (jobs := await _latest(client, search, limit)):
-            refuse_doubled_equals(f"{name}={text}" for name, text in where.items())
-        return jobs
-    if (problem := unsearchable(Contract.of(spec).types, where)) is not None:
-        raise UsageError(problem)
-    variables = {each.var_def.name for each in spec.thread_specs[spec.entrypoint_thread_name].variable_defs}
-    names = {name for name in where if name in variables or "." not in name}
-    indexed = {field.path for field in spec.input_index.fields} - changed_variables(spec)
-
-    async def find(by_variable: set[str]) -> list[RunSummary]:
-        request = deepcopy(search)
-        given = [f"{name}={where[name]}" for name in sorted(by_variable)]
-        for name, value in (await request_of(client, spec.id.name, given)).variables.items():
-            request.variable_filters.add(var_name=name, value=value)
-        values, problems = input_values(spec, {path: where[path] for path in sorted(where.keys() - by_variable)})
-        request.input_filters.extend(search_request(None, where=values).input_filters)
-        try:
-            runs = await _latest(client, request, limit)
-        except InvalidArgument:
-            if not problems:
-                raise
-            runs = []
-        if not runs:
-            refuse_doubled_equals(f"{name}={text}" for name, text in where.items())
-            if problems:
-                raise UsageError(problems[0])
-        return runs
-
-    if names & indexed:
-        with suppress(FailedPrecondition):  # An earlier version did not index the parameter.
-            return await find(names - indexed)
-    return await find(names)
-
-
-async def _latest(client: Client, request: SearchWfRunRequest, limit: int) -> list[RunSummary]:
-    if request.input_filters or request.statuses or request.id_prefix:
-        await require_version(client, "a search by inputs, by an id's prefix, or for failed runs,")
-    if request.call_state:
-        await require_version(client, "a search by the state of a call", needed=CALL_STATES)
-    is_by_id = bool(request.id_prefix) and not request.input_filters
-    runs, page = dict[str, RunSummary](), RunList(bookmark=b"")
-    while len(runs) < limit and page.HasField("bookmark"):
-        request.bookmark, request.limit = page.bookmark, limit - len(runs)
-        page = await client.call("ListRuns", request, RunList, last_first=not is_by_id)
-        # An older server ignores `roots_only`.
-        found = (run for run in page.results if not (request.roots_only and run.id.HasField("parent_wf_run_id")))
-        runs |= {wf_run_id_text(run.id): run for run in found}  # A run with several calls can be on several pages.
-    return list(runs.values())
+        ask_api(server, certificates, follow)
 
 
 def _table(runs: list[RunSummary]) -> Table:

@@ -17,7 +17,7 @@ from konik.sdk.cli.commands.start import Inputs, Name, request_of
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import Format, Output, as_dict, print_all, print_one, printable
-from konik.sdk.cli.parameters import spec_name
+from konik.sdk.cli.spec_names import spec_name
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import NotFound, PermissionDenied, WorkflowError
 from konik.sdk.resources import schedule_ids, time_zones

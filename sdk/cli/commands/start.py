@@ -20,7 +20,8 @@ from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import event_content, inputs_of, typed
 from konik.sdk.cli.markers import require_markers
 from konik.sdk.cli.output import printable
-from konik.sdk.cli.parameters import current_spec, parameters_of
+from konik.sdk.cli.parameters import parameters_of
+from konik.sdk.cli.spec_names import current_spec
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.recordings import assigned_variables, changed_variables
 from konik.sdk.ids import wf_run_id_text

@@ -1,6 +1,9 @@
+import ast
 import inspect
 import subprocess
 import sys
+
+import pytest
 
 import konik.sdk
 import konik.sdk.builder
@@ -24,9 +27,37 @@ HEAVY = (
 )
 
 
+def printed(program: str) -> str:
+    return subprocess.check_output([sys.executable, "-c", program], text=True)
+
+
 def test_a_program_that_defines_workflows_starts_without_the_rest() -> None:
-    program = f"import sys, konik.sdk; print([name for name in {HEAVY} if name in sys.modules])"
-    assert subprocess.run([sys.executable, "-c", program], capture_output=True, text=True).stdout == "[]\n"
+    program = "import sys; from konik.sdk import Event, Limit, Run, Schedule, Stored, task, workflow"
+    assert printed(f"{program}; print([name for name in {HEAVY} if name in sys.modules])") == "[]\n"
+
+
+def test_type_checkers_see_the_names_that_are_imported_on_first_use() -> None:
+    (block,) = (each for each in ast.parse(inspect.getsource(konik.sdk)).body if isinstance(each, ast.If))
+    declared = {name.name: each.module.removeprefix("konik.sdk.") for each in block.body for name in each.names}
+    assert declared == konik.sdk._MODULES
+
+
+def test_names_and_their_modules_are_attributes_before_their_first_use() -> None:
+    program = "import konik.sdk as sdk; print(set(sdk.__all__) - set(dir(sdk)), sdk.model.LHStatus is sdk.LHStatus)"
+    assert printed(program) == "set() True\n"
+
+
+@pytest.mark.thorough
+def test_a_workflow_may_be_the_first_to_use_a_name(tmp_path) -> None:
+    (file := tmp_path / "flows.py").write_text(
+        "import datetime, konik.sdk\n"
+        "@konik.sdk.workflow\n"
+        "def nap() -> str:\n"
+        "    konik.sdk.sleep(datetime.timedelta(1))\n"
+        "    return konik.sdk.run_id()\n"
+        "print(nap.compile().name)\n"
+    )
+    assert subprocess.check_output([sys.executable, file], text=True) == "nap\n"
 
 
 def test_all_lists_every_public_name_and_nothing_else() -> None:

@@ -8,7 +8,7 @@ from typing import NamedTuple
 import pytest
 from typer.main import get_command
 
-from konik.sdk.cli import connection
+from konik.sdk.cli import connection, servers
 from konik.sdk.cli.main import app
 from konik.testing import Cluster
 
@@ -22,6 +22,7 @@ class Printed(NamedTuple):
 
 def connect(monkeypatch: pytest.MonkeyPatch, cluster: Cluster) -> Cluster:
     monkeypatch.setattr(connection, "Client", lambda **settings: nullcontext(cluster.client()))
+    monkeypatch.setattr(servers, "Connection", connection.Client)
     return cluster
 
 

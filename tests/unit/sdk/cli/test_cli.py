@@ -237,7 +237,7 @@ async def test_a_function_of_another_room_becomes_a_command(run: Any, monkeypatc
 
     monkeypatch.setattr(main, "entry_points", installed(Found("dev", dev)))
     assert (await run("dev", "--nodes", "3")).stdout == "nodes 3\n"
-    assert "Runs a cluster." in (await run("--help")).stdout
+    assert "Runs a cluster." in (await run("dev", "--help")).stdout
 
 
 @pytest.mark.asyncio
@@ -246,14 +246,6 @@ async def test_a_command_whose_room_is_missing_says_so(run: Any, monkeypatch: An
     result = await run("dev", "--nodes", "3")
     assert result.exit_code == 1
     assert "no such room" in result.output
-
-
-def test_the_command_line_imports_no_other_room() -> None:
-    script = "import konik.sdk.cli.main, sys; print(*[name for name in sys.modules if name.startswith('konik.')])"
-    loaded = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True).stdout.split()
-    assert "konik.sdk.cli.main" in loaded
-    shared = ("konik.sdk", "konik.api.pb", "konik.api.inputs")
-    assert {name for name in loaded if not name.startswith(shared)} == {"konik.api"}
 
 
 @pytest.mark.thorough

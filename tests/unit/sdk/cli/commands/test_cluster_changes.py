@@ -8,7 +8,6 @@ import pytest
 
 from konik.api.pb.cluster_pb2 import ChangeOfMembers, RebalancePlan
 from konik.api.pb.splits_pb2 import Split
-from konik.sdk.cli import connection
 from konik.sdk.cli.commands import partition
 from tests.unit.sdk.cli.test_one_address import answer_as, konik
 from tests.unit.sdk.conftest import Node
@@ -85,7 +84,7 @@ async def test_a_node_without_a_leader_is_not_reported_as_silent(leader: Node, m
             await context.abort(grpc.StatusCode.UNAVAILABLE, "no leader")
         return b""
 
-    monkeypatch.setattr(connection, "ANSWER_S", 0.01)
+    monkeypatch.setattr("konik.sdk.cli.servers.ANSWER_S", 0.01)
     leader.answers["GetServerVersion"] = serve
     result = await konik(leader, "partition", "split", "0", "--yes")
     assert result.exit_code == 1 and f"{leader.address} answers, but no leader could be reached" in result.stderr

@@ -14,6 +14,7 @@ from konik.sdk import Finding, InvalidArgument, MigrationGroup, MigrationReport,
 from konik.sdk.cli.main import app
 from konik.testing import Cluster
 from tests.samples import sample
+from tests.unit.sdk.cli.terminal import connect
 from tests.workflows import test_incident_repairs as incidents
 from tests.workflows import test_migrating_deploys as shop
 
@@ -23,7 +24,7 @@ NEW = f"{shop.__name__}:buy"
 @pytest.fixture
 def cluster(monkeypatch):
     cluster = shop.with_runs()
-    monkeypatch.setattr("konik.sdk.cli.connection.Client", lambda **options: cluster.client())
+    connect(monkeypatch, cluster)
     return cluster
 
 
@@ -132,7 +133,7 @@ def test_a_step_shows_the_variables_that_it_has_changed(cluster):
 
 def desk_with(monkeypatch, flow, *seats):
     desk = incidents.with_runs(flow, *seats)
-    monkeypatch.setattr("konik.sdk.cli.connection.Client", lambda **options: desk.client())
+    connect(monkeypatch, desk)
     return desk, desk.incidents()[0].id[:6]
 
 
@@ -209,7 +210,7 @@ def deliver(card: Annotated[str, Var(masked=True)], note: str | None, label: str
 @pytest.fixture
 def delivery(monkeypatch):
     desk = Cluster(deliver)
-    monkeypatch.setattr("konik.sdk.cli.connection.Client", lambda **options: desk.client())
+    connect(monkeypatch, desk)
     return desk.start(deliver.options(id="run"), "4242", "fragile", "new")
 
 

@@ -1,0 +1,62 @@
+"""Searches for runs by what needs no knowledge of their types: workflow, status, id and period."""
+
+from datetime import datetime, tzinfo
+
+from konik.api.inputs.times import parse_time
+from konik.api.pb.overview_pb2 import RunList, RunSummary
+from konik.api.pb.queries_pb2 import SearchWfRunRequest
+from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.spec_names import current_spec, spec_name
+from konik.sdk.errors import InvalidArgument
+from konik.sdk.ids import wf_run_id_text
+from konik.sdk.resources.machine_version import CALL_STATES, require_version
+from konik.sdk.transport.connection import Connection
+
+
+def period(since: str | None, until: str | None, zone: tzinfo | None = None) -> tuple[datetime | None, datetime | None]:
+    """Parses --since and --until. A date includes its whole day. Raises UsageError."""
+
+    def parse(option: str, text: str | None, is_end: bool) -> datetime | None:
+        try:
+            return None if text is None else parse_time(text, zone=zone, durations_are_past=True, is_end=is_end)
+        except ValueError as error:
+            raise UsageError(f"{option}: {error}") from error
+
+    start, end = parse("--since", since, False), parse("--until", until, True)
+    if start is not None and end is not None and start > end:
+        raise UsageError(f"--since {since} is after --until {until}, so nothing can match; swap them")
+    return start, end
+
+
+async def latest_of(
+    workflow: str | None, request: SearchWfRunRequest, limit: int, client: Connection
+) -> list[RunSummary]:
+    """Like `latest`, for a workflow or a task as the user has named it. Raises UsageError if there is none."""
+    if workflow is None:
+        return await latest(client, request, limit)
+    request.wf_spec_name = await spec_name(client, workflow)
+    try:
+        runs = await latest(client, request, limit)
+    except InvalidArgument:
+        await current_spec(client, workflow)  # Its message for an unknown name is clearer than the cluster's.
+        raise
+    if not runs:
+        await current_spec(client, workflow)  # Raises if the name is misspelt.
+    return runs
+
+
+async def latest(client: Connection, request: SearchWfRunRequest, limit: int) -> list[RunSummary]:
+    """Returns up to `limit` runs, the latest first, or by id if the request has only a prefix."""
+    if request.input_filters or request.statuses or request.id_prefix:
+        await require_version(client, "a search by inputs, by an id's prefix, or for failed runs,")
+    if request.call_state:
+        await require_version(client, "a search by the state of a call", needed=CALL_STATES)
+    is_by_id = bool(request.id_prefix) and not request.input_filters
+    runs, page = dict[str, RunSummary](), RunList(bookmark=b"")
+    while len(runs) < limit and page.HasField("bookmark"):
+        request.bookmark, request.limit = page.bookmark, limit - len(runs)
+        page = await client.call("ListRuns", request, RunList, last_first=not is_by_id)
+        # An older server ignores `roots_only`.
+        found = (run for run in page.results if not (request.roots_only and run.id.HasField("parent_wf_run_id")))
+        runs |= {wf_run_id_text(run.id): run for run in found}  # A run with several calls can be on several pages.
+    return list(runs.values())
