@@ -183,7 +183,8 @@ def test_an_argument_too_many(said: Any, path: tuple[str, ...]) -> None:
 @for_commands(path for path, command in COMMANDS.items() if any(each.required for each in command.params))
 def test_an_argument_too_few(said: Any, path: tuple[str, ...]) -> None:
     code, line = said(*path)
-    assert code == 2 and "Missing argument" in line
+    kinds = {each.param_type_name for each in COMMANDS[path].params if each.required}
+    assert code == 2 and f"Missing {'argument' if 'argument' in kinds else 'option'}" in line
 
 
 @pytest.mark.thorough
