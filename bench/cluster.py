@@ -27,7 +27,7 @@ from konik.sdk.errors import KonikError
 
 T = TypeVar("T")
 
-START_MAX_S = 30.0
+START_MAX_S = 120.0
 WHOLE_MAX_S = 60.0
 STOP_MAX_S = 15.0
 LOG, DATA = "dev.log", "data"
@@ -39,7 +39,7 @@ ADMIN = administrator("bench")
 # Where `konik dev` puts its listeners, relative to --port: clients, peers, HTTP.
 DEV_PORT_OFFSETS = (0, 1000, 2000)
 # Each further partition adds this to the peer ports.
-PARTITION_PORT_STEP = 20
+PARTITION_PORT_STEP = 10
 
 BASE_PORTS = range(20_000, 30_000, 10)
 # Each search continues after the previous one, so clusters that start concurrently get different ports.

@@ -49,7 +49,10 @@ class RawClient:
     `caller` holds the `credentials` and the `token`. By default they come from the environment.
     """
 
-    def __init__(self, tenant: str = "default", caller: Mapping[str, Any] | None = None) -> None:
+    def __init__(
+        self, tenant: str = "default", caller: Mapping[str, Any] | None = None, timeout_s: float = CALL_MAX_S
+    ) -> None:
+        self._timeout_s = timeout_s
         shown = identity() if caller is None else caller
         self._metadata = (("tenantid", tenant), *([("authorization", shown["token"])] if shown["token"] else []))
         self._credentials = shown["credentials"]
@@ -65,14 +68,14 @@ class RawClient:
         """Waits until the node accepts calls. After a restart, they fail here until the channel's backoff has ended."""
         await asyncio.wait_for(self._channel(address).channel_ready(), CALL_MAX_S)
 
-    async def call(self, address: str, rpc: str, request: bytes, timeout_s: float = CALL_MAX_S) -> bytes:
+    async def call(self, address: str, rpc: str, request: bytes, timeout_s: float | None = None) -> bytes:
         """Calls an RPC once. Raises AioRpcError."""
-        answer: bytes = await self._begin(address, rpc, request, timeout_s)
+        answer: bytes = await self._begin(address, rpc, request, self._timeout_s if timeout_s is None else timeout_s)
         return answer
 
     async def timed(self, address: str, rpc: str, request: bytes) -> tuple[bytes, float]:
         """Returns the answer to a query, and the seconds that the node spent on it."""
-        call = self._begin(address, rpc, request, CALL_MAX_S)
+        call = self._begin(address, rpc, request, self._timeout_s)
         answer: bytes = await call
         timing: str = (await call.trailing_metadata())[TIMING]
         return answer, float(timing.partition("dur=")[2]) / 1000

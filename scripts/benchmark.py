@@ -2,7 +2,6 @@
 
 import json
 import subprocess
-import sys
 from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Annotated
@@ -12,10 +11,10 @@ import typer
 from rich.console import Console
 from rich.markdown import Markdown
 
-from konik.bench.cluster import own_packages_only, run_measurement
+from konik.bench.cluster import run_measurement
 from konik.bench.comparison import servers, tables
-from konik.bench.comparison.schedule import LONG_ROUNDS_MAX, Part, Settings, compare
-from konik.bench.comparison.servers import Subject, in_turn
+from konik.bench.comparison.schedule import LONG_ROUNDS_MAX, SIZES, Part, Settings, compare
+from konik.bench.comparison.servers import in_turn
 from konik.bench.report import progress
 from konik.bench.scaling import benchmark as scaling
 from konik.bench.workers import Protocol
@@ -25,21 +24,17 @@ from tests.releases import history
 ROOT = Path(__file__).parents[1]
 PAGE, README = ROOT / "docs" / "performance.md", ROOT / "README.md"
 OUTPUT = ROOT / "build" / "benchmark"
-KEY_WRITES = ROOT / "tests" / "engine" / "key_writes.py"
+PROGRAMS = ROOT / "tests" / "engine"
+SHARED_SECTIONS = ("release", "celery")
 SCALING = scaling.Settings(
     [1, 2, 4], Protocol.KONIK, in_flight=256, seconds=Settings.seconds, share=0.08, runs=60, kills=0
 )
 
 
-def key_writes(python: str) -> float:
-    """Returns the key writes per task of the state machine that `python` has installed."""
-    return float(subprocess.check_output([python, KEY_WRITES], env=own_packages_only()))
-
-
 def write_manual(sections: dict[str, str]) -> None:
     for name, text in sections.items():
         page = README if name == "headline" else PAGE
-        page.write_text(tables.rewritten(page.read_text(), name, text))
+        page.write_text(tables.rewritten(page.read_text(), name, text, is_shared=name in SHARED_SECTIONS))
 
 
 def compare_partitions(console: Console, rounds: int, seconds: float, write: bool) -> None:
@@ -64,8 +59,8 @@ def main(
     littlehorse: Annotated[str, typer.Option(metavar="HOST:PORT,…", help="LittleHorse servers on this machine.")] = "",
     pids: Annotated[str, typer.Option(metavar="PID,…", help="The processes of LittleHorse and Kafka.")] = "",
     warm_up_minutes: Annotated[float, typer.Option(min=0.1, help="The longest warm-up of LittleHorse.")] = 20,
-    only_littlehorse: Annotated[bool, typer.Option("--only-littlehorse", help="Skip the release.")] = False,
-    partitions: Annotated[bool, typer.Option("--partitions", help="Compare 1, 2 and 4 partitions instead.")] = False,
+    only_littlehorse: Annotated[bool, typer.Option("--only-littlehorse", help="Run only its parts.")] = False,
+    partitions: Annotated[bool, typer.Option("--partitions", help="Time 1, 2 and 4 partitions instead.")] = False,
     write: Annotated[bool, typer.Option("--write", help="Update docs/performance.md and README.md.")] = False,
 ) -> None:
     """Measure this checkout and a release in alternating rounds. The exit code is 1 if a target is missed."""
@@ -74,15 +69,13 @@ def main(
         if partitions:
             return compare_partitions(console, min(rounds, LONG_ROUNDS_MAX), seconds, write)
         reference = servers.running(littlehorse, pids)
-        if only_littlehorse and reference is None:
-            raise SettingError("--only-littlehorse needs --littlehorse and --pids")
+        if (only_littlehorse or Part.WARM_UP in (part or ())) and reference is None:
+            raise SettingError("--only-littlehorse and --part warm-up need --littlehorse and --pids")
         name, python = history.NAMES.get(release, release), str(history.release(release).python)
-        settings = Settings(name, python, OUTPUT, reference, warm_up_minutes * 60, rounds, seconds, only_littlehorse)
-        settings = replace(settings, parts=[Part.SIZES] if only_littlehorse else part or settings.parts)
-        pythons = {Subject.RELEASE: python, Subject.CHECKOUT: sys.executable}
-        writes = {subject: key_writes(each) for subject, each in pythons.items()}
+        settings = Settings(name, python, OUTPUT, PROGRAMS, reference, warm_up_minutes * 60, rounds, seconds)
+        settings = replace(settings, parts=part or (SIZES if only_littlehorse else settings.parts))
         with progress(console) as shown:
-            results = replace(run_measurement(compare(settings, shown)), key_writes=writes)
+            results = run_measurement(compare(settings, shown))
         (OUTPUT / "results.json").write_text(json.dumps(asdict(results), indent=2) + "\n")
         console.print(Markdown(tables.for_terminal(results, settings)))
         console.print(f"Results of each round: {OUTPUT / 'results.json'}")

@@ -2,7 +2,7 @@
 
 import subprocess
 from collections.abc import Sequence
-from dataclasses import astuple, replace
+from dataclasses import astuple
 from enum import StrEnum
 from functools import partial
 from importlib import metadata
@@ -15,16 +15,20 @@ from dbos import DBOS
 from rich.console import Console
 from rich.markdown import Markdown
 
+from konik.bench import machine
 from konik.bench.cluster import run_measurement, started
 from konik.bench.comparison import jobs, tables
 from konik.bench.comparison.jobs import Figures, Way
 from konik.bench.comparison.schedule import alternate
+from konik.bench.comparison.tables import Row
 from konik.bench.report import progress
 from scripts.benchmark import OUTPUT, write_manual
 from scripts.benchmark_dbos import conditions, in_new_process, postgres
-from scripts.queues import systems, workers
+from scripts.queues import commands, systems, workers
 from tests.programs import require
 
+THROUGHPUT_RATIO_MIN = 1.3
+KONIK, CELERY = "Konik, three nodes", "Celery, Redis syncs each write"
 DBOS_POLLING_S = 0.1
 COLUMNS = {
     "Tasks per second": "{:,.0f}",
@@ -38,6 +42,8 @@ dbos_job = DBOS.workflow()(jobs.job)
 
 class Part(StrEnum):
     SYSTEMS = "systems"
+    CELERY = "celery"
+    COMMANDS = "commands"
     WORKERS = "workers"
 
 
@@ -83,31 +89,31 @@ def _text(found: dict[str, list[Figures]], programs: Path) -> str:
     return f"{conditions(programs)}\nCelery {metadata.version('celery')}, Redis {redis}.\n\n{tables.markdown(lines)}"
 
 
-def _compare_systems(console: Console, programs: Path, rounds: int, seconds: float, write: bool) -> None:
+def _compare_systems(console: Console, programs: Path | None, rounds: int, seconds: float, write: bool) -> list[Row]:
+    """Without PostgreSQL's programs, it measures only the two set-ups whose ratio it returns."""
     subjects = {
         "Celery, Redis syncs each second": partial(_celery, "everysec"),
-        "Celery, Redis syncs each write": partial(_celery, "always"),
+        CELERY: partial(_celery, "always"),
         "DBOS": partial(_dbos, programs),
         "Konik, one node": partial(_konik, 1, Way.START),
-        "Konik, three nodes": partial(_konik, 3, Way.START),
+        KONIK: partial(_konik, 3, Way.START),
         "Konik, three nodes, `start_many`": partial(_konik, 3, Way.START_MANY),
     }
+    names = list(subjects) if programs else [CELERY, KONIK]
     with progress(console) as shown:
-        found = run_measurement(alternate("jobs", list(subjects), rounds, lambda name: subjects[name](seconds), shown))
-    console.print(Markdown(text := _text(found, programs)))
-    if write:
-        write_manual({"queues": text})
+        found = run_measurement(alternate("jobs", names, rounds, lambda name: subjects[name](seconds), shown))
+    if programs:
+        console.print(Markdown(text := _text(found, programs)))
+        if write:
+            write_manual({"queues": text})
+    own, base = ([each.tasks_per_s for each in found[name]] for name in (KONIK, CELERY))
+    name = "Jobs per second, three nodes against one Redis that syncs each write"
+    return [Row(name, "{:,.0f}", own, base, ratio_min=THROUGHPUT_RATIO_MIN)]
 
 
-def _compare_workers(console: Console, settings: workers.Settings, write: bool) -> None:
-    with progress(console) as shown:
-        rows = run_measurement(workers.compare(settings, shown))
-    console.print(Markdown(workers.text(rows)))
-    if write:
-        write_manual({"workers": workers.text([replace(row, ratio_max=None, ratio_min=None) for row in rows])})
-    if missed := [row.name for row in rows if row.is_missed]:
-        typer.echo(f"Missed targets: {'; '.join(missed)}", err=True)
-        raise typer.Exit(1)
+def _ratios(rows: Sequence[Row]) -> str:
+    heading = f"{machine.conditions(machine.file_system(OUTPUT))} Celery {metadata.version('celery')}."
+    return f"{heading}\n\n{tables.table(('Result', 'Baseline'), rows)}"
 
 
 def main(
@@ -120,16 +126,32 @@ def main(
 ) -> None:
     """Compare jobs with Celery on a new local Redis, and with a queue of DBOS on a new local PostgreSQL.
 
-    The part `workers` measures the workers alone, and needs no PostgreSQL. The exit code is 1 if it misses a target.
+    Only the part `systems` needs PostgreSQL, and `celery` is two of its rows. The exit code is 1 if a target is missed.
     """
     OUTPUT.mkdir(parents=True, exist_ok=True)
-    console = Console()
+    console, missed = Console(), list[str]()
+
+    def report(section: str, rows: Sequence[Row]) -> None:
+        console.print(Markdown(_ratios(rows)))
+        missed.extend(row.name for row in rows if row.is_missed)
+        if write:
+            write_manual({section: _ratios(tables.without_targets(rows))})
+
     if part in (None, Part.SYSTEMS):
         if not (programs / "initdb").exists():
-            raise typer.BadParameter(f"{programs} has no initdb; name PostgreSQL's folder, or pass --part workers")
-        _compare_systems(console, programs, rounds, seconds, write)
+            raise typer.BadParameter(f"{programs} has no initdb; name PostgreSQL's folder, or choose another --part")
+        report("celery", _compare_systems(console, programs, rounds, seconds, write))
+    if part is Part.CELERY:
+        report("celery", _compare_systems(console, None, rounds, seconds, write))
+    if part in (None, Part.COMMANDS):
+        with progress(console) as shown:
+            report("celery", run_measurement(commands.compare(rounds, shown)))
     if part in (None, Part.WORKERS):
-        _compare_workers(console, workers.Settings(rounds, seconds, idle_workers), write)
+        with progress(console) as shown:
+            report("workers", run_measurement(workers.compare(workers.Settings(rounds, seconds, idle_workers), shown)))
+    if missed:
+        typer.echo(f"Missed targets: {'; '.join(missed)}", err=True)
+        raise typer.Exit(1)
 
 
 if __name__ == "__main__":

@@ -1,26 +1,19 @@
-"""Measures background jobs: tasks that an application starts one by one, and whose results are stored.
-
-The comparison also runs this file with the last release's interpreter, so it may import only what that release has.
-"""
+"""Measures background jobs: tasks that an application starts one by one, and whose results are stored."""
 
 import asyncio
-import json
 import os
 import random
-import sys
 import tempfile
 import time
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from enum import StrEnum
 from functools import partial
 from statistics import median
 from typing import Any
 
 import psutil
-import uvloop
 
-from konik.sdk import workflow
 from konik.sdk.client.async_client import Client
 from konik.sdk.language.tasks import task
 from konik.sdk.worker.worker import Worker
@@ -41,7 +34,6 @@ StartAll = Callable[[list[Arguments]], Awaitable[Sequence[Any]]]
 class Way(StrEnum):
     """How Konik's jobs are started."""
 
-    WRAPPER = "wrapper"
     START = "start"
     START_MANY = "start_many"
 
@@ -55,10 +47,6 @@ class Figures:
     application_cpu_ms: float
     latency_ms: float
 
-    @property
-    def cpu_ms(self) -> float:
-        return self.server_cpu_ms + self.application_cpu_ms
-
 
 def job(tally: str, started_at: float) -> float:
     """Returns the seconds since its start. It appends a byte to a file, so that counting costs the servers nothing."""
@@ -69,11 +57,6 @@ def job(tally: str, started_at: float) -> float:
 
 
 konik_job = task(name="bench-job")(job)
-
-
-@workflow(name="bench-wrapper")
-def wrapper(tally: str, started_at: float) -> float:
-    return konik_job(tally, started_at)
 
 
 def cpu_s(pids: Sequence[int]) -> float:
@@ -133,15 +116,8 @@ async def with_konik(way: str, addresses: Sequence[str], pids: Sequence[int], se
     """Runs the callers and the worker in this process."""
     async with Client(addresses) as client, Worker(client, [konik_job], concurrency=CALLERS):
         start_all: StartAll
-        if way == Way.WRAPPER:
-            await wrapper.register(client)
-            start_all = one_by_one(partial(client.start, wrapper))
-        elif way == Way.START:
+        if way == Way.START:
             start_all = one_by_one(partial(client.start, konik_job))
         else:
             start_all = partial(client.start_many, konik_job)
         return await measure(start_all, lambda run: run.result(), pids, seconds)
-
-
-if __name__ == "__main__":
-    print(json.dumps(asdict(uvloop.run(with_konik(*json.loads(sys.argv[1]))))))

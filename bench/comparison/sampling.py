@@ -46,14 +46,6 @@ class Window:
 
 
 @dataclass(frozen=True)
-class ResultLatency:
-    """The median times from a report until `result()` returns, and until the next task arrives, in the same runs."""
-
-    result_ms: float
-    next_task_ms: float
-
-
-@dataclass(frozen=True)
 class Sample:
     """One round's result for one set of servers. Latency is the time from a report until the next task arrives."""
 
@@ -61,8 +53,9 @@ class Sample:
     tasks_per_s: float
     latency_p50_ms: float
     latency_p99_ms: float
-    result: ResultLatency | None = None
-    """Measured only for this checkout."""
+    memory_mib: float
+    result_ms: float | None = None
+    """The median time from the last report until `result()` returns. Measured only for this checkout."""
 
 
 async def register(servers: Servers, workload: Workload) -> None:
@@ -80,10 +73,10 @@ async def register(servers: Servers, workload: Workload) -> None:
 
 
 async def sample(servers: Servers, protocol: Protocol, workload: Workload, seconds: float, latency_runs: int) -> Sample:
-    """Measures latency with one workflow in flight, then CPU per task under full load."""
+    """Measures latency with one workflow in flight, then CPU per task under full load, and then memory."""
     idle = await latency_ms(servers, protocol, workload, latency_runs)
     loaded = await window(servers, protocol, workload, seconds, IN_FLIGHT)
-    return Sample(loaded.cpu_ms_per_task, loaded.tasks_per_s, idle["p50"], idle["p99"])
+    return Sample(loaded.cpu_ms_per_task, loaded.tasks_per_s, idle["p50"], idle["p99"], servers.memory_mib())
 
 
 async def latency_ms(servers: Servers, protocol: Protocol, workload: Workload, runs: int) -> dict[str, float]:
@@ -94,11 +87,11 @@ async def window(servers: Servers, protocol: Protocol, workload: Workload, secon
     return (await under_load(servers, protocol, workload, in_flight, RAMP_UP_S, seconds, lambda windows: True))[0]
 
 
-async def result_latency(servers: Servers, protocol: Protocol, workload: Workload, runs: int) -> ResultLatency:
+async def result_ms(servers: Servers, protocol: Protocol, workload: Workload, runs: int) -> float:
     """Measures how soon a caller learns of a run's result. The runs are extra ones, so that no other figure changes."""
     async with Client(servers.addresses, **servers.caller) as client:
         load = await _one_at_a_time(servers, protocol, workload, runs, client)
-    return ResultLatency(percentiles_ms(load.result_s)["p50"], percentiles_ms(load.next_task_s)["p50"])
+    return percentiles_ms(load.result_s)["p50"]
 
 
 async def under_load(

@@ -6,20 +6,21 @@ import sys
 from asyncio.subprocess import PIPE
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from contextlib import AsyncExitStack
-from dataclasses import dataclass, field, replace
+from dataclasses import astuple, dataclass, field, replace
 from enum import StrEnum
 from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
 
+import psutil
 from rich.progress import Progress
 
 from konik.bench import machine
 from konik.bench.cluster import own_packages_only, started
-from konik.bench.comparison import backlog, job_rounds, jobs, sampling, sizes
-from konik.bench.comparison.jobs import Figures, Way
+from konik.bench.comparison import job_lives, partition_instructions, sampling, sizes
+from konik.bench.comparison.partition_instructions import FEW, MANY
 from konik.bench.comparison.sampling import Sample, Window
-from konik.bench.comparison.servers import NODES, Security, Servers, Subject, in_turn, new_cluster
+from konik.bench.comparison.servers import NODES, Launch, Security, Servers, Subject, in_turn, new_cluster
 from konik.bench.comparison.sizes import Series
 from konik.bench.report import Report
 from konik.bench.scenarios import failover, instructions
@@ -37,13 +38,11 @@ WARM_UP_MIN_S = 300.0
 
 
 SECURITY = {Subject.CERTIFICATES: Security.CERTIFICATES, Subject.TOKENS: Security.TOKENS}
-KONIK = (Subject.RELEASE, Subject.CHECKOUT, *SECURITY)
 VERSIONS = (Subject.RELEASE, Subject.CHECKOUT)
-ON_RELEASE = {way: f"{way} on the release" for way in (Way.START, Way.START_MANY)}
 
 LONG_ROUNDS_MAX = 3
-JOBS_PER_RUN = 3
-"""The jobs whose instructions are counted, for each of `Settings.instruction_runs`."""
+COUNTED_RUNS_PER_S = 5
+"""The runs of each partition whose instructions are counted, for each of `Settings.seconds`."""
 SAGAS_PER_S = 40
 """The sagas of a sample, for each of `Settings.seconds`."""
 
@@ -51,13 +50,21 @@ SAGAS_PER_S = 40
 class Part(StrEnum):
     """A part of the comparison that can run alone."""
 
+    WARM_UP = "warm-up"
     SIZES = "sizes"
+    LARGE_VALUES = "large-values"
     STEPS = "steps"
-    INSTRUCTIONS = "instructions"
+    TLS = "tls"
     SAGA = "saga"
     JOBS = "jobs"
-    BACKLOG = "backlog"
+    INSTRUCTIONS = "instructions"
+    GENERAL_PATH = "general-path"
+    PARTITIONS = "partitions"
     FAILOVER = "failover"
+
+
+SIZES = {Part.SIZES: sizes.SMALL, Part.LARGE_VALUES: sizes.LARGE}
+UNDER_VALGRIND = {Part.INSTRUCTIONS, Part.GENERAL_PATH, Part.PARTITIONS}
 
 
 @dataclass(frozen=True)
@@ -67,11 +74,12 @@ class Settings:
     release: str
     release_python: str
     directory: Path
+    programs: Path
+    """The folder of the programs that measure a state machine in memory."""
     littlehorse: Servers | None = None
     warm_up_max_s: float = 1200.0
     rounds: int = 5
     seconds: float = 6.0
-    only_littlehorse: bool = False
     latency_runs: int = 40
     instruction_runs: int = 64
     kills: int = 5
@@ -87,45 +95,49 @@ class Settings:
 class Results:
     """The raw results. The lists in the dicts have one item per round. A part that did not run is empty or None."""
 
-    samples: dict[Subject, list[Sample]]
-    million_instructions: dict[Subject, list[float]]
-    failover: Report | None
-    warm_up: list[Window]
-    key_writes: dict[Subject, float] = field(default_factory=dict)
-    """Per task. The count is deterministic, so it has no rounds."""
-    sizes: list[Series] = field(default_factory=list)
+    samples: dict[Subject, list[Sample]] = field(default_factory=dict)
+    tls: dict[Subject, list[Sample]] = field(default_factory=dict)
     sagas: dict[Subject, list[Report]] = field(default_factory=dict)
-    jobs: dict[str, list[Figures]] = field(default_factory=dict)
-    """By `Way` on this checkout, and by the names in `ON_RELEASE`."""
-    job_instructions: dict[Subject, list[float]] = field(default_factory=dict)
-    """In millions."""
-    view_ms: dict[int, list[float]] = field(default_factory=dict)
-    """By the number of waiting jobs."""
+    job_cpu_ms: dict[Subject, list[dict[str, float]]] = field(default_factory=dict)
+    """By `Way`."""
+    sizes: list[Series] = field(default_factory=list)
+    warm_up: list[Window] = field(default_factory=list)
+    key_writes: dict[Subject, list[float]] = field(default_factory=dict)
+    million_instructions: dict[Subject, list[float]] = field(default_factory=dict)
+    general_path: dict[Subject, list[dict[str, float]]] = field(default_factory=dict)
+    """Millions of instructions for one command, by its description."""
+    partitions: dict[int, list[float]] = field(default_factory=dict)
+    """Millions of instructions per task, by the number of partitions."""
+    failover: Report | None = None
 
 
 async def compare(settings: Settings, progress: Progress) -> Results:
     """Runs the parts of the settings. Raises KonikError if one of them cannot be completed."""
-    parts, rounds = settings.parts, settings.long_rounds
-    if Part.INSTRUCTIONS in parts:
+    parts, rounds = set(settings.parts), settings.long_rounds
+    if parts & UNDER_VALGRIND:
         instructions.require_valgrind()
     settings.directory.mkdir(parents=True, exist_ok=True)
     machine.file_system(settings.directory)
-    found = Results({}, {}, None, [])
-    if Part.SIZES in parts:
-        if settings.littlehorse:
-            found.warm_up.extend(await _warm_up(settings.littlehorse, settings.warm_up_max_s, progress))
-        found.sizes.extend(await _size_rounds(settings, progress))
-    if Part.STEPS in parts:
-        found.samples.update(await alternate(Part.STEPS, KONIK, settings.rounds, partial(_sample, settings), progress))
+
+    async def run(
+        part: Part, subjects: Sequence[K], rounds: int, measure: Callable[[Settings, K], Awaitable[T]]
+    ) -> dict[K, list[T]]:
+        return await alternate(part, subjects, rounds, partial(measure, settings), progress) if part in parts else {}
+
+    found = Results()
+    if settings.littlehorse and parts & {Part.WARM_UP, *SIZES}:
+        found.warm_up.extend(await _warm_up_once(settings.littlehorse, settings, progress))
+    if lines := [each for part in SIZES if part in parts for each in SIZES[part]]:
+        found.sizes.extend(await _size_rounds(settings, lines, progress))
+    found.samples.update(await run(Part.STEPS, VERSIONS, settings.rounds, _sample))
+    found.tls.update(await run(Part.TLS, (Subject.CHECKOUT, *SECURITY), rounds, _sample))
+    found.sagas.update(await run(Part.SAGA, VERSIONS, rounds, _saga))
+    found.job_cpu_ms.update(await run(Part.JOBS, VERSIONS, rounds, _jobs))
+    found.key_writes.update(await run(Part.INSTRUCTIONS, VERSIONS, 1, _key_writes))
     if Part.INSTRUCTIONS in parts:
         await _count_instructions(settings, found, progress)
-    if Part.SAGA in parts:
-        found.sagas.update(await alternate(Part.SAGA, VERSIONS, rounds, partial(_saga, settings), progress))
-    if Part.JOBS in parts:
-        names = (*ON_RELEASE.values(), *Way)
-        found.jobs.update(await alternate(Part.JOBS, names, rounds, partial(_jobs, settings), progress))
-    if Part.BACKLOG in parts:
-        found.view_ms.update(await backlog.view_ms(settings.directory, settings.rounds, progress))
+    found.general_path.update(await run(Part.GENERAL_PATH, VERSIONS, 1, _general_path))
+    found.partitions.update(await run(Part.PARTITIONS, (FEW, MANY), 1, _partitions))
     if Part.FAILOVER not in parts:
         return found
     async with started(len(NODES), settings.directory) as cluster:
@@ -149,6 +161,16 @@ async def alternate(
     return found
 
 
+async def _warm_up_once(servers: Servers, settings: Settings, progress: Progress) -> list[Window]:
+    """A JVM stays warm, so an earlier warm-up of the same processes is enough, unless one is asked for."""
+    first = psutil.Process(servers.pids[0])
+    record = settings.directory / f"warm-up-{first.pid}-{first.create_time():.0f}.json"
+    if Part.WARM_UP in settings.parts or not record.exists():
+        windows = await _warm_up(servers, settings.warm_up_max_s, progress)
+        record.write_text(json.dumps(list(map(astuple, windows))))
+    return [Window(*each) for each in json.loads(record.read_text())]
+
+
 async def _warm_up(servers: Servers, max_s: float, progress: Progress) -> list[Window]:
     window_s = min(sampling.WARM_UP_WINDOW_S, max_s)
     bar = progress.add_task("LittleHorse warm-up", total=max_s, now="raising the load")
@@ -168,11 +190,11 @@ async def _warm_up(servers: Servers, max_s: float, progress: Progress) -> list[W
     return windows
 
 
-async def _size_rounds(settings: Settings, progress: Progress) -> list[Series]:
-    """Each round has new Konik clusters."""
-    own = [Subject.CHECKOUT] if settings.only_littlehorse else [Subject.CHECKOUT, Subject.RELEASE]
+async def _size_rounds(settings: Settings, lines: Sequence[int], progress: Progress) -> list[Series]:
+    """The baseline is LittleHorse, or else the release. Each round has new Konik clusters."""
+    own = [Subject.CHECKOUT] if settings.littlehorse else [Subject.CHECKOUT, Subject.RELEASE]
     servers = {Subject.LITTLEHORSE: settings.littlehorse} if settings.littlehorse else {}
-    series = sizes.series_of([*servers, *own])
+    series = sizes.series_of([*servers, *own], lines)
     for _ in range(settings.long_rounds):
         async with AsyncExitStack() as stack:
             for subject in own:
@@ -190,7 +212,7 @@ async def _sample(settings: Settings, subject: Subject) -> Sample:
         taken = await sampling.sample(servers, protocol, workload, settings.seconds, settings.latency_runs)
         if subject is not Subject.CHECKOUT:
             return taken
-        return replace(taken, result=await sampling.result_latency(servers, protocol, workload, settings.latency_runs))
+        return replace(taken, result_ms=await sampling.result_ms(servers, protocol, workload, settings.latency_runs))
 
 
 async def _count_instructions(settings: Settings, found: Results, progress: Progress) -> None:
@@ -206,7 +228,6 @@ async def _count_instructions(settings: Settings, found: Results, progress: Prog
                 progress.update(bar, completed=number, now=f"round {number + 1}")
                 millions = await node.millions_per_task(settings.instruction_runs)
                 found.million_instructions.setdefault(subject, []).append(millions)
-            found.job_instructions[subject] = await _count_jobs(node, python, settings, ready)
 
     try:
         async with asyncio.TaskGroup() as group:
@@ -217,30 +238,43 @@ async def _count_instructions(settings: Settings, found: Results, progress: Prog
     progress.update(bar, completed=settings.long_rounds)
 
 
-async def _count_jobs(
-    node: instructions.CountedNode, python: str, settings: Settings, ready: asyncio.Barrier
-) -> list[float]:
-    """Each version runs its own SDK. Most of the jobs wait in the queue, which costs more than finding a worker."""
-    command = python, job_rounds.__file__, *node.cluster.client.servers.addresses
-    process = await asyncio.create_subprocess_exec(*command, stdin=PIPE, stdout=PIPE, env=own_packages_only())
+async def _key_writes(settings: Settings, subject: Subject) -> float:
+    return float(await _output(_python(subject, settings), settings.programs / "key_writes.py"))
 
-    async def run(count: int) -> None:
-        assert process.stdin is not None and process.stdout is not None
-        process.stdin.write(b"%d\n" % count)
-        if not await process.stdout.readline():
-            raise KonikError(f"`{' '.join(command)}` has ended early")
 
-    try:
-        await run(2 * job_rounds.SLOTS)
-        found, count = list[float](), JOBS_PER_RUN * settings.instruction_runs
-        for _ in range(settings.long_rounds):
-            await ready.wait()
-            found.append(await node.millions(run(count)) / count)
-        return found
-    finally:
-        if process.returncode is None:
-            process.kill()
-            await process.wait()
+async def _general_path(settings: Settings, subject: Subject) -> dict[str, float]:
+    """Counts in memory, because a node's other commands would hide a loss behind their gains."""
+    program, found = settings.programs / "declined_commands.py", {}
+    with instructions.counting() as counts:
+        command = *counts.command, "--quiet", _python(subject, settings), program
+        environment = own_packages_only() | {"PYTHONHASHSEED": "0"}
+        process = await asyncio.create_subprocess_exec(*command, stdin=PIPE, stdout=PIPE, env=environment)
+        lines = list[str]()
+
+        async def advance(reply: bytes = b"\n") -> None:
+            assert process.stdin is not None and process.stdout is not None
+            process.stdin.write(reply)
+            lines.append((await process.stdout.readline()).decode().strip())
+            if not lines[-1] and await process.wait():
+                raise KonikError(f"{program} has failed with the {subject}")
+
+        try:
+            await advance(reply=b"")
+            await counts.start([process.pid])
+            while case := lines[-1]:
+                millions = await counts.millions([process.pid], advance())
+                found[case] = millions / int(lines[-1])
+                await advance()
+        finally:
+            if process.returncode is None:
+                process.kill()
+                await process.wait()
+    return found
+
+
+async def _partitions(settings: Settings, partitions: int) -> float:
+    runs = round(COUNTED_RUNS_PER_S * settings.seconds)
+    return await partition_instructions.millions_per_task(settings.directory, runs, partitions)
 
 
 async def _saga(settings: Settings, subject: Subject) -> Report:
@@ -251,13 +285,12 @@ async def _saga(settings: Settings, subject: Subject) -> Report:
     return Report(**json.loads(file.read_text()))
 
 
-async def _jobs(settings: Settings, name: str) -> Figures:
-    released = {each: way for way, each in ON_RELEASE.items()}
-    subject, way = (Subject.RELEASE, released[name]) if name in released else (Subject.CHECKOUT, Way(name))
-    python = _python(subject, settings)
-    async with new_cluster(python, Security.PLAIN, settings.directory) as servers:
-        arguments = json.dumps([way, servers.addresses, servers.pids, settings.seconds])
-        return Figures(**json.loads(await _output(python, jobs.__file__, arguments)))
+async def _jobs(settings: Settings, subject: Subject) -> dict[str, float]:
+    """Each version runs its own SDK."""
+    python, launch = _python(subject, settings), Launch(preamble=job_lives.SHORT_RETENTION)
+    async with new_cluster(python, Security.PLAIN, settings.directory, launch) as servers:
+        arguments = json.dumps([servers.addresses, servers.pids, settings.seconds])
+        return dict(json.loads(await _output(python, job_lives.__file__, arguments)))
 
 
 async def _output(*command: Any) -> bytes:

@@ -20,7 +20,14 @@ from jwt.algorithms import RSAAlgorithm
 
 from konik.api.pb.security_pb2 import Principal
 from konik.bench import machine
-from konik.bench.cluster import ADMIN, START_MAX_S, ClusterNotWhole, free_ports, own_packages_only, whole
+from konik.bench.cluster import (
+    ADMIN,
+    START_MAX_S,
+    ClusterNotWhole,
+    free_ports,
+    own_packages_only,
+    whole,
+)
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.environment import CERTIFICATES, from_environment
 from konik.sdk.errors import KonikError, SettingError
@@ -75,6 +82,23 @@ class Servers:
         """The CPU time that all processes have used so far."""
         return sum(map(machine.cpu_s, self.pids))
 
+    def memory_mib(self) -> float:
+        """The resident memory of the largest process, without mapped files."""
+        return max(map(machine.memory_bytes, self.pids)) / 2**20
+
+
+@dataclass(frozen=True)
+class Launch:
+    """How nodes start. `under` wraps the interpreter, and `preamble` is code that each process runs first."""
+
+    partitions: int = 1
+    under: Sequence[str] = ()
+    preamble: str = ""
+    start_max_s: float = START_MAX_S
+
+
+ORDINARY = Launch()
+
 
 def running(addresses: str, pids: str) -> Servers | None:
     """Describes servers that run on this machine without authentication, or returns None if both lists are empty.
@@ -93,7 +117,7 @@ def running(addresses: str, pids: str) -> Servers | None:
 
 
 @asynccontextmanager
-async def new_cluster(python: str, security: Security, base: Path) -> AsyncIterator[Servers]:
+async def new_cluster(python: str, security: Security, base: Path, launch: Launch = ORDINARY) -> AsyncIterator[Servers]:
     """Starts three nodes of the Konik that `python` imports, in a temporary directory below `base`.
 
     Raises ClusterNotWhole with the nodes' output if they do not elect a leader.
@@ -109,24 +133,31 @@ async def new_cluster(python: str, security: Security, base: Path) -> AsyncItera
             caller = {**caller, "token": provider.token}
             authentication = {"oauth.issuer": provider.url, "oauth.audience": AUDIENCE}
 
-        first = free_ports(len(NODES))
+        (directory / "sitecustomize.py").write_text(launch.preamble)
+        variables = {"PYTHONPATH": str(directory)} if launch.preamble else {}
+        first = free_ports(len(NODES), launch.partitions)
         ports = {node: first + number for number, node in enumerate(NODES)}
         log, pids = directory / "nodes.log", []
         for node in NODES:
             settings = _settings(node, ports, directory, authentication)
+            if launch.partitions > 1:
+                settings["partitions"] = launch.partitions
             file = directory / f"{node}.toml"
             file.write_text("".join(f"{key} = {json.dumps(value)}\n" for key, value in settings.items()))
-            process = await _konik(python, log, "server", "--config", str(file), "--bootstrap")
+            arguments = "server", "--config", str(file), "--bootstrap"
+            process = await _konik((*launch.under, python), log, *arguments, **variables)
             stack.push_async_callback(_kill, process)
             pids.append(process.pid)
 
         addresses = [f"127.0.0.1:{port}" for port in ports.values()]
         async with Client(addresses, **caller) as client:
             try:
-                await whole(client, START_MAX_S)
+                await whole(client, launch.start_max_s)
             except ClusterNotWhole:
                 output = log.read_text() or "none. Is the machine overloaded?"
-                raise ClusterNotWhole(f"no leader after {START_MAX_S:g} s. The nodes' output: {output}") from None
+                raise ClusterNotWhole(
+                    f"no leader after {launch.start_max_s:g} s. The nodes' output: {output}"
+                ) from None
             if authentication:
                 await client.call("PutPrincipal", ADMIN, Principal)
         yield Servers(addresses, pids, caller)
@@ -163,21 +194,24 @@ async def _issue_certificates(python: str, directory: Path) -> Any:
     """Writes certificates for the nodes and one client, and returns the client's channel credentials."""
     log = directory / "certs.log"
     for arguments in (("node", *(f"{node}=127.0.0.1" for node in NODES)), ("client", ADMIN.id)):
-        process = await _konik(python, log, "certs", *arguments, "--directory", str(directory))
+        process = await _konik([python], log, "certs", *arguments, "--directory", str(directory))
         if await process.wait():
             raise KonikError(f"`konik certs` failed: {log.read_text()}")
     return from_environment({CERTIFICATES: str(directory / "clients" / ADMIN.id)})["credentials"]
 
 
-async def _konik(python: str, log: Path, *arguments: str) -> asyncio.subprocess.Process:
+async def _konik(python: Sequence[str], log: Path, *arguments: str, **variables: str) -> asyncio.subprocess.Process:
     with log.open("ab") as output:
-        command = (python, "-m", "konik.sdk.cli", *arguments)
-        return await asyncio.create_subprocess_exec(*command, stdout=output, stderr=output, env=own_packages_only())
+        command, environment = (*python, "-m", "konik.sdk.cli", *arguments), own_packages_only() | variables
+        return await asyncio.create_subprocess_exec(*command, stdout=output, stderr=output, env=environment)
 
 
 async def _kill(process: asyncio.subprocess.Process) -> None:
     """The data is discarded, and a graceful stop of the last node would wait seconds for a majority."""
-    with suppress(ProcessLookupError):
+    with suppress(ProcessLookupError, psutil.NoSuchProcess):
+        for replica in psutil.Process(process.pid).children():
+            with suppress(psutil.NoSuchProcess):
+                replica.kill()
         process.kill()
     await process.wait()
 

@@ -1,9 +1,9 @@
-"""Compares the cost of a task by the size of its value: `@workflow` and builder, with a release and LittleHorse.
+"""Compares the cost of a task by the size of its value: `@workflow` and builder, with a release or LittleHorse.
 
 Every subject has the same worker, which uses LittleHorse's protocol.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from rich.progress import Progress
@@ -15,6 +15,7 @@ from konik.bench.workloads import Style, Workload
 
 IN_FLIGHT = {0: 256, 5: 256, 100: 128, 1000: 16}
 """The lines of each order that is measured, with the runs in flight."""
+SMALL, LARGE = (0, 5), (100, 1000)
 
 
 @dataclass(frozen=True)
@@ -27,11 +28,11 @@ class Series:
     latency_ms: list[float] = field(default_factory=list)
 
 
-def series_of(subjects: list[Subject]) -> list[Series]:
+def series_of(subjects: list[Subject], sizes: Sequence[int]) -> list[Series]:
     """Returns empty series. Those of one size are neighbours, so that they are measured close together."""
     return [
         Series(subject, Workload(style, lines))
-        for lines in IN_FLIGHT
+        for lines in sizes
         for subject in subjects
         for style in Style
         if subject is not Subject.LITTLEHORSE or style is Style.BUILDER

@@ -2,16 +2,17 @@
 
 import re
 import textwrap
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
-from operator import attrgetter
+from operator import attrgetter, itemgetter
 from statistics import median
 from typing import Any
 
 from konik.bench import machine
-from konik.bench.comparison import backlog, sampling
+from konik.bench.comparison import sampling
 from konik.bench.comparison.jobs import Way
-from konik.bench.comparison.schedule import ON_RELEASE, Results, Settings
+from konik.bench.comparison.partition_instructions import FEW, MANY
+from konik.bench.comparison.schedule import SIZES, Results, Settings
 from konik.bench.comparison.servers import Subject
 from konik.bench.comparison.sizes import IN_FLIGHT
 from konik.bench.report import Report
@@ -19,23 +20,25 @@ from konik.bench.scaling import results as scaling
 from konik.bench.workloads import Style, Workload
 from konik.sdk.errors import KonikError
 
-# A checkout must be no slower than the release. The margins are the noise between rounds; key writes have none.
+# The gains over 0.4.0, which has no straight path.
+TASK_RATIO_MAX = 0.5
+JOB_RATIO_MAX = 0.45
+SAGA_RATIO_MAX = 0.65
+
+# Nothing else may be worse than in the release. The margins are the noise between rounds; key writes have none.
 KEY_WRITES_RATIO_MAX = 1.0
 INSTRUCTIONS_RATIO_MAX = 1.05
-JOB_INSTRUCTIONS_RATIO_MAX = 1.1
 TIME_RATIO_MAX = 1.1
+MEMORY_RATIO_MAX = 1.1
 
 SECURITY_RATIO_MAX = 1.15
-RESULT_RATIO_MAX = 2.0
-VIEW_RATIO_MAX = 2.0
+PARTITIONS_RATIO_MAX = 1.3
 
-LITTLEHORSE_RATIOS_MAX = (0.89, 0.85, 0.47, 0.31, 1.1)
-"""For a `@workflow`: the CPU time with each size of value, as measured for 0.3.0, and the latency."""
-SIZE_NAMES = (
-    *(f"Server CPU per task, {f'{lines:,} lines' if lines else 'a number'}" for lines in IN_FLIGHT),
-    f"From a report to the next task, {Workload.lines} lines",
-)
+LITTLEHORSE_CPU_RATIOS_MAX = {0: 0.5, 5: 0.5, 100: 0.47, 1000: 0.31}
+"""For a `@workflow`, by the lines of its order."""
+LITTLEHORSE_LATENCY_RATIO_MAX = 0.9
 
+MILLIONS = "{:.2f} million"
 LINE_LENGTH = 120
 
 
@@ -49,8 +52,11 @@ class Metric:
 CPU = Metric("Server CPU per task", attrgetter("cpu_ms_per_task"), "{:.2f} ms")
 THROUGHPUT = Metric("Tasks per second", attrgetter("tasks_per_s"), "{:,.0f}")
 SAGA_CPU = Metric("Server CPU per task of the order saga", attrgetter("server_cpu_ms_per_task"), "{:.2f} ms")
-STANDALONE_CPU = Metric("Server CPU, with `start`", attrgetter("server_cpu_ms"), "{:.2f} ms")
-START_MANY_CPU = Metric("CPU of servers, client and worker, with `start_many`", attrgetter("cpu_ms"), "{:.2f} ms")
+JOB_CPU = [Metric(f"Server CPU per job with its deletion, `{way}`", itemgetter(way), "{:.2f} ms") for way in Way]
+MEMORY = Metric("A node's memory", attrgetter("memory_mib"), "{:.0f} MiB")
+INSTRUCTIONS = Metric("Instructions per task with a number", float, MILLIONS)
+KEY_WRITES = Metric("Key writes per task", float, "{:.1f}")
+RESULT = Metric("From the last task's report to `result()`, median", attrgetter("result_ms"), "{:.1f} ms")
 P50 = Metric("Latency, p50", attrgetter("latency_p50_ms"), "{:.1f} ms")
 P99 = Metric("Latency, p99", attrgetter("latency_p99_ms"), "{:.1f} ms")
 
@@ -90,6 +96,10 @@ class Row:
         return f"{bound}, {'**missed**' if self.is_missed else 'met'}"
 
 
+def without_targets(rows: Sequence[Row]) -> list[Row]:
+    return [replace(row, ratio_max=None, ratio_min=None) for row in rows]
+
+
 def missed(results: Results) -> list[str]:
     """The names of the targets that were missed."""
     found = [
@@ -115,19 +125,29 @@ def for_terminal(results: Results, settings: Settings) -> str:
 
 
 def for_manual(results: Results, settings: Settings) -> dict[str, str]:
-    """This checkout's own figures, by the name of their marker in docs/performance.md or README.md."""
+    """The figures without targets, by the name of their marker in docs/performance.md or README.md."""
+
+    def section(columns: tuple[str, str], rows: Sequence[Row]) -> str:
+        return f"{_conditions(settings)}\n\n{table(columns, without_targets(rows))}"
+
     found = _one_partition_for_manual(results, settings) if results.samples else {}
     if results.sagas:
         found["saga"] = _saga(results.sagas[Subject.CHECKOUT])
-    if results.warm_up:
-        found["sizes"] = _sizes_for_manual(results, settings)
+    if results.tls:
+        found["tls"] = section(("With TLS", "Without"), _security_rows(results))
+    if rows := [row for row in _release_rows(results) if row.ratio_max is not None]:
+        found["release"] = section(("This version", settings.release), rows)
+    if results.partitions:
+        found["partition instructions"] = section(*_partition_table(results))
+    for part, lines in SIZES.items():
+        if any(each.subject is Subject.LITTLEHORSE and each.workload.lines in lines for each in results.sizes):
+            found[part] = _sizes_for_manual(results, settings, lines)
     return found
 
 
 def _one_partition_for_manual(results: Results, settings: Settings) -> dict[str, str]:
-
-    def figure(metric: Metric, subject: Subject = Subject.CHECKOUT) -> str:
-        return metric.format.format(median(map(metric.read, results.samples[subject])))
+    def figure(metric: Metric) -> str:
+        return metric.format.format(median(map(metric.read, results.samples[Subject.CHECKOUT])))
 
     headline = [
         ["Measure", "Result"],
@@ -135,22 +155,15 @@ def _one_partition_for_manual(results: Results, settings: Settings) -> dict[str,
         ["Server CPU per task, over all three nodes", figure(CPU)],
         ["From a task's report to the next task, median", figure(P50)],
     ]
-    details = [
-        ["The same, 99th percentile", figure(P99)],
-        ["From the last task's report to `result()`, median", f"{median(_result_row(results).values):.1f} ms"],
-    ]
-    secured = [
-        ["With TLS and", "Server CPU per task", "From a report to the next task, median"],
-        *([each, figure(CPU, each), figure(P50, each)] for each in (Subject.CERTIFICATES, Subject.TOKENS)),
-    ]
+    details = [["The same, 99th percentile", figure(P99)], [RESULT.name, figure(RESULT)]]
     return {
-        "one partition": "\n\n".join((_conditions(settings), markdown(headline + details), markdown(secured))),
+        "one partition": "\n\n".join((_conditions(settings), markdown(headline + details))),
         "headline": markdown(headline),
     }
 
 
-def _sizes_for_manual(results: Results, settings: Settings) -> str:
-    python, builder = (_size_rows(results, style, Subject.LITTLEHORSE, Style.BUILDER) for style in Style)
+def _sizes_for_manual(results: Results, settings: Settings, sizes: Collection[int]) -> str:
+    python, builder = (_size_rows(results, style, Subject.LITTLEHORSE, sizes) for style in Style)
     lines = [["Measure", "LittleHorse", "Konik, builder", "Konik, `@workflow`", "`@workflow` ÷ LittleHorse (range)"]]
     for of_python, of_builder in zip(python, builder, strict=True):
         name, own, littlehorse, ratio = of_python.cells()
@@ -194,96 +207,88 @@ def partitions_for_manual(rounds: Sequence[scaling.Results]) -> dict[str, str]:
     return {"partitions": f"{_wrapped(machine.conditions(rounds[0].file_system))}\n\n{markdown(rows)}"}
 
 
-def rewritten(page: str, name: str, text: str) -> str:
-    """Replaces the text between a section's markers."""
+def rewritten(page: str, name: str, text: str, *, is_shared: bool = False) -> str:
+    """Replaces the text between a section's markers.
+
+    Parts that run alone can share a table. Its other rows stay if only the date of its conditions has changed.
+    """
     marked = re.search(rf"<!-- benchmark: {name} -->\n(.*?)<!-- end -->", page, re.DOTALL)
     if marked is None:
         raise KonikError(f"the page has no section between <!-- benchmark: {name} --> and <!-- end -->")
+    if is_shared:
+        text = _merged(marked[1].strip(), text)
     return f"{page[: marked.start(1)]}\n{text}\n\n{page[marked.end(1) :]}"
+
+
+def _merged(old: str, new: str) -> str:
+    (old_head, _, old_rows), (head, rule, rows) = (each.partition("--- |\n") for each in (old, new))
+    if len({re.sub(r"\d{4}-\d\d-\d\d", "", each) for each in (old_head, head)}) > 1:
+        return new
+    by_name = {row.split("|")[1]: row for row in (*old_rows.splitlines(), *rows.splitlines())}
+    return head + rule + "\n".join(by_name.values())
 
 
 def _tables(results: Results) -> dict[tuple[str, str], list[Row]]:
     """The comparisons that were measured, by the titles of their columns."""
     found = {("This checkout", "the release"): _release_rows(results)}
-    if results.samples:
+    if results.tls:
         found["With TLS", "plain"] = _security_rows(results)
-        found["To `result()`", "to the next task"] = [_result_row(results)]
-    if views := results.view_ms:
-        found[f"{backlog.LONG:,} waiting jobs", f"{backlog.SHORT:,}"] = [
-            Row(
-                "The view of queues and incidents",
-                "{:.2f} ms",
-                views[backlog.LONG],
-                views[backlog.SHORT],
-                VIEW_RATIO_MAX,
-            )
-        ]
-    if results.jobs:
-        found["A standalone task", "the release"] = [
-            _row(results.jobs, STANDALONE_CPU, Way.START, ON_RELEASE[Way.START], TIME_RATIO_MAX),
-            _row(results.jobs, START_MANY_CPU, Way.START_MANY, ON_RELEASE[Way.START_MANY], TIME_RATIO_MAX),
-        ]
-        found["A standalone task", "a wrapper workflow on this checkout"] = [
-            _row(results.jobs, STANDALONE_CPU, Way.START, Way.WRAPPER),
-            _row(results.jobs, START_MANY_CPU, Way.START_MANY, Way.WRAPPER),
-        ]
-    return {columns: rows for columns, rows in (found | _size_tables(results)).items() if rows}
-
-
-def _size_tables(results: Results) -> dict[tuple[str, str], list[Row]]:
-    """The comparisons by size, by the titles of their columns."""
-    subjects, found = {each.subject for each in results.sizes}, {}
+    if results.partitions:
+        found.update([_partition_table(results)])
     for style, name in ((Style.PYTHON, "`@workflow`"), (Style.BUILDER, "Builder")):
-        if Subject.RELEASE in subjects:
-            rows = _size_rows(results, style, Subject.RELEASE, style)
-            found[name, "the release"] = [replace(row, ratio_max=TIME_RATIO_MAX) for row in rows]
-        if Subject.LITTLEHORSE in subjects:
-            rows = _size_rows(results, style, Subject.LITTLEHORSE, Style.BUILDER)
-            if style is Style.PYTHON:
-                rows = [replace(row, ratio_max=most) for row, most in zip(rows, LITTLEHORSE_RATIOS_MAX, strict=True)]
-            found[name, "LittleHorse"] = rows
-    return found
+        rows = _size_rows(results, style, Subject.RELEASE)
+        found[name, "the release"] = [replace(row, ratio_max=TIME_RATIO_MAX) for row in rows]
+        rows = _size_rows(results, style, Subject.LITTLEHORSE)
+        found[name, "LittleHorse"] = rows if style is Style.PYTHON else without_targets(rows)
+    return {columns: rows for columns, rows in found.items() if rows}
 
 
-def _size_rows(results: Results, style: Style, baseline: Subject, baseline_style: Style) -> list[Row]:
-    def figures(subject: Subject, style: Style) -> list[list[float]]:
-        series = [each for each in results.sizes if (each.subject, each.workload.style) == (subject, style)]
-        return [each.cpu_ms_per_task for each in series] + [each.latency_ms for each in series if each.latency_ms]
+def _partition_table(results: Results) -> tuple[tuple[str, str], list[Row]]:
+    many, few = results.partitions[MANY], results.partitions[FEW]
+    row = Row("Instructions per task, all server processes", MILLIONS, many, few, PARTITIONS_RATIO_MAX)
+    return (f"{MANY} partitions", f"{FEW} partition"), [row]
 
-    columns = SIZE_NAMES, figures(Subject.CHECKOUT, style), figures(baseline, baseline_style)
-    return [Row(name, "{:.1f} ms", values, base) for name, values, base in zip(*columns, strict=True)]
+
+def _size_rows(results: Results, style: Style, baseline: Subject, sizes: Collection[int] = IN_FLIGHT) -> list[Row]:
+    """The rows of the sizes that were measured, with the targets against LittleHorse."""
+    series, rows = {(each.subject, each.workload): each for each in results.sizes}, []
+    baseline_style = Style.BUILDER if baseline is Subject.LITTLEHORSE else style
+    for lines in sizes:
+        if (base := series.get((baseline, Workload(baseline_style, lines)))) is None:
+            continue
+        own, size = series[Subject.CHECKOUT, Workload(style, lines)], f"{lines:,} lines" if lines else "a number"
+        name, most = f"{CPU.name}, {size}", LITTLEHORSE_CPU_RATIOS_MAX[lines]
+        rows.append(Row(name, "{:.1f} ms", own.cpu_ms_per_task, base.cpu_ms_per_task, most))
+        if own.latency_ms:
+            name = f"From a report to the next task, {size}"
+            rows.append(Row(name, "{:.1f} ms", own.latency_ms, base.latency_ms, LITTLEHORSE_LATENCY_RATIO_MAX))
+    return rows
 
 
 def _release_rows(results: Results) -> list[Row]:
-    checkout, release, rows = Subject.CHECKOUT, Subject.RELEASE, []
-    if counts := results.million_instructions:
-        name = "Instructions per task with a number"
-        rows.append(Row(name, "{:.2f} million", counts[checkout], counts[release], INSTRUCTIONS_RATIO_MAX))
-    if counts := results.job_instructions:
-        name = "Instructions per job"
-        rows.append(Row(name, "{:.2f} million", counts[checkout], counts[release], JOB_INSTRUCTIONS_RATIO_MAX))
-    if writes := results.key_writes:
-        rows.append(Row("Key writes per task", "{:.1f}", [writes[checkout]], [writes[release]], KEY_WRITES_RATIO_MAX))
-    if results.sagas:
-        rows.append(_row(results.sagas, SAGA_CPU, checkout, release, TIME_RATIO_MAX))
-    if results.samples:
-        targets = {CPU: TIME_RATIO_MAX, THROUGHPUT: None, P50: TIME_RATIO_MAX, P99: None}
-        rows += [_row(results.samples, metric, checkout, release, most) for metric, most in targets.items()]
-    return rows
+    cases = results.general_path[Subject.CHECKOUT][0] if results.general_path else {}
+    general = [Metric(f"Instructions on the general path, {case}", itemgetter(case), MILLIONS) for case in cases]
+    targets: list[tuple[Mapping[Subject, Sequence[object]], Metric, float | None]] = [
+        (results.samples, CPU, TASK_RATIO_MAX),
+        (results.samples, THROUGHPUT, None),
+        (results.samples, P50, TIME_RATIO_MAX),
+        (results.samples, P99, None),
+        (results.samples, MEMORY, MEMORY_RATIO_MAX),
+        (results.sagas, SAGA_CPU, SAGA_RATIO_MAX),
+        *((results.job_cpu_ms, metric, JOB_RATIO_MAX) for metric in JOB_CPU),
+        *((results.general_path, metric, INSTRUCTIONS_RATIO_MAX) for metric in general),
+        (results.million_instructions, INSTRUCTIONS, INSTRUCTIONS_RATIO_MAX),
+        (results.key_writes, KEY_WRITES, KEY_WRITES_RATIO_MAX),
+    ]
+    return [_row(rounds, metric, Subject.CHECKOUT, Subject.RELEASE, most) for rounds, metric, most in targets if rounds]
 
 
 def _security_rows(results: Results) -> list[Row]:
     return [
-        _row(results.samples, metric, subject, Subject.CHECKOUT, SECURITY_RATIO_MAX, suffix=f", with {subject}")
+        _row(results.tls, metric, subject, Subject.CHECKOUT, SECURITY_RATIO_MAX, suffix=f", with {subject}")
         for subject in (Subject.CERTIFICATES, Subject.TOKENS)
         for metric in (CPU, P50)
     ]
-
-
-def _result_row(results: Results) -> Row:
-    measured = [sample.result for sample in results.samples[Subject.CHECKOUT] if sample.result is not None]
-    to_result, to_next_task = [each.result_ms for each in measured], [each.next_task_ms for each in measured]
-    return Row("Time from a report, p50", "{:.1f} ms", to_result, to_next_task, RESULT_RATIO_MAX)
 
 
 def _row(

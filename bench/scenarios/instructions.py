@@ -11,8 +11,8 @@ import asyncio
 import shutil
 import sys
 import tempfile
-from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
+from contextlib import asynccontextmanager, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -24,15 +24,15 @@ from konik.bench.report import Report
 from konik.bench.scenarios.throughput import Load
 from konik.bench.workers import Protocol, reporting_worker
 from konik.bench.workloads import Workload
+from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError
 
 IN_FLIGHT = 32
-POLLS = 64
 WARM_UP_RUNS = 40
 """The first runs compile the workflow and fill caches."""
 TRANSLATING_RUNS = 4
 """Valgrind instruments code when it first runs. That takes time, in which the node's timers would add instructions."""
-START_MAX_S = 300.0
+START_MAX_S = CALL_MAX_S = 300.0
 POLL_INTERVAL_S = 0.1
 
 VALGRIND, CONTROL = "valgrind", "callgrind_control"
@@ -51,7 +51,7 @@ class Settings:
     workload: Workload = Workload()
 
 
-class _Counts:
+class Counts:
     """Controls valgrind, and reads the counts that it writes to a directory."""
 
     def __init__(self, directory: Path) -> None:
@@ -60,16 +60,17 @@ class _Counts:
         options = ("--tool=callgrind", "--instr-atstart=no", "--trace-children=yes")
         self.command = (VALGRIND, *options, f"--callgrind-out-file={directory}/%p")
 
-    async def start(self, pid: int) -> None:
+    async def start(self, pids: Sequence[int]) -> None:
         """Turns instrumentation on."""
-        await self._control("--instr=on", pid)
+        await asyncio.gather(*(self._control("--instr=on", pid) for pid in pids))
 
-    async def forget(self, pid: int) -> None:
-        """Resets the count to zero."""
-        await self._control("--zero", pid)
+    async def millions(self, pids: Sequence[int], work: Awaitable[object]) -> float:
+        """Returns the millions of instructions that the processes execute during the work. Raises CannotCount."""
+        await asyncio.gather(*(self._control("--zero", pid) for pid in pids))
+        await work
+        return sum(await asyncio.gather(*map(self._since_reset, pids))) / 1e6
 
-    async def of(self, pid: int) -> int:
-        """Returns the number of instructions since the last reset. Raises CannotCount."""
+    async def _since_reset(self, pid: int) -> int:
         await self._control("--dump", pid)
         dumps = list(self._directory.glob(f"{pid}.*"))
         written = [line for dump in dumps for line in dump.read_text().splitlines()]
@@ -91,18 +92,13 @@ class _Counts:
 class CountedNode:
     """A single node that runs under valgrind."""
 
-    def __init__(self, cluster: Cluster, counts: _Counts, pid: int, workload: Workload) -> None:
+    def __init__(self, cluster: Cluster, counts: Counts, pid: int, workload: Workload) -> None:
         self.cluster, self._counts, self._pid, self._workload = cluster, counts, pid, workload
 
     async def millions_per_task(self, runs: int, on_progress: Callable[[int], None] = lambda _: None) -> float:
         """Runs that many workflows and returns the millions of instructions per task. Raises CannotCount."""
-        return await self.millions(_complete(self.cluster, self._workload, runs, on_progress)) / (runs * STEPS)
-
-    async def millions(self, work: Awaitable[object]) -> float:
-        """Returns the millions of instructions that the node executes during the work. Raises CannotCount."""
-        await self._counts.forget(self._pid)
-        await work
-        return await self._counts.of(self._pid) / 1e6
+        work = complete(self.cluster.client, self._workload, runs, on_progress)
+        return await self._counts.millions([self._pid], work) / (runs * STEPS)
 
 
 def require_valgrind() -> None:
@@ -111,20 +107,26 @@ def require_valgrind() -> None:
         raise CannotCount("counting instructions needs valgrind, which is not installed: apt-get install valgrind")
 
 
+@contextmanager
+def counting() -> Iterator[Counts]:
+    """Raises CannotCount if valgrind is not installed."""
+    require_valgrind()
+    with tempfile.TemporaryDirectory() as directory:
+        yield Counts(Path(directory))
+
+
 @asynccontextmanager
 async def counted_node(
     base: Path, workload: Workload, tls: bool = False, python: str = sys.executable
 ) -> AsyncIterator[CountedNode]:
     """Starts a node in a new directory below `base` and warms it up. Raises CannotCount."""
-    require_valgrind()
-    with tempfile.TemporaryDirectory() as directory:
-        counts = _Counts(Path(directory))
+    with counting() as counts:
         async with started(1, base, tls, counts.command, START_MAX_S, python) as cluster:
             (node,) = (await cluster.figures()).values()
             await workload.register(cluster.client)
-            await _complete(cluster, workload, WARM_UP_RUNS, lambda _: None)
-            await counts.start(node.pid)
-            await _complete(cluster, workload, TRANSLATING_RUNS, lambda _: None)
+            await complete(cluster.client, workload, WARM_UP_RUNS)
+            await counts.start([node.pid])
+            await complete(cluster.client, workload, TRANSLATING_RUNS)
             yield CountedNode(cluster, counts, node.pid, workload)
 
 
@@ -143,14 +145,20 @@ async def measure(base: Path, tls: bool, settings: Settings, progress: Progress)
         )
 
 
-async def _complete(cluster: Cluster, workload: Workload, runs: int, on_progress: Callable[[int], None]) -> None:
+async def complete(
+    client: Client,
+    workload: Workload,
+    runs: int,
+    on_progress: Callable[[int], None] = lambda _: None,
+    in_flight: int = IN_FLIGHT,
+) -> None:
     """Runs `runs` workflows concurrently, and periodically reports how many have completed."""
-    wire, background = RawClient(), Background()
-    load = Load(wire, background, cluster.client.servers.addresses, workload, runs)
-    worker = reporting_worker(Protocol.KONIK, wire, background, load.do, load.stored, POLLS, workload.task)
+    wire, background = RawClient(timeout_s=CALL_MAX_S), Background()
+    load = Load(wire, background, client.servers.addresses, workload, runs)
+    worker = reporting_worker(Protocol.KONIK, wire, background, load.do, load.stored, 2 * in_flight, workload.task)
     try:
-        await worker.start(cluster.client)
-        for _ in range(IN_FLIGHT):
+        await worker.start(client)
+        for _ in range(in_flight):
             load.start_run()
         while load.workflows < runs:
             await background.until(asyncio.sleep(POLL_INTERVAL_S))

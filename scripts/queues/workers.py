@@ -8,16 +8,14 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, closing
 from functools import partial
 from http.client import HTTPConnection
-from importlib import metadata
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import psutil
 from rich.progress import Progress
 
-from konik.bench import machine
 from konik.bench.cluster import DEV_PORT_OFFSETS, started
-from konik.bench.comparison import jobs, tables
+from konik.bench.comparison import jobs
 from konik.bench.comparison.schedule import alternate
 from konik.bench.comparison.tables import Row
 from konik.sdk import Client, Worker, task
@@ -95,11 +93,6 @@ async def compare(settings: Settings, progress: Progress) -> list[Row]:
         Row(f"A node's memory for {crowd}", "{:.0f} MiB", *crowds("memory_mib"), IDLE_RATIO_MAX),
         Row(f"A node's tickets for {crowd}", "{:,.0f}", *crowds("tickets"), IDLE_RATIO_MAX),
     ]
-
-
-def text(rows: Sequence[Row]) -> str:
-    conditions = f"{machine.conditions(machine.file_system(OUTPUT))} Celery {metadata.version('celery')}."
-    return f"{conditions}\n\n{tables.table(('Result', 'Baseline'), rows)}"
 
 
 def _columns(found: Mapping[Any, Sequence[object]], subject: object, baseline: object, field: str) -> list[list[float]]:

@@ -78,13 +78,14 @@ def test_the_scaling_benchmark_reports_every_process_and_loses_nothing(tmp_path)
 @pytest.mark.soak
 def test_the_comparison_measures_the_last_release_and_every_kind_of_authentication():
     command = (sys.executable, "-m", "scripts.benchmark", "--rounds", "1", "--seconds", "1")
-    ran = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=SECONDS_MAX)
+    ran = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=2 * SECONDS_MAX)
     assert ran.returncode == 0 or ran.stderr.startswith("Missed targets"), ran.stdout + ran.stderr
     results = json.loads((ROOT / "build" / "benchmark" / "results.json").read_text())
     rounds = {subject: len(samples) for subject, samples in results["samples"].items()}
-    assert rounds == {"release": 1, "checkout": 1, "certificates": 1, "tokens": 1}
-    assert set(results["million_instructions"]) == set(results["sagas"]) == {"release", "checkout"}
-    assert set(results["jobs"]) == {"wrapper on the release", "wrapper", "start", "start_many"}
+    assert rounds == {"release": 1, "checkout": 1} and set(results["tls"]) == {"checkout", "certificates", "tokens"}
+    for part in ("million_instructions", "general_path", "sagas", "job_cpu_ms"):
+        assert set(results[part]) == {"release", "checkout"}
+    assert set(results["partitions"]) == {"1", "4"}
     failover = results["failover"]
     assert (failover["lost"], failover["duplicated"], failover["refused_commands"]) == (0, 0, [])
 

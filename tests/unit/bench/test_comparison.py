@@ -1,28 +1,31 @@
 """The comparison of `make benchmark`: its samples, ratios, targets and tables."""
 
 import os
+import subprocess
+import sys
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from konik.bench.comparison import sampling, servers, tables
-from konik.bench.comparison.jobs import Figures, Way
-from konik.bench.comparison.sampling import ResultLatency, Sample, Window
-from konik.bench.comparison.schedule import ON_RELEASE, Results, Settings
+from konik.bench.comparison.jobs import Way
+from konik.bench.comparison.sampling import Sample, Window
+from konik.bench.comparison.schedule import Results, Settings
 from konik.bench.comparison.servers import Subject, in_turn
-from konik.bench.comparison.sizes import series_of
+from konik.bench.comparison.sizes import LARGE, SMALL, series_of
 from konik.bench.load import STEPS
 from konik.bench.report import Report
 from konik.bench.scaling import results as scaling
 from konik.bench.workers import Protocol
 from konik.bench.workloads import Style, Workload
 from konik.sdk.errors import KonikError, SettingError
+from tests.engine import declined_commands
 
 PAGE = Path(__file__).parents[3] / "docs" / "performance.md"
 README = PAGE.parents[1] / "README.md"
-SETTINGS = Settings("abc1234", "python", Path("unused"), rounds=3)
-KONIK = (Subject.RELEASE, Subject.CHECKOUT, Subject.CERTIFICATES, Subject.TOKENS)
+SETTINGS = Settings("abc1234", "python", Path("unused"), Path("unused"), rounds=3)
+TLS = (Subject.CHECKOUT, Subject.CERTIFICATES, Subject.TOKENS)
 
 
 @pytest.fixture(autouse=True)
@@ -31,22 +34,30 @@ def on_a_disk(monkeypatch):
 
 
 def cpu(*ms_per_task):
-    return [Sample(each, 1000, 3, 8, ResultLatency(4, 3)) for each in ms_per_task]
+    return [Sample(each, 1000, 3, 8, 100, 4) for each in ms_per_task]
 
 
-def results(samples=(), instructions=1.6, lost=0, warm_up=(), key_writes=24):
+def versions(checkout, release):
+    return {Subject.CHECKOUT: [checkout], Subject.RELEASE: [release]}
+
+
+def results(samples=(), tls=(), instructions=1.6, lost=0, warm_up=(), key_writes=24, job=4.4, general=1.04, four=1.29):
     return Results(
-        dict.fromkeys(KONIK, cpu(1, 1, 1)) | dict(samples),
-        {Subject.RELEASE: [2.0], Subject.CHECKOUT: [instructions]},
-        Report("failover", {}, gaps_s=[0.05, 0.1], lost=lost, duplicated=0, acknowledged=1234),
-        [Window(each, 500) for each in warm_up],
-        {Subject.RELEASE: 24, Subject.CHECKOUT: key_writes},
+        samples={Subject.CHECKOUT: cpu(1, 1, 1), Subject.RELEASE: cpu(2, 2, 2)} | dict(samples),
+        tls=dict.fromkeys(TLS, cpu(1, 1, 1)) | dict(tls),
+        job_cpu_ms=versions({Way.START: job, Way.START_MANY: 4}, dict.fromkeys(Way, 10)),
+        warm_up=[Window(each, 500) for each in warm_up],
+        key_writes=versions(key_writes, 24),
+        million_instructions=versions(instructions, 2.0),
+        general_path=versions({"a retry": general}, {"a retry": 1.0}),
+        partitions={1: [1.0], 4: [four]},
+        failover=Report("failover", {}, gaps_s=[0.05, 0.1], lost=lost, duplicated=0, acknowledged=1234),
     )
 
 
 def test_ratios_are_taken_within_a_round_and_shown_with_their_range():
-    found = results({Subject.RELEASE: cpu(1, 3, 2), Subject.CHECKOUT: cpu(1.05, 2.7, 4)})
-    row = "| Server CPU per task | 2.70 ms | 2.00 ms | 1.05 (0.90–2.00) | ≤ 1.1, met |"
+    found = results({Subject.RELEASE: cpu(1, 3, 2), Subject.CHECKOUT: cpu(0.45, 1.2, 4)})
+    row = "| Server CPU per task | 1.20 ms | 2.00 ms | 0.45 (0.40–2.00) | ≤ 0.5, met |"
     assert row in tables.for_terminal(found, SETTINGS)
     assert tables.missed(found) == []
 
@@ -56,14 +67,14 @@ def test_ratios_are_taken_within_a_round_and_shown_with_their_range():
     [
         ({"instructions": 2.12}, "Instructions per task with a number"),
         ({"key_writes": 25}, "Key writes per task"),
-        ({"samples": {Subject.RELEASE: cpu(0.85, 0.85, 1)}}, "Server CPU per task"),
-        ({"samples": {Subject.RELEASE: [Sample(1, 1000, 2.5, 8)] * 3}}, "Latency, p50"),
-        ({"samples": {Subject.TOKENS: cpu(1.2, 1.2, 1)}}, "Server CPU per task, with tokens"),
-        ({"samples": {Subject.CERTIFICATES: [Sample(1, 1000, 3.6, 8)] * 3}}, "Latency, p50, with certificates"),
-        (
-            {"samples": {Subject.CHECKOUT: [Sample(1, 1000, 3, 8, ResultLatency(6.1, 3))] * 3}},
-            "Time from a report, p50",
-        ),
+        ({"job": 4.6}, "Server CPU per job with its deletion, `start`"),
+        ({"general": 1.06}, "Instructions on the general path, a retry"),
+        ({"four": 1.31}, "Instructions per task, all server processes"),
+        ({"samples": {Subject.RELEASE: cpu(1.9, 1.9, 3)}}, "Server CPU per task"),
+        ({"samples": {Subject.RELEASE: [Sample(2, 1000, 2.5, 8, 100)] * 3}}, "Latency, p50"),
+        ({"samples": {Subject.RELEASE: [Sample(2, 1000, 3, 8, 90)] * 3}}, "A node's memory"),
+        ({"tls": {Subject.TOKENS: cpu(1.2, 1.2, 1)}}, "Server CPU per task, with tokens"),
+        ({"tls": {Subject.CERTIFICATES: [Sample(1, 1000, 3.6, 8, 100)] * 3}}, "Latency, p50, with certificates"),
         ({"lost": 1}, "lost calls"),
     ],
 )
@@ -72,13 +83,37 @@ def test_each_target_can_be_missed(changes, target):
     assert missed.partition(" (")[0] == target
 
 
-def test_jobs_have_targets_against_the_release_and_start_many_counts_the_application():
-    cpu_ms = {Way.WRAPPER: (8, 2), Way.START: (6, 9), Way.START_MANY: (4, 2.6)}
-    cpu_ms |= {ON_RELEASE[Way.START]: (10, 2), ON_RELEASE[Way.START_MANY]: (4, 1.5)}
-    found = Results({}, {}, None, [], jobs={name: [Figures(100, *each, 5)] for name, each in cpu_ms.items()})
-    text = tables.for_terminal(found, SETTINGS)
-    assert "| 6.00 ms | 10.00 ms | 0.60 (0.60–0.60) | ≤ 1.1, met |" in text and "| 8.00 ms | 0.75 (0.75–0.75) |" in text
-    assert "| 6.60 ms | 5.50 ms | 1.20 (1.20–1.20) | ≤ 1.1, **missed** |" in text and len(tables.missed(found)) == 1
+@pytest.mark.parametrize("case", declined_commands.CASES)
+def test_the_commands_that_stand_for_the_general_path_still_take_it(case):
+    declined_commands.prepared(case, count=1)()
+
+
+def test_a_slow_clock_delays_timers_and_agrees_with_them():
+    program = """
+import asyncio, time, uvloop
+from konik.bench.comparison import slow_clock
+real = time.monotonic
+slow_clock.install(10, origin_ns=0)
+async def main():
+    loop, before = asyncio.get_running_loop(), real()
+    assert before / 10 <= time.monotonic() <= real() / 10
+    loop.call_at(loop.time() + 0.01, (fired := asyncio.Event()).set)
+    await fired.wait()
+    assert real() - before > 0.05
+uvloop.run(main())
+"""
+    subprocess.run([sys.executable, "-c", program], check=True, timeout=60)
+
+
+def test_parts_that_run_alone_share_a_table_while_the_conditions_are_equal():
+    def written(page, release="abc1234", **measured):
+        text = tables.for_manual(Results(**measured), replace(SETTINGS, release=release))["release"]
+        return tables.rewritten(page, "release", text, is_shared=True)
+
+    page = written(PAGE.read_text(), key_writes=versions(77, 88))
+    page = written(written(page, million_instructions=versions(55, 66)), key_writes=versions(44, 88))
+    assert "| 55.00 million |" in page and "| 44.0 | 88.0 |" in page and "| 77.0 |" not in page
+    assert "| 55.00 million |" not in written(page, "def5678", key_writes=versions(44, 88))
 
 
 def test_the_saga_is_compared_with_the_release_and_written_as_medians():
@@ -86,7 +121,7 @@ def test_the_saga_is_compared_with_the_release_and_written_as_medians():
         clients = {"worker": 1, "client": 2}
         return [Report("saga", {}, 70, 10, each, client_cpu_ms_per_task=clients) for each in cpu_ms]
 
-    found = Results({}, {}, None, [], sagas={Subject.RELEASE: sagas(7, 7, 7), Subject.CHECKOUT: sagas(7, 9, 8)})
+    found = Results(sagas={Subject.RELEASE: sagas(7, 7, 7), Subject.CHECKOUT: sagas(7, 9, 8)})
     assert tables.missed(found) == ["Server CPU per task of the order saga (This checkout against the release)"]
     assert "| CPU per task, over all three nodes | 8.00 ms |" in tables.for_manual(found, SETTINGS)["saga"]
 
@@ -105,7 +140,7 @@ def test_the_table_says_whether_littlehorse_was_warm(warm_up, verdict):
 
 
 def by_size(python_ms, builder_ms, **others_ms):
-    series = series_of([Subject.CHECKOUT, *(Subject[name] for name in others_ms)])
+    series = series_of([Subject.CHECKOUT, *(Subject[name] for name in others_ms)], SMALL + LARGE)
     for each in series:
         ms = others_ms.get(each.subject.name) or (python_ms if each.workload.style is Style.PYTHON else builder_ms)
         each.cpu_ms_per_task.append(ms)
@@ -114,12 +149,15 @@ def by_size(python_ms, builder_ms, **others_ms):
 
 
 def test_each_size_has_its_target_against_littlehorse():
-    found = Results({}, {}, None, [Window(3, 500)], sizes=by_size(5, 20, LITTLEHORSE=10))
+    found = Results(warm_up=[Window(3, 500)], sizes=by_size(5, 20, LITTLEHORSE=10))
     assert tables.missed(found) == [
         f"Server CPU per task, {lines} lines (`@workflow` against LittleHorse)" for lines in ("100", "1,000")
     ]
     page = tables.rewritten(PAGE.read_text(), "sizes", tables.for_manual(found, SETTINGS)["sizes"])
     assert "| Server CPU per task, a number | 10.0 ms | 20.0 ms | 5.0 ms | 0.50 (0.50–0.50) |" in page
+    assert "1,000 lines | 10.0 ms" in tables.rewritten(
+        page, "large-values", tables.for_manual(found, SETTINGS)["large-values"]
+    )
 
 
 def test_no_size_may_be_slower_than_in_the_release():
@@ -128,10 +166,11 @@ def test_no_size_may_be_slower_than_in_the_release():
 
 
 def test_the_manual_gets_the_checkouts_figures_without_targets():
-    page, sections = PAGE.read_text(), tables.for_manual(results({Subject.TOKENS: cpu(7, 8, 9)}), SETTINGS)
+    page, sections = PAGE.read_text(), tables.for_manual(results(), SETTINGS)
+    for name in sections.keys() - {"headline"}:
+        assert not any(word in tables.rewritten(page, name, sections[name]) for word in ("Target", "≤", "missed"))
     new = tables.rewritten(page, "one partition", sections["one partition"])
-    assert "| tokens | 8.00 ms | 3.0 ms |" in new and new.count("| Throughput |") == 1
-    assert "missed" not in new and "abc1234" not in new
+    assert new.count("| Throughput |") == 1
     assert new.partition("<!-- end -->")[2] == page.partition("<!-- end -->")[2]
     assert "| 1,000 tasks per second |" in tables.rewritten(README.read_text(), "headline", sections["headline"])
     with pytest.raises(KonikError, match="benchmark: headline"):

@@ -1,0 +1,58 @@
+"""Measures the servers' CPU time for the whole life of a job, from its start until its retention has deleted it.
+
+The comparison also runs this file with the last release's interpreter, so it may import only what that release has.
+"""
+
+import asyncio
+import json
+import sys
+from collections.abc import Sequence
+from functools import partial
+
+import uvloop
+
+from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
+from konik.bench.comparison import jobs
+from konik.bench.comparison.jobs import Way
+from konik.sdk import Client, Worker, task
+
+SHORT_RETENTION = "from konik.statemachine import limits; limits.STANDALONE_RETENTION_S = 1"
+"""The preamble of the nodes. Konik 0.4.0 has no setting for how long it keeps a job."""
+POLL_INTERVAL_S = 0.1
+
+_finished = asyncio.Semaphore(0)
+
+
+@task(name="bench-short-lived")
+async def job(customer: str, amount: float) -> float:
+    _finished.release()
+    return amount
+
+
+async def cpu_ms(addresses: Sequence[str], pids: Sequence[int], seconds: float) -> dict[Way, float]:
+    """Raises TimeoutError if a job is lost, or is not deleted."""
+    count, found = round(jobs.JOBS_PER_S * seconds), {}
+    async with Client(addresses) as client, Worker(client, [job], concurrency=jobs.CALLERS):
+        ways: dict[Way, jobs.StartAll] = {
+            Way.START: jobs.one_by_one(partial(client.start, job)),
+            Way.START_MANY: partial(client.start_many, job),
+        }
+        await _run_until_deleted(client, ways[Way.START], jobs.WARM_UP_JOBS)
+        for way, start_all in ways.items():
+            before_s = jobs.cpu_s(pids)
+            await _run_until_deleted(client, start_all, count)
+            found[way] = 1000 * (jobs.cpu_s(pids) - before_s) / count
+    return found
+
+
+async def _run_until_deleted(client: Client, start_all: jobs.StartAll, count: int) -> None:
+    search = SearchWfRunRequest(wf_spec_name=f"task:{job.name}", limit=1)
+    async with asyncio.timeout(jobs.FINISH_MAX_S):
+        for _ in await start_all([(f"customer-{number}", number / 100) for number in range(count)]):
+            await _finished.acquire()
+        while (await client.call("SearchWfRun", search, WfRunIdList)).results:
+            await asyncio.sleep(POLL_INTERVAL_S)
+
+
+if __name__ == "__main__":
+    print(json.dumps(uvloop.run(cpu_ms(*json.loads(sys.argv[1])))))
