@@ -20,6 +20,10 @@ from konik.statemachine.security import audit
 
 Found = TypeVar("Found")
 
+GROUP_COMMANDS_MAX = 24
+GROUP_BYTES_MAX = 256 << 10
+"""Records are built in groups, because applying a command evicts their code from the processor's caches."""
+
 log = structlog.get_logger()
 
 
@@ -30,24 +34,35 @@ class AuditTrail:
         self._archive, self._thread = archive, thread
         self._recent: list[ArchivedRecord] = []
         """The records since the last durable checkpoint, in log order."""
+        self._group: list[Accepted] = []
+        """The commands after those, which have no record yet."""
+        self._group_bytes = 0
 
     def on_accepted(self, accepted: Accepted) -> None:
         """Records a command that succeeded. After a restart, the archive may already have it."""
-        if (record := archived(accepted)) is not None:
-            self._recent.append(record)
+        self._group.append(accepted)
+        self._group_bytes += len(accepted.command.request) + len(accepted.answer)
+        if len(self._group) >= GROUP_COMMANDS_MAX or self._group_bytes > GROUP_BYTES_MAX:
+            self._records()
+
+    def _records(self) -> list[ArchivedRecord]:
+        """Builds the missing records, and returns all that are in memory."""
+        self._recent += filter(None, map(archived, self._group))
+        self._group, self._group_bytes = [], 0
+        return self._recent
 
     def flush_job(self) -> Callable[[], None]:
         """Returns a function that writes all records so far to the archive. It must run on the state thread."""
-        return partial(self._archive.write, tuple(self._recent))
+        return partial(self._archive.write, tuple(self._records()))
 
     def on_checkpoint(self) -> None:
         """Drops the records that are now in the archive from memory."""
         last = self._archive.last
-        self._recent = [record for record in self._recent if record.entry > last]
+        self._recent = [record for record in self._records() if record.entry > last]
 
     async def find(self, wanted: AuditRequest) -> AsyncGenerator[AuditPart]:
         """Yields the records that match the request, in log order, up to the time of the call."""
-        recent = tuple(self._recent)
+        recent = tuple(self._records())
         before = recent[0].entry if recent else None  # The archive may hold these too, now or later.
         place = place_of(wanted.since_ms)
         while (block := await self._on_thread(partial(self._archive.read, place))) is not None:

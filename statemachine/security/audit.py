@@ -72,10 +72,10 @@ def record(accepted: Accepted) -> AuditRecord:
     kinds = _kinds(command.method)
     request = kinds.request.FromString(command.request)
     subject = _subject(METHODS[command.method], request, kinds.answer.FromString(accepted.answer))
-    for field in kinds.omitted:
-        request.ClearField(field)
-    for _, content in request.ListFields():
-        if isinstance(content, RepairAction):
+    for field, content in request.ListFields():
+        if field.name in kinds.omitted:
+            request.ClearField(field.name)
+        elif isinstance(content, RepairAction):
             for value in content.assign.variables.values():
                 value.Clear()
     request.DiscardUnknownFields()
@@ -98,13 +98,13 @@ class _Kinds(NamedTuple):
 
     request: type[Message]
     answer: type[Message]
-    omitted: tuple[str, ...]
+    omitted: frozenset[str]
 
 
 @lru_cache(maxsize=256)
 def _kinds(method: str) -> _Kinds:
     contract = _CONTRACT[method]
-    omitted = tuple(field.name for field in contract.input_type.fields if not _is_kept(field))
+    omitted = frozenset(field.name for field in contract.input_type.fields if not _is_kept(field))
     return _Kinds(GetMessageClass(contract.input_type), GetMessageClass(contract.output_type), omitted)
 
 

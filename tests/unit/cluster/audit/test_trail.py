@@ -112,6 +112,7 @@ async def test_a_defect_in_the_audit_costs_a_record_and_not_the_node(
     with monkeypatch.context() as patch:
         patch.setattr(audit, "record", broken)
         await put(node, "one")
+        assert await told(node) == []
     await put(node, "two")
     assert await told(node) == ["two"]
     await node.close()
