@@ -178,6 +178,7 @@ _FIELDS_BY_LIMIT: Final = {
         RepairAction.Rewind.accept SwitchRule.accept PreviewMigrationRequest.child_candidates
         RepairAction.Assign.typed TaskNode.permits AcquireNode.permits Node.blocks AcquireTaskPermitRequest.within
         PutSubscriptionRequest.kinds PutSubscriptionRequest.workflows PutSubscriptionRequest.statuses
+        AwaitWfRunsRequest.ids
     """,
     LIST_ITEMS_MAX: """
         LHTaskError.causes LHTaskException.causes ReportedCause.classes Cut.partitions

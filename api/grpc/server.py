@@ -11,7 +11,7 @@ from grpc_health.v1 import health, health_pb2, health_pb2_grpc
 
 from konik.api.auth.callers import Listener
 from konik.api.auth.token_gate import TokenInterceptor
-from konik.api.grpc import poll_stream, read_stream, start_batches, unary, work_stream
+from konik.api.grpc import poll_stream, read_stream, start_batches, unary, wait_batches, work_stream
 from konik.api.grpc.acceptor import eager_server
 from konik.api.grpc.admin import AUDIT_PATH, BACKUP_PATH, READ_SEGMENT_PATH, AdminService
 from konik.api.grpc.methods import RPCS, WIRE_SERVICE, Rpc
@@ -91,6 +91,7 @@ def handlers(serving: Router, admin: AdminService, listener: Listener) -> Handle
     found[start_batches.RPC.path] = grpc.unary_unary_rpc_method_handler(
         start_batches.StartBatches(serving, listener).serve
     )
+    found[wait_batches.PATH] = grpc.unary_stream_rpc_method_handler(wait_batches.WaitBatches(serving, listener).serve)
     for path, method in admin.methods.items():
         found[path] = grpc.unary_unary_rpc_method_handler(method)
     found[BACKUP_PATH] = grpc.unary_stream_rpc_method_handler(admin.backup)

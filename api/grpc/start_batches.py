@@ -13,13 +13,14 @@ from konik.api.grpc.unary import Unary
 from konik.api.pb import starts_pb2
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.starts_pb2 import RunWfsRequest, RunWfsResponse
-from konik.api.responses import RpcContext, caught, shortened
+from konik.api.responses import RpcContext, observed, shortened
 from konik.cluster.callers.proposer import UNKNOWN_OUTCOME
 from konik.cluster.gateway.router import Router
 from konik.cluster.replica.frontend import Call
 from konik.statemachine import admission
-from konik.statemachine.entry import Result, ok
+from konik.statemachine.entry import ClientId, Result, ok
 from konik.statemachine.registry import Kind
+from konik.statemachine.rejection import Code
 
 RPC: Final = Rpc(starts_pb2.DESCRIPTOR.services_by_name["Starts"].full_name, "RunWfs", RunWfsRequest, Kind.COMMAND)
 
@@ -55,20 +56,26 @@ async def run_batch(serving: Router, call: Call, batch: RunWfsRequest, deadline_
     hold_s, wait_s = (None, None) if deadline_s is None else (deadline_s * HOLD_SHARE, deadline_s * WAIT_SHARE)
 
     async def run(start: RunWfsRequest.Start) -> Result:
-        id = call.client_id and call.client_id._replace(text=f"{call.client_id.text}-{start.number}")
+        id = call.client_id and ClientId(f"{call.client_id.text}-{start.number}", call.client_id.created_ms)
         own = Call(_START, call.tenant, call.principal, id)
         return await serving.command(own, admission.canonical(RunWfRequest, start.request), hold_s)
 
-    tasks = [asyncio.create_task(caught(_START, run(start))) for start in batch.starts]
+    tasks = [asyncio.create_task(observed(_START, run(start))) for start in batch.starts]
     try:
         if tasks:
             await asyncio.wait(tasks, timeout=wait_s)
         response = RunWfsResponse()
         for task in tasks:
-            result = task.result() if task.done() else UNKNOWN_OUTCOME
-            message = result.message and shortened(result.message, MESSAGE_BYTES_MAX)
-            response.outcomes.add(code=result.code, message=message, wf_run=result.body, retry_ms=result.retry_ms)
+            set_outcome(response.outcomes.add(), task.result() if task.done() else UNKNOWN_OUTCOME)
         return response
     finally:
         for task in tasks:
             task.cancel()
+
+
+def set_outcome(outcome: RunWfsResponse.Outcome, result: Result) -> None:
+    if result.code is Code.OK:
+        outcome.wf_run = result.body
+    else:
+        outcome.code, outcome.retry_ms = result.code, result.retry_ms
+        outcome.message = shortened(result.message, MESSAGE_BYTES_MAX)

@@ -1,3 +1,4 @@
+from konik.api.pb import ids_pb2 as _ids_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
@@ -35,3 +36,22 @@ class RunWfsResponse(_message.Message):
     OUTCOMES_FIELD_NUMBER: _ClassVar[int]
     outcomes: _containers.RepeatedCompositeFieldContainer[RunWfsResponse.Outcome]
     def __init__(self, outcomes: _Optional[_Iterable[_Union[RunWfsResponse.Outcome, _Mapping]]] = ...) -> None: ...
+
+class AwaitWfRunsRequest(_message.Message):
+    __slots__ = ("ids",)
+    IDS_FIELD_NUMBER: _ClassVar[int]
+    ids: _containers.RepeatedCompositeFieldContainer[_ids_pb2.WfRunId]
+    def __init__(self, ids: _Optional[_Iterable[_Union[_ids_pb2.WfRunId, _Mapping]]] = ...) -> None: ...
+
+class AwaitWfRunsResponse(_message.Message):
+    __slots__ = ("outcomes",)
+    class OutcomesEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: int
+        value: RunWfsResponse.Outcome
+        def __init__(self, key: _Optional[int] = ..., value: _Optional[_Union[RunWfsResponse.Outcome, _Mapping]] = ...) -> None: ...
+    OUTCOMES_FIELD_NUMBER: _ClassVar[int]
+    outcomes: _containers.MessageMap[int, RunWfsResponse.Outcome]
+    def __init__(self, outcomes: _Optional[_Mapping[int, RunWfsResponse.Outcome]] = ...) -> None: ...

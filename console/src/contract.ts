@@ -151,6 +151,14 @@ export interface AwaitTaskPermitResponse {
   isCancelled?: boolean;
 }
 
+export interface AwaitWfRunsRequest {
+  ids?: WfRunId[];
+}
+
+export interface AwaitWfRunsResponse {
+  outcomes?: Record<string, RunWfsResponse_Outcome>;
+}
+
 export interface AwaitWorkflowEventRequest {
   wfRunId?: WfRunId;
   eventDefIds?: WorkflowEventDefId[];
@@ -3760,4 +3768,5 @@ export interface Methods {
   "konik.v1.Splits/SplitPartition": [SplitPartitionRequest, Split];
   "konik.v1.Splits/GetSplit": [GetSplitRequest, Split];
   "konik.v1.Starts/RunWfs": [RunWfsRequest, RunWfsResponse];
+  "konik.v1.Starts/AwaitWfRuns": [AwaitWfRunsRequest, AwaitWfRunsResponse];
 }

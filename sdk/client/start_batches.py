@@ -42,7 +42,7 @@ from konik.sdk.resources.schedules import Repeated
 from konik.sdk.resources.starts import WithOptions, for_start, starting
 from konik.sdk.transport.failover import backoffs
 from konik.sdk.transport.interfaces import MetadataClient
-from konik.sdk.transport.statuses import from_status
+from konik.sdk.transport.statuses import CODES, from_status
 
 STARTS_MAX: Final = 500
 BYTES_MAX: Final = 1 << 20
@@ -55,7 +55,6 @@ THROTTLED_PAUSE_S: Final = 0.5
 """A quota's window. The cluster's retry delay is no use, because it assumes that every refused start returns alone."""
 
 _Code = grpc.StatusCode
-_CODES: Final = {code.value[0]: code for code in _Code}
 
 _DECIDED: Final = (_Code.INVALID_ARGUMENT, _Code.NOT_FOUND, _Code.ALREADY_EXISTS, _Code.FAILED_PRECONDITION)
 """Every try of a request id gets the same one of these, so it shows that no earlier try has started the run."""
@@ -235,7 +234,7 @@ class _Sender:
             for index, outcome in zip(batch, response.outcomes, strict=True):
                 if outcome.code:
                     retry_s = outcome.retry_ms / 1000 or None
-                    failed[index] = from_status("RunWf", _CODES[outcome.code], outcome.message, retry_s)
+                    failed[index] = from_status("RunWf", CODES[outcome.code], outcome.message, retry_s)
                 else:
                     self._on_started(index, WfRun.FromString(outcome.wf_run))
         for index in reversed(failed):

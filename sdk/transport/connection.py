@@ -11,7 +11,7 @@ import math
 import random
 import secrets
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from datetime import timedelta
 from types import TracebackType
@@ -34,14 +34,16 @@ from konik.api.pb import (
     starts_pb2,
     streams_pb2,
 )
+from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.version_pb2 import LittleHorseVersion
 from konik.sdk.clock import Clock, SystemClock, seconds
 from konik.sdk.errors import SettingError, TokenError
 from konik.sdk.transport import sizes
 from konik.sdk.transport.channels import listed
-from konik.sdk.transport.failover import ELSEWHERE, FailedTry, Pause, Servers, attempts
+from konik.sdk.transport.failover import ELSEWHERE, FailedTry, Metadata, Pause, Servers, Success, Try, attempts
 from konik.sdk.transport.metadata_alias import also_a_tuple
 from konik.sdk.transport.pool import ChannelPool
+from konik.sdk.transport.shared_calls import Destination, SharedCalls, SharedStarts, SharedWaits
 from konik.sdk.transport.statuses import client_closed
 
 if TYPE_CHECKING:
@@ -86,7 +88,6 @@ PARTITIONS_MAX_AGE_S = 1.0
 READS = ("Get", "List", "Search", "Count", "Await", "Whoami", "Validate")
 
 Answer = TypeVar("Answer", bound=Message)
-Metadata = tuple[tuple[str, str], ...]
 
 
 class Connection:
@@ -114,6 +115,7 @@ class Connection:
         self._clock = clock or SystemClock()
         self._chance = chance or secrets.SystemRandom()
         self._channels = ChannelPool(credentials)
+        self._shared_starts, self._shared_waits = SharedStarts(self._clock), SharedWaits(self._clock)
         self._cluster_time: _ClusterTime | None = None
         self._all_serve_until = -math.inf
         """Until when a start needs no advice on its id. It is infinite if the cluster has one partition."""
@@ -130,6 +132,8 @@ class Connection:
 
     async def close(self) -> None:
         """Closes the connections of the running event loop. Calls in flight fail."""
+        self._shared_starts.close()
+        self._shared_waits.close()
         await self._channels.close()
 
     @property
@@ -184,7 +188,15 @@ class Connection:
         reads = name.startswith(READS)
         order = (("konik-order", "last-first"),) if last_first else ()
         identity = order if reads else await self._new_identity(limit_s)
-        return await self._send(name, request, answer, identity, limit_s, first, repeatable=reads or bool(identity))
+        shared: SharedCalls | None = None
+        # A shared call ends at the earliest deadline, after which a start would distrust its server.
+        if name == SharedStarts.method and identity and timeout_s is None:
+            shared = self._shared_starts
+        elif name == SharedWaits.method and isinstance(request, WfRunId):
+            shared = self._shared_waits
+        repeatable = reads or bool(identity)
+        success = await self._exchange(name, request, identity, limit_s, first, repeatable=repeatable, shared=shared)
+        return answer.FromString(success.body)
 
     async def _serving_run_id(self) -> str | None:
         """Returns a random run id in a partition that serves, or None if any id will do.
@@ -216,11 +228,10 @@ class Connection:
         answer: type[Answer],
         identity: Metadata,
         timeout_s: float,
-        first: str | None = None,
         *,
         repeatable: bool = True,
     ) -> Answer:
-        success = await self._exchange(name, request, identity, timeout_s, first, repeatable=repeatable)
+        success = await self._exchange(name, request, identity, timeout_s, repeatable=repeatable)
         return answer.FromString(success.body)
 
     async def _exchange(
@@ -232,7 +243,9 @@ class Connection:
         first: str | None = None,
         *,
         repeatable: bool = True,
-    ) -> "_Success":
+        shared: SharedCalls | None = None,
+    ) -> Success:
+        """With `shared`, the first try may share a call with others, which changes its request id."""
         policy = attempts(
             name,
             self._servers.order(first),
@@ -249,8 +262,9 @@ class Connection:
                 step = next(policy)
                 continue
             with self._channels.in_use():
-                outcome = await self._try(step.server, name, payload, identity, step.timeout_s)
+                outcome, identity = await self._try(step, name, payload, identity, shared)
             if isinstance(outcome, FailedTry):
+                shared = None
                 if outcome.code is grpc.StatusCode.RESOURCE_EXHAUSTED and len(payload) > sizes.RECEIVED_BYTES_MAX:
                     outcome = replace(outcome, message=sizes.too_large(request.DESCRIPTOR.name, len(payload)))
                 # Only `_call_once` has an id and no repetition. A node gives an unknown outcome this status too.
@@ -266,32 +280,57 @@ class Connection:
             return outcome
 
     async def _try(
-        self, server: str, name: str, payload: bytes, identity: Metadata, timeout_s: float
-    ) -> "_Success | FailedTry":
-        method = self.channel(server).unary_unary(OWN_PATHS.get(name, SERVICE + name), None, None)
-        started_at, started_wall = self._clock.monotonic(), time.time()
+        self, step: Try, name: str, payload: bytes, identity: Metadata, shared: SharedCalls | None
+    ) -> tuple[Success | FailedTry, Metadata]:
+        """Returns the outcome, and the identity for the next try."""
+        channel, deadline = self.channel(step.server), self._clock.monotonic() + step.timeout_s
+        if isinstance(headers := await self._headers_within(step.timeout_s), FailedTry):
+            return headers, identity
+        if shared is not None and shared.accepts(payload):
+            to = Destination(self._invoke, channel, headers)
+            outcome, identity = await shared.first_try(to, payload, identity, deadline)
+        else:
+            outcome = await self._invoke(channel, name, payload, headers + identity, deadline)
+        if isinstance(outcome, FailedTry):
+            # A long poll that reaches its deadline is no sign of a failed server.
+            has_waited = name.startswith("Await") and outcome.code is grpc.StatusCode.DEADLINE_EXCEEDED
+            if outcome.code in ELSEWHERE and not has_waited:
+                self._servers.failed(step.server, outcome.at)
+        return outcome, identity
+
+    async def _headers_within(self, timeout_s: float) -> Metadata | FailedTry:
         try:
+            if self._token_source is None:
+                return await self.metadata()
             async with asyncio.timeout(timeout_s):
-                metadata = await self.metadata() + identity
+                return await self.metadata()
         except TokenError as error:
             return FailedTry(error.code, str(error), self._clock.monotonic())
         except TimeoutError:
             message = f"no token was received within {timeout_s:.3g} s"
             return FailedTry(grpc.StatusCode.DEADLINE_EXCEEDED, message, self._clock.monotonic())
-        left_s = timeout_s - (self._clock.monotonic() - started_at)
-        call = method(payload, timeout=left_s, metadata=metadata)
+
+    async def _invoke(
+        self,
+        channel: Any,
+        name: str,
+        payload: bytes,
+        metadata: Metadata,
+        deadline: float,
+        on_message: Callable[[bytes], None] | None = None,
+    ) -> Success | FailedTry:
+        """Makes one gRPC call, and learns from its trailers. With `on_message`, its response is a stream."""
+        kind = channel.unary_unary if on_message is None else channel.unary_stream
+        method = kind(OWN_PATHS.get(name, SERVICE + name), None, None)
+        started_at, started_wall = self._clock.monotonic(), time.time()
+        call = method(payload, timeout=deadline - started_at, metadata=metadata)
         try:
-            answer: bytes = await call
+            answer: bytes = await (call if on_message is None else _read_all(call, on_message))
         except grpc.aio.AioRpcError as error:
             trailers = by_key(error.trailing_metadata())
             self._learn_time(trailers, started_at, started_wall)
             now, is_answer = self._clock.monotonic(), CLUSTER_TIME in trailers
-            failure = FailedTry(error.code(), error.details() or "", now, retry_after_s(trailers), is_answer)
-            # A long poll that reaches its deadline is no sign of a failed server.
-            has_waited = name.startswith("Await") and failure.code is grpc.StatusCode.DEADLINE_EXCEEDED
-            if failure.code in ELSEWHERE and not has_waited:
-                self._servers.failed(server, failure.at)
-            return failure
+            return FailedTry(error.code(), error.details() or "", now, retry_after_s(trailers), is_answer)
         except asyncio.CancelledError:
             if is_cancelled():
                 raise
@@ -303,7 +342,7 @@ class Connection:
             self._all_serve_until = started_at + PARTITIONS_MAX_AGE_S if serving == count else -math.inf
         else:
             self._all_serve_until = math.inf
-        return _Success(answer, _text(trailers.get(LEADER)), _text(trailers.get(RUN_ID)))
+        return Success(answer, _text(trailers.get(LEADER)), _text(trailers.get(RUN_ID)))
 
     async def _new_identity(self, timeout_s: float) -> Metadata:
         """Returns the request id headers for one command. Empty if the servers send no time and so keep no ids."""
@@ -319,6 +358,15 @@ class Connection:
         # Responses can arrive out of order, and that of an earlier request must not replace a later time.
         if isinstance(time_ms, str) and time_ms.isdecimal() and (known is None or known.asked_at <= asked_at):
             self._cluster_time = _ClusterTime(time_ms, asked_at, asked_wall)
+
+
+async def _read_all(call: Any, on_message: Callable[[bytes], None]) -> bytes:
+    try:
+        while isinstance(message := await call.read(), bytes):  # Anything else is EOF.
+            on_message(message)
+    finally:
+        call.cancel()
+    return b""
 
 
 def _text(trailer: str | bytes | None) -> str | None:
@@ -351,14 +399,6 @@ class _ClusterTime(NamedTuple):
     def age_s(self, clock: Clock) -> float:
         """Also reads the wall clock, because the monotonic one stands still while the machine is suspended."""
         return max(clock.monotonic() - self.asked_at, time.time() - self.asked_wall)
-
-
-class _Success(NamedTuple):
-    """A response, with the leader's address and a run id if the responding node named them."""
-
-    body: bytes
-    leader: str | None
-    run_id: str | None
 
 
 def is_cancelled() -> bool:

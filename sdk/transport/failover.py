@@ -10,7 +10,7 @@ not `repeatable`: it fails as soon as a server may have received it.
 import random
 from collections.abc import Generator, Iterable, Sequence
 from dataclasses import dataclass
-from typing import Never
+from typing import NamedTuple, Never
 
 import grpc
 
@@ -31,6 +31,8 @@ DISTRUST_S = 10.0
 # The statuses after which another server may succeed.
 ELSEWHERE = frozenset({grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.CANCELLED, grpc.StatusCode.DEADLINE_EXCEEDED})
 
+Metadata = tuple[tuple[str, str], ...]
+
 
 @dataclass(frozen=True)
 class Try:
@@ -45,6 +47,14 @@ class Pause:
     """Wait before the next try."""
 
     seconds: float
+
+
+class Success(NamedTuple):
+    """A response, with the leader's address and a run id if the responding node named them."""
+
+    body: bytes
+    leader: str | None
+    run_id: str | None
 
 
 @dataclass(frozen=True)

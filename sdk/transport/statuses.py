@@ -20,6 +20,9 @@ from konik.sdk.errors import (
     Unimplemented,
 )
 
+CODES = {code.value[0]: code for code in grpc.StatusCode}
+"""The statuses by their numbers."""
+
 BY_STATUS: dict[grpc.StatusCode, type[RequestError]] = {
     grpc.StatusCode.INVALID_ARGUMENT: InvalidArgument,
     grpc.StatusCode.OUT_OF_RANGE: InvalidArgument,
