@@ -63,10 +63,12 @@ def ingest(value: VariableValue, declared: TypeDefinition | None, what: str, str
 def ingest_output(output: VariableValue, declared: TypeDefinition | None, struct_defs: StructDefs) -> VariableValue:
     """Like `ingest`, for a task's output. Here a JSON_OBJ must hold an object, and a JSON_ARR an array."""
     normal = ingest(output, declared, "output", struct_defs)
-    case = normal.WhichOneof("value")
-    if case == "json_obj" and not normal.json_obj.startswith("{"):
-        raise MalformedJson(f"output: {_NO_OBJECT}: it holds something else")
-    if case == "json_arr" and not normal.json_arr.startswith("["):
+    if normal is output:  # JSON is always a new value.
+        return normal
+    if text := normal.json_obj:
+        if text[0] != "{":
+            raise MalformedJson(f"output: {_NO_OBJECT}: it holds something else")
+    elif (text := normal.json_arr) and text[0] != "[":
         raise MalformedJson(f"output: {_NO_LIST}: it holds something else")
     return normal
 

@@ -55,7 +55,7 @@ def too_much(what: str) -> str:
 
 def json_elements(text: str) -> int:
     """Returns an upper bound of the members and items in JSON, without parsing it."""
-    return len(text.encode(errors="replace").translate(None, _NOT_COUNTED))
+    return len(text.encode("utf-8", "replace").translate(None, _NOT_COUNTED))
 
 
 def of_passing(value: VariableValue) -> int:

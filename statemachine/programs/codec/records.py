@@ -99,7 +99,7 @@ class RecordType(WireType):
         return self._own_dialect or dialect
 
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
-        fields = self.format.fields
+        fields, tags = self.format.fields, self.format.tag
         meter.spend(CONTAINER_COST + 2 * len(fields))
         if self.format.is_root:
             document = dict.fromkeys(fields, document)
@@ -111,7 +111,7 @@ class RecordType(WireType):
             return self.read_other(document, meter, dialect, tolerance)
         elif CLASS_KEY in document:
             return self._read_subclass(document, meter, dialect, tolerance)
-        is_other_class = any(document.get(key, tag) != tag for key, tag in self.format.tag.items())
+        is_other_class = tags and any(document.get(key, tag) != tag for key, tag in tags.items())
         if is_other_class or (tolerance == EXACT and self.distance(document, meter) != (0, 0)):
             raise type_error(f"{self.name} is expected, and this dict has other fields")
         meter.enter()
@@ -225,7 +225,7 @@ class RecordType(WireType):
 
     def _dump_fields(self, value: Record, meter: Meter, dialect: Dialect) -> Document:
         format, inner = self.format, self.inner_dialect(dialect)
-        document = {} if inner == STRUCT else dict[str, Document](format.tag)
+        document: dict[str, Document] = {} if inner == STRUCT else {**format.tag}
         try:
             for key, each in format.fields.items():
                 meter.spend(len(key) // 4)

@@ -130,7 +130,9 @@ class WireType(ABC):
         packed = value.packed
         if packed is None or self.description is None or packed.form.description != self.description:
             return None
-        return packed if packed.form.dialect == self.inner_dialect(dialect) and is_unchanged(value) else None
+        if packed.form.dialect != self.inner_dialect(dialect):
+            return None
+        return packed if packed.content is None or is_unchanged(value) else None
 
     def packed_document(self, value: Packable, meter: Meter, dialect: Dialect) -> Document:
         """Returns the document of `source_of`, or None."""

@@ -20,6 +20,7 @@ from konik.statemachine.programs.values.kinds import (
     List,
     Record,
     TableFunction,
+    checked_int,
     mismatch,
     require_open,
     type_name,
@@ -157,6 +158,9 @@ def sum_items(runtime: Runtime, iterable: Value, /, start: Value = 0) -> Value:
     total, lost = start, 0.0
     for item in items:
         runtime.spend(4)
+        if type(total) is int and type(item) is int:
+            total = checked_int(total + item)
+            continue
         if type(total) is float and type(item) is float:
             larger, smaller = (total, item) if abs(total) >= abs(item) else (item, total)
             total += item

@@ -42,7 +42,7 @@ def truth(value: Value) -> bool:
     kind = type(value)
     if kind in _HOST_TRUTH:
         return bool(value)
-    if isinstance(value, Sequence | HashTable):
+    if isinstance(value, (Sequence, HashTable)):
         return len(value) > 0
     if kind is Record or kind is EnumMember:
         value.cls.refuse("__bool__", "__len__")
@@ -59,7 +59,7 @@ def identical(meter: Meter, a: Value, b: Value) -> bool:
     kind = type(a)
     if kind is not type(b):
         return False
-    if a is None or kind is bool or isinstance(a, HeapObject | UserClass):
+    if a is None or kind is bool or isinstance(a, (HeapObject, UserClass)):
         return a is b
     if kind is EnumMember:
         return a.cls is b.cls and a.value == b.value
@@ -92,7 +92,7 @@ def equal(meter: Meter, a: Value, b: Value) -> bool:
     if kind in NUMBERS and type(b) in NUMBERS:
         _charge_conversion(meter, a, b)
         return bool(a == b)
-    if isinstance(a, Record | EnumMember) or isinstance(b, Record | EnumMember):
+    if isinstance(a, (Record, EnumMember)) or isinstance(b, (Record, EnumMember)):
         return _equal_instances(meter, a, b)
     if isinstance(a, Sequence):
         return kind is type(b) and len(a) == len(b) and _difference(meter, a.all(), b.all()) is None
@@ -125,14 +125,14 @@ def on_one_clock(a: datetime, b: datetime) -> tuple[datetime, datetime]:
 
 def _equal_instances(meter: Meter, a: Value, b: Value) -> bool:
     for value in (a, b):
-        if isinstance(value, Record | EnumMember) and value.cls.unsupported:
+        if isinstance(value, (Record, EnumMember)) and value.cls.unsupported:
             value.cls.refuse("__eq__", "__ne__")
     if type(a) is type(b) and a.cls is b.cls:
         if type(a) is EnumMember:
             return bool(a.value == b.value)
         return _difference(meter, _compared(meter, a), _compared(meter, b)) is None if a.cls.eq else a is b
     plain_a, plain_b = plain(meter, a), plain(meter, b)
-    if isinstance(plain_a, Record | EnumMember) or isinstance(plain_b, Record | EnumMember):
+    if isinstance(plain_a, (Record, EnumMember)) or isinstance(plain_b, (Record, EnumMember)):
         require_open(a, b)
         return False
     return equal(meter, plain_a, plain_b)
@@ -275,7 +275,7 @@ def contains(meter: Meter, container: Value, item: Value) -> bool:
             raise unsupported("`in` between a value and a flag class")
         return find_member(meter, container, item) is not None
     container = plain(meter, container)
-    if isinstance(container, str | bytes):
+    if isinstance(container, (str, bytes)):
         return _text_contains(meter, container, plain(meter, item))
     if type(container) is range and type(item) is int:
         return item in container

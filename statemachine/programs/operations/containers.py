@@ -49,7 +49,7 @@ def get_item(runtime: Runtime, container: Value, key: Value) -> Value:
             raise raised("KeyError", key)
         return container.members[name]
     source = container if isinstance(container, Sequence) else plain(runtime, container)
-    if not isinstance(source, Sequence | str | bytes | range):
+    if not isinstance(source, (Sequence, str, bytes, range)):
         raise mismatch(f"'{type_name(container)}' object is not subscriptable", container)
     if type(key) is slice and type(source) is not Deque:
         return _get_slice(runtime, source, bounds(runtime, key))

@@ -148,7 +148,7 @@ def _fields(runtime: Runtime, record: Record, enclosing: tuple[Value, ...]) -> l
 
 def class_of(runtime: Runtime, value: Value) -> UserClass | None:
     """Returns the class of the table that has the value's methods and properties."""
-    if isinstance(value, Record | EnumMember):
+    if isinstance(value, (Record, EnumMember)):
         return value.cls
     return runtime.definitions.exception_class(value)[0] if type(value) is Error else None
 

@@ -12,6 +12,7 @@ from functools import lru_cache
 from typing import Any, Final, TypeAlias
 
 import msgspec
+from msgspec.structs import replace
 
 from konik.statemachine.programs.host import Storage
 from konik.statemachine.programs.meter import HEAP_BYTES_MAX, Meter
@@ -128,8 +129,9 @@ def _payload(cell: bytes) -> Any:
 
 
 def _references(cell: bytes) -> list[int]:
-    """They are separated by spaces. Parsing them as JSON is several times faster than with `int`."""
-    addresses: list[int] = _decode(b"[" + cell.partition(b"|")[0].replace(b" ", b",") + b"]")
+    """They are separated by spaces. Parsing several as JSON is much faster than with `int`."""
+    text = cell.partition(b"|")[0]
+    addresses: list[int] = [int(text)] if text.isdigit() else _decode(b"[" + text.replace(b" ", b",") + b"]")
     return addresses
 
 
@@ -141,7 +143,7 @@ class Cells:
         self._meter = meter
         stored = storage.get(_HEADER_KEY)
         self.header = header = Header() if stored is None else _decode_header(b"[" + stored.replace(b" ", b",") + b"]")
-        self._stored_header = msgspec.structs.replace(header)
+        self._stored_header = replace(header)
         self._last_stored_address = header.last_address
         self._count_changes: dict[int, int] = {}
         self._work = 0
@@ -249,7 +251,7 @@ class Cells:
         """Returns a job for each object whose count has reached 0. Most counts are 1, so that count is not stored."""
         jobs: list[_Job] = []
         for address, change in self._count_changes.items():
-            if change == 0 or (change == 1 and self.is_new(address)):
+            if change == 0 or (change == 1 and address > self._last_stored_address):
                 continue
             key = object_key(address, _COUNT)
             stored = self._storage.get(key)

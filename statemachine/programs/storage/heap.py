@@ -86,6 +86,7 @@ def _getter(attributes: tuple[str, ...]) -> Callable[[Value], tuple[Value, ...]]
 
 _NAMES: Final = {kind: name for name, (kind, _) in _STORED.items()}
 _STATE: Final = {kind: _getter(attributes) for kind, attributes in _STORED.values() if attributes}
+_PACKABLE: Final = frozenset(kind for kind in _NAMES if issubclass(kind, Packable))
 _IMMUTABLE: Final = frozenset((Tuple, FrozenSet, Opaque, DictView, Zip))
 
 
@@ -131,13 +132,21 @@ class Heap:
     def read_name(self, thread: int, name: str) -> Value:
         """Returns the name's value, UNBOUND if it was deleted, or UNREAD if it has no cell."""
         payload = self.cells.read(name_key(thread, name))
-        if payload is None:
-            return UNREAD
-        item = payload[0]
-        if type(item) is list and item and type(item[0]) is int:
-            self._meter.fuel -= _ITEM_COST + _REFERENCE_COST
+        return UNREAD if payload is None else self._value(payload[0])
+
+    def _value(self, item: Any) -> Value:
+        """Like `_values`, for one item that is needed now. It loads a reference."""
+        meter = self._meter
+        meter.fuel -= _ITEM_COST
+        if type(item) is not list:
+            return (self._packing or self.packing).load_item(item) if type(item) is dict else item
+        if not item:
+            return GAP
+        if type(item[0]) is int:
+            meter.fuel -= _REFERENCE_COST
             return self._load(item[0])
-        return self._values(payload)[0]
+        meter.fuel -= _SCALAR_COST
+        return scalar(self._codec.classes, item[0])
 
     def _values(self, items: list[Any]) -> list[Value]:
         """Replaces the items of a payload by their values, in place."""
@@ -179,8 +188,13 @@ class Heap:
     def _restore_cursor(self, address: int, state: list[Any]) -> Cursor:
         """`_restore` for the object that most loops load in each round."""
         cursor = object.__new__(Cursor)
-        source, position, cursor.step = self._values(state)
-        cursor.address, cursor.source, cursor.position = address, loaded(source), loaded(position)
+        source, position, cursor.step = state
+        if type(position) is int:
+            self._meter.fuel -= 2 * _ITEM_COST
+            cursor.source, cursor.position = self._value(source), position
+        else:
+            cursor.source, cursor.position, _ = map(loaded, self._values(state))
+        cursor.address = address
         self._unwritten.append(cursor)
         return cursor
 
@@ -344,10 +358,11 @@ class Heap:
     def _store(self, value: Value) -> None:
         kind, address = type(value), value.address
         if self._packing is not None:
-            if isinstance(value, Packable):
+            if kind in _PACKABLE:
                 if self._packing.store_head(value):
                     return
-                self._prepare_pages(value)
+                if type(paged := value.content()) is PagedList:
+                    self._prepare_pages(value, paged)
             if kind in _IMMUTABLE:  # It is never stored again, so a part that can change needs its own cell.
                 self._packing.share(_parts(value))
         references: list[int] = []
@@ -371,11 +386,8 @@ class Heap:
                 for number in (*range(old.start, min(old.stop, new.start)), *range(max(old.start, new.stop), old.stop)):
                     self.cells.delete(object_key(address, part, number))
 
-    def _prepare_pages(self, value: Packable) -> None:
+    def _prepare_pages(self, value: Packable, content: PagedList) -> None:
         """Pages that came from text have no cells yet. A stored page has changed if a packed value in it has."""
-        content = value.content()
-        if not isinstance(content, PagedList):
-            return
         if value.packed is None:
             for number, page in content.pages.items():
                 for part in objects_in(page):
@@ -418,9 +430,7 @@ def _parts(value: Value) -> list[Value]:
     kind = type(value)
     if kind is Cursor:
         return [value.source]
-    if kind not in _NAMES:
-        return []
-    if isinstance(value, Packable):
+    if kind in _PACKABLE:
         if (packed := value.packed) is not None and packed.content is None:
             return []
         held = objects_in(value.content())

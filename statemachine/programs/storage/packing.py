@@ -93,9 +93,10 @@ class Packing:
 
     def item(self, value: Value) -> dict[str, str] | None:
         """Returns the item that stands for the value inside its holder, or None if it needs an address."""
-        if not (self._is_private(value) and is_unchanged(value, self._is_private)):
+        if not isinstance(value, Packable) or (packed := value.packed) is None or not self._is_private(value):
             return None
-        packed = value.packed
+        if packed.content is not None and not is_unchanged(value, self._is_private):
+            return None
         return {packed.form.name: text} if len(text := packed.text) <= SHORT_MAX else None
 
     def store_head(self, value: Packable) -> bool:

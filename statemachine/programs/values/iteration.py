@@ -212,7 +212,7 @@ def iterator(meter: Meter, value: Value) -> Iterator:
     source = _container(meter, value)
     if type(source) is Deque:
         return DequeCursor(meter, source)
-    if isinstance(source, Sequence | str | bytes | range):
+    if isinstance(source, (Sequence, str, bytes, range)):
         return Cursor(meter, source)
     if isinstance(source, HashTable):
         return TableCursor(meter, source, "keys")
@@ -234,7 +234,7 @@ def reverse_iterator(meter: Meter, value: Value) -> Iterator:
     source = plain(meter, value) if type(value) is EnumMember else _container(meter, value)
     if type(source) is Deque:
         return DequeCursor(meter, source, len(source) - 1, -1)
-    if isinstance(source, Sequence | str | bytes | range):
+    if isinstance(source, (Sequence, str, bytes, range)):
         return Cursor(meter, source, (range_length(source) if type(source) is range else len(source)) - 1, -1)
     if isinstance(source, DictView):
         return TableCursor(meter, source.table, source.part, backwards=True)
@@ -246,7 +246,7 @@ def reverse_iterator(meter: Meter, value: Value) -> Iterator:
 def length(meter: Meter, value: Value) -> int:
     """Implements `len(value)`."""
     source = value.table if type(value) is DictView else _container(meter, value)
-    if isinstance(source, Sequence | HashTable | str | bytes):
+    if isinstance(source, (Sequence, HashTable, str, bytes)):
         return len(source)
     if type(source) is not range:
         raise mismatch(f"object of type '{type_name(value)}' has no len()", value)
@@ -259,7 +259,7 @@ def each(meter: Meter, value: Value) -> collections.abc.Iterator[Value]:
     """Iterates lazily over a value and charges every item."""
     if isinstance(value, Sequence) and isinstance(value.items, list) and type(value) is not Deque:
         return _charged(meter, value.items)
-    if isinstance(value, str | range):
+    if isinstance(value, (str, range)):
         return _charged(meter, value)
     return _advancing(meter, iterator(meter, value))
 

@@ -47,7 +47,9 @@ _INT_CHARACTERS_MAX: Final = len(str(INT_MIN))
 _SURROGATE_ESCAPE: Final = re.compile(r"\\u[dD][89a-fA-F]")
 _NO_STRUCTURE: Final = bytes(set(range(256)) - set(b'[]{}"'))
 _ALL_DIGITS_ZERO: Final = bytes.maketrans(b"123456789", b"0" * 9)
-_LONG_NUMBER: Final = b"0" * len(str(INT_MAX))
+_OUTLINE: Final = bytes.maketrans(b"123456789{<>&='\xe2", b"000000000[" + b"\\" * 6)
+"""Turns digits into 0, opening brackets into `[`, and the first byte of each of `_HTML_ESCAPES` into a backslash."""
+_LONG_NUMBER: Final = "0" * len(str(INT_MAX))
 _SCIENTIFIC: Final = re.compile(r"(?:^|[:,\[])-?(?:[0-9]{8,}+\.|[0-9](?:\.[0-9]++)?e|0\.000)")
 """Finds every float that `repr` and `double_text` write differently, and a few strings."""
 _COUNTED_MAX: Final = 2_000
@@ -102,34 +104,41 @@ def write_tree(document: Json) -> str:
 
 def write_stored(document: Json) -> str:
     """Like `write_tree`, for a part of a document from `parse_stored`. msgspec would write NaN as `null`."""
-    text = msgspec.json.encode(document).decode()
+    text = _encode_quickly(document).decode()
     return write(document) if _has_scientific_float(text) else _finished(text)
 
 
 def normalise(text: str) -> str | None:
     """Returns the stored form of JSON, or None for an empty string and `null`. Raises like `parse` and `write`."""
     if (quick := _read_quickly(text)) is not None:
-        return bounded(_escaped(quick[1]))
+        return bounded(quick[1])
     parsed = parse(text)
     return None if parsed is None else write(parsed)
 
 
 def _read_quickly(text: str) -> tuple[Json, str] | None:
-    """Returns the document and its compact text, without a Python call for a member or an integer.
+    """Returns the document and its stored form, without a Python call for a member or an integer.
 
     Returns None for all errors, and for rare forms of JSON.
     """
-    # Repeated keys are found by counting quotes, which a quote that is escaped as \u0022 would upset.
-    if text[:1] not in ("{", "[") or ("\\" in text and "\\u0022" in text) or _is_too_deep(text):
+    if text[:1] not in ("{", "["):
         return None
     try:
-        has_long_number = text.encode().translate(_ALL_DIGITS_ZERO).find(_LONG_NUMBER) >= 0
-        document = (_PLAIN_LONG_DECODER if has_long_number else _PLAIN_DECODER).decode(text)
-        written = msgspec.json.encode(document).decode()  # Raises for a lone surrogate.
+        given = text.encode()
+        outline = given.translate(_OUTLINE).decode("latin-1")
+        may_have_escapes = "\\" in outline
+        # Repeated keys are found by counting quotes, which a quote that is escaped as \u0022 would upset.
+        if (may_have_escapes and "\\u0022" in text) or (outline.count("[") > JSON_DEPTH_MAX and _is_too_deep(text)):
+            return None
+        document = _PLAIN_LONG_DECODER.decode(text) if _LONG_NUMBER in outline else _PLAIN_DECODER.decode(given)
+        written = _encode_quickly(document)  # Raises for a lone surrogate.
     except (ValueError, msgspec.DecodeError):
         return None
-    has_lost_repeated_key = written != text and written.count('"') != text.count('"')
-    return None if has_lost_repeated_key else (document, written)
+    if written != given:
+        if written.count(b'"') != given.count(b'"'):  # A repeated key is lost.
+            return None
+        text = written.decode()
+    return document, _escaped(text) if may_have_escapes else text
 
 
 def _has_scientific_float(text: str) -> bool:
@@ -336,4 +345,5 @@ _PLAIN_LONG_DECODER: Final = json.JSONDecoder(
 _encode: Final = json.JSONEncoder(
     ensure_ascii=False, check_circular=False, allow_nan=False, separators=(",", ":")
 ).encode
+_encode_quickly: Final = msgspec.json.Encoder().encode
 _quoted: Final[Callable[[str], str]] = json.JSONEncoder(ensure_ascii=False).encode
