@@ -36,7 +36,7 @@ async def millions_per_task(base: Path, runs: int, partitions: int) -> float:
             async def complete(count: int) -> None:
                 await instructions.complete(client, workload, count * partitions, in_flight=count * partitions)
 
-            pids = [each.pid for each in await settled(Cluster(client, ""), partitions)]
+            pids = [each.pid for each in await settled(Cluster(client, ""), partitions, SLOWDOWN)]
             await workload.register(client)
             await counts.start(pids)
             await complete(instructions.TRANSLATING_RUNS)
