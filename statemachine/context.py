@@ -269,8 +269,10 @@ class Context(Reader):
         "fuel",
         "inactive_indexes",
         "index",
+        "long_session",
         "redefined",
         "sent",
+        "sessions",
         "step",
         "written",
     )
@@ -310,6 +312,8 @@ class Context(Reader):
         """The number of the step that is to blame if the work exceeds its limit now. 0 stands for none."""
         self.failing_step = 0
         """If this transaction repeats one that has exceeded the limit, the `step` of that one."""
+        self.sessions = self.long_session = 0
+        """How many sessions have started, and which has exceeded its slice. `start_over` keeps the latter."""
         self._steps = 0
         self._work_due = 0
         self._work_due_by_key: dict[bytes, int] = {}
@@ -490,7 +494,7 @@ class Context(Reader):
         self.roll_back()
         self.txn.discard()
         self.counter, self._documents = counter, None
-        self.fuel = self.work = self.step = self._steps = self._work_due = 0
+        self.fuel = self.work = self.sessions = self.step = self._steps = self._work_due = 0
         self._slots, self._changed, self._work_due_by_key = {}, {}, {}
 
     def redefine(self, key: bytes) -> None:

@@ -92,9 +92,13 @@ def compute(run: Run, number: int, programs: Evaluator, work: Callable[[Evaluato
 def _first_attempt(context: Context, programs: Evaluator, work: Callable[[Evaluator], T]) -> T:
     """Nearly all sessions finish in this attempt, so it prepares nothing for a later one."""
     meter = programs.meter
+    context.sessions += 1
+    if context.sessions == context.long_session:  # The straight path has just computed this slice in vain.
+        context.stop_earlier()
 
     def on_slice_end() -> None:
         if _is_shared(context):
+            context.long_session = context.sessions
             context.stop_earlier()
         meter.withhold(0)
 
