@@ -16,7 +16,7 @@ from konik.statemachine import limits, meta, version
 from konik.statemachine.budget import FuelBudget
 from konik.statemachine.entry import Command, Effect
 from konik.statemachine.indexing import call_lists, index_entries
-from konik.statemachine.indexing.indexes import STATUSES
+from konik.statemachine.indexing.indexes import INDEXED, STATUSES
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.registry import Permission
 from konik.statemachine.rejection import Code, Rejection
@@ -166,7 +166,7 @@ class Reader:
     @property
     def routing(self) -> Routing:
         """The latest routing table that this partition knows."""
-        return self.plans.routing(self.txn)
+        return self.plans.get(routing.TABLE_KEY) or self.plans.routing(self.txn)
 
     @property
     def is_partitioned(self) -> bool:
@@ -520,7 +520,7 @@ class Context(Reader):
             counts.update(self, table, stored, message, slot.was)
             if table is TASK_RUNS:
                 call_lists.update(self, key, stored, message, slot.was)
-        status = index_entries.update(self, table, stored, message, slot.was)
+        status = index_entries.update(self, table, stored, message, slot.was) if table in INDEXED else None
         if self.written is not None:
             self.written.append(Written(self.tenant, table, key, stored, raw, slot.was, status))
         slot.stored, slot.was = raw, status

@@ -34,6 +34,7 @@ DEFAULT_QUEUE: Final = "default"
 READING_MS: Final = 15_000
 """A change of a count is recorded as a reading if the last reading is at least this old."""
 
+_WAITING: Final = (TASK_SCHEDULED, TASK_PENDING)
 _TRAITS: Final = Struct(">BI??")
 _COUNT: Final = Struct(">5Q")
 
@@ -118,26 +119,22 @@ def update(context: CallWriter, key: bytes, stored: bytes | None, task_run: Task
         left = group_of(context.tenant, before)
         context.txn.delete(_entry(left, before.id, milliseconds(before.scheduled_at)))
         add_to_count(context, keys.COUNT + left, -1)
-    if task_run is not None and _has_pointer(task_run):
-        put_with_pointer(context, key, task_run)
-    elif stored is not None and was != FRESH:
+    is_listed = task_run is not None and put_with_pointer(context, key, task_run)
+    if not is_listed and stored is not None and was != FRESH:
         remove(context, _pointer_of(key))
     if task_run is not None and task_run.is_fresh:
         to = group_of(context.tenant, task_run)
         _insert(context, to, _entry(to, task_run.id, milliseconds(task_run.scheduled_at)), task_run.id)
 
 
-def put_with_pointer(context: CallWriter, key: bytes, task_run: TaskRun) -> None:
-    """Lists the TaskRun under `key`, if it is one that needs a pointer."""
-    if _has_pointer(task_run) and version.CALL_STATES.is_active(context.txn):
-        since = task_run.attempts[-1].schedule_time if task_run.status == TASK_SCHEDULED else task_run.scheduled_at
+def put_with_pointer(context: CallWriter, key: bytes, task_run: TaskRun) -> bool:
+    """Lists the TaskRun under `key`, if it is one that needs a pointer. Returns whether it is."""
+    status = task_run.status
+    has_pointer = bool(task_run.queue) if status == TASK_RUNNING else status in _WAITING and not task_run.is_fresh
+    if has_pointer and version.CALL_STATES.is_active(context.txn):
+        since = task_run.attempts[-1].schedule_time if status == TASK_SCHEDULED else task_run.scheduled_at
         put(context, _pointer_of(key), group_of(context.tenant, task_run), task_run.id, milliseconds(since))
-
-
-def _has_pointer(task_run: TaskRun) -> bool:
-    if (status := task_run.status) == TASK_RUNNING:
-        return bool(task_run.queue)
-    return status in (TASK_SCHEDULED, TASK_PENDING) and not task_run.is_fresh
+    return has_pointer
 
 
 def _pointer_of(key: bytes) -> bytes:

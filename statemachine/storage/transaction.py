@@ -157,7 +157,7 @@ class Transaction:
 
     def commit(self) -> None:
         self._view.write(self._writes)
-        self.discard()
+        self._writes, self._sorted, self._gaps = {}, None, None
 
     def discard(self) -> None:
         self._writes, self._sorted, self._gaps = {}, None, None

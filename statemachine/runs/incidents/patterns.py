@@ -4,6 +4,7 @@ Patterns are stored, so the rules use only ASCII classes, which are the same in 
 """
 
 import re
+from functools import lru_cache
 from typing import Final
 
 from konik.statemachine import limits
@@ -27,10 +28,18 @@ def pattern(error: str, error_class: str = "") -> str:
     """Replaces the ids and numbers in an error. A leading `error_class` is kept, even if it has digits."""
     # The added colon also matches an error that is only its class name, and keeps `Key` from matching `KeyError`.
     kept = f"{error_class}:" if error_class and f"{error}:".startswith(f"{error_class}:") else ""
-    rest = _WORD.sub(lambda word: PLACEHOLDER if _ID.search(word[0]) else word[0], _one_line(error)[len(kept) :])
+    rest = " ".join(map(_without_ids, _one_line(error)[len(kept) :].split(" ")))
     return cut(error[: len(kept)] + rest, limits.INCIDENT_ERROR_BYTES_MAX)
+
+
+@lru_cache(maxsize=256)
+def _without_ids(words: str) -> str:
+    """It is cached, because the errors of an outage share most of their words."""
+    return _WORD.sub(lambda word: PLACEHOLDER if _ID.search(word[0]) else word[0], words)
 
 
 def _one_line(error: str) -> str:
     """Collapses whitespace. The result may exceed a pattern's limit, because long ids shrink to one character."""
-    return _SPACE.sub(" ", error[: 10 * limits.INCIDENT_ERROR_BYTES_MAX]).strip(" ")
+    start = error[: 10 * limits.INCIDENT_ERROR_BYTES_MAX]
+    is_collapsed = start.isascii() and start.isprintable() and "  " not in start
+    return (start if is_collapsed else _SPACE.sub(" ", start)).strip(" ")

@@ -33,10 +33,12 @@ def incidents_prefix(tenant: str, wf_spec: str = "") -> bytes:
     return keys.INCIDENT + keys.text(tenant) + _INCIDENTS + (keys.text(wf_spec) if wf_spec else b"")
 
 
+@keys.cached(256)
 def incident_key(tenant: str, wf_spec: str, id: str) -> bytes:
     return incidents_prefix(tenant, wf_spec) + keys.text(id)
 
 
+@keys.cached(256)
 def wf_runs_prefix(tenant: str, wf_spec: str, id: str) -> bytes:
     """The WfRuns of an incident. The key continues with `position`, and holds an IncidentRun."""
     return keys.INCIDENT + keys.text(tenant) + _WF_RUNS + keys.text(wf_spec) + keys.text(id)
@@ -65,9 +67,10 @@ def join(context: Context, cause: bytes, incident: Incident, member: IncidentRun
     """
     wf_run = keys.wf_run(context.tenant, member.wf_run_id)
     incident = _stored_or_new(context, incident)
-    if incident_of(context, wf_run, cause) == incident.id:
+    if (earlier := incident_of(context, wf_run, cause)) == incident.id:
         return
-    leave(context, wf_run, cause)
+    if earlier is not None:
+        leave(context, wf_run, cause)
     context.txn.put(wf_run + keys.PART_INCIDENT_CAUSE + cause, incident.id.encode())
     key = membership_key(wf_run, incident.id)
     membership = context.load(INCIDENT_MEMBERSHIPS, key)
