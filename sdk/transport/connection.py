@@ -191,7 +191,8 @@ class Connection:
         shared: SharedCalls | None = None
         # A shared call ends at the earliest deadline, after which a start would distrust its server.
         if name == SharedStarts.method and identity and timeout_s is None:
-            shared = self._shared_starts
+            # A start for a partition that is down would delay the others.
+            shared = self._shared_starts if self._clock.monotonic() < self._all_serve_until else None
         elif name == SharedWaits.method and isinstance(request, WfRunId):
             shared = self._shared_waits
         repeatable = reads or bool(identity)
@@ -338,6 +339,7 @@ class Connection:
         trailers = by_key(await call.trailing_metadata())
         self._learn_time(trailers, started_at, started_wall)
         serving, _, count = str(trailers.get(PARTITIONS, "")).partition("/")
+        self._shared_starts.is_partitioned = bool(count)
         if count:
             self._all_serve_until = started_at + PARTITIONS_MAX_AGE_S if serving == count else -math.inf
         else:

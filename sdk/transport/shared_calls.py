@@ -23,8 +23,11 @@ UNDELAYED_MAX: Final = 8
 GATHER_S: Final = 0.002
 """With more callers in flight, a new one waits this long for others. Otherwise it only yields to the event loop."""
 
+STALL_S: Final = 1.0
+"""RunWfs answers when all its starts have. One partition may have failed, so after this long each start asks alone."""
+
 UNSHARED_S: Final = 60.0
-"""How long nothing is shared after an older node, or a proxy, has refused a shared call."""
+"""How long nothing is shared after such a stall, or after an older node or a proxy has refused a shared call."""
 
 _OMISSION: Final = " [...] "
 """Marks a message that a node has shortened. A call of its own gets a longer one."""
@@ -173,6 +176,8 @@ class SharedStarts(SharedCalls):
     """A node derives each start's request id from the call's. The start keeps that id, so it runs once."""
 
     method = "RunWf"
+    is_partitioned = False
+    """Whether the cluster has several partitions, as its latest answer says."""
 
     async def _call(self, to: Destination, callers: list[_Caller], deadline: float) -> Success | FailedTry:
         request = RunWfsRequest()
@@ -180,11 +185,21 @@ class SharedStarts(SharedCalls):
         for number, caller in enumerate(callers):
             request.starts.add(number=number, request=caller.request)
             caller.identity = (header, f"{id}-{number}"), time
-        whole = await to.invoke(to.channel, "RunWfs", request.SerializeToString(), to.headers + identity, deadline)
+        stall = asyncio.get_running_loop().call_later(STALL_S, self._on_stall, callers)
+        try:
+            whole = await to.invoke(to.channel, "RunWfs", request.SerializeToString(), to.headers + identity, deadline)
+        finally:
+            stall.cancel()
         if isinstance(whole, Success):
             for caller, outcome in zip(callers, RunWfsResponse.FromString(whole.body).outcomes, strict=False):
                 caller.answer(self._outcome(outcome, whole.leader))
         return whole
+
+    def _on_stall(self, callers: list[_Caller]) -> None:
+        if self.is_partitioned:
+            self._unshared_until = self._clock.monotonic() + UNSHARED_S
+            for caller in callers:
+                caller.answer(None)
 
 
 class SharedWaits(SharedCalls):

@@ -116,6 +116,20 @@ async def test_a_server_that_refuses_batches_gets_none_for_a_while(client, nodes
     assert (batches(nodes[0]), len(commands(nodes))) == (["ab", "ef"], 6)
 
 
+@pytest.mark.parametrize(("serving", "shared"), [("1/2", []), ("2/2", ["ab"])], ids=["is down", "has just failed"])
+async def test_a_failed_partition_does_not_hold_the_starts_of_others(client, nodes, monkeypatch, serving, shared):
+    async def name_partitions(_, context):
+        context.set_trailing_metadata((("konik-time", "1"), ("konik-partitions", serving)))
+        return b""
+
+    monkeypatch.setattr(shared_calls, "STALL_S", 0.05)
+    nodes[0].answers["GetWfRun"] = name_partitions
+    await serve(client, nodes, lambda _: asyncio.Event().wait())
+    assert await start_all(client, "ab") == [*"ab"]
+    assert batches(nodes[0]) in ([], shared)  # A stalled call may be cancelled before it arrives.
+    assert (alone(nodes[0]), len(commands(nodes))) == ("ab", 2)
+
+
 async def test_callers_with_different_tokens_share_no_call(nodes):
     user = ContextVar("user", default="nobody")
 
