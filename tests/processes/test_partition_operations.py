@@ -179,6 +179,7 @@ def test_operators_see_every_partition(tmp_path):
 
         eventually(lambda: page(cluster, "/readyz") == "OK!\n", "the node is ready", SECONDS_MAX)
         assert 'konik_replica_up{node="node-1",partition="2"} 1.0' in page(cluster, "/metrics")
+        assert 'method="RunWf",node="node-1",partition="2",path="straight"' in page(cluster, "/metrics")
         child = children_of(cluster["node-1"])[2]
         child.suspend()
         assert page(cluster, "/healthz").startswith("warning: partition 2:")

@@ -1,5 +1,6 @@
 """What can happen around a run, and the cases that show it. Each guard of the straight path needs one."""
 
+from copy import deepcopy
 from functools import partial
 from unittest.mock import patch
 
@@ -438,11 +439,29 @@ def conditional_edges(site):
 
 @at(UNSTARTED, of=BUILT)
 def revision_by_argument_types(site):
-    number = {"name": "text", "type_def": {"primitive_type": "INT"}}
-    site.call("PutTaskDef", name="echo", input_vars=[number], fingerprint="number", follows_revision=1)
+    items = {"name": "text", "type_def": {"primitive_type": "JSON_ARR"}}
+    site.call("PutTaskDef", name="echo", input_vars=[items], fingerprint="items", follows_revision=1)
     *_, last = task_nodes(spec := site.program.compile()).values()
-    last.task.variables[0].literal_value.int = 1
+    last.task.variables[0].literal_value.json_arr = "[]"
     site.engine.call("PutWfSpec", spec)
+
+
+@at(UNSTARTED, of=["held-failures"])
+def lost_revision(site):
+    """The workflow names a revision that the TaskDef lacks since it was replaced."""
+
+    def replace_task(revisions):
+        site.call("DeleteTaskDef", id={"name": "echo"}, force=True)
+        for number in range(revisions):
+            inputs = [{"name": "text", "type_def": {"primitive_type": "STR"}}]
+            site.call("PutTaskDef", name="echo", input_vars=inputs, fingerprint=str(number), follows_revision=number)
+
+    replace_task(3)
+    spec = deepcopy(site.program.compile())
+    for node in task_nodes(spec, spec.entrypoint_thread_name).values():
+        node.task.task_def_revision = 3
+    site.engine.call("PutWfSpec", spec)
+    replace_task(2)
 
 
 @at(RUNNING, of=["built-threads"])
