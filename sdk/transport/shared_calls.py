@@ -10,6 +10,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, ClassVar, Final, NamedTuple, Protocol
 
+import grpc
+
 from konik.api.pb.starts_pb2 import AwaitWfRunsRequest, AwaitWfRunsResponse, RunWfsRequest, RunWfsResponse
 from konik.sdk.clock import Clock
 from konik.sdk.transport.failover import ELSEWHERE, FailedTry, Metadata, Success
@@ -28,9 +30,6 @@ STALL_S: Final = 1.0
 
 UNSHARED_S: Final = 60.0
 """How long nothing is shared after such a stall, or after an older node or a proxy has refused a shared call."""
-
-_OMISSION: Final = " [...] "
-"""Marks a message that a node has shortened. A call of its own gets a longer one."""
 
 
 class Invoke(Protocol):
@@ -166,8 +165,8 @@ class SharedCalls(ABC):
     def _outcome(self, outcome: RunWfsResponse.Outcome, leader: str | None = None) -> Success | FailedTry | None:
         if not outcome.code:
             return Success(outcome.wf_run, leader, None)
-        if _OMISSION in outcome.message:
-            return None
+        if CODES[outcome.code] is grpc.StatusCode.INVALID_ARGUMENT:
+            return None  # Its message can be long, and a shared call shortens it.
         retry_after_s = outcome.retry_ms / 1000 or None
         return FailedTry(CODES[outcome.code], outcome.message, self._clock.monotonic(), retry_after_s, is_answer=True)
 
