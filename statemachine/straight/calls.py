@@ -18,7 +18,7 @@ from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp, timestamp
 from konik.statemachine.straight import guards, routes
 from konik.statemachine.straight.guards import Declined
-from konik.statemachine.straight.routes import Route
+from konik.statemachine.straight.routes import CallRoute
 from konik.statemachine.timing import timers
 from konik.statemachine.values import work
 from konik.statemachine.values.ingest import ingest, ingest_output
@@ -26,13 +26,13 @@ from konik.statemachine.values.ingest import ingest, ingest_output
 _FIRST_ATTEMPT = keys.number(0)
 
 
-class Call:
+class FirstAttempt:
     """A TaskRun at its first attempt, with the parts of its keys."""
 
     __slots__ = ("attempt", "context", "created_ms", "guid", "id", "key", "prefix", "route", "suffix", "task_run")
 
     def __init__(
-        self, context: Context, route: Route, task_run: TaskRun, prefix: bytes, run: str, guid: str, created_ms: int
+        self, context: Context, route: CallRoute, task_run: TaskRun, prefix: bytes, run: str, guid: str, created_ms: int
     ) -> None:
         """`prefix` is that of the WfRun's keys, and `run` its id as a string."""
         self.context, self.route, self.task_run, self.prefix = context, route, task_run, prefix
@@ -151,14 +151,16 @@ class Call:
         return output
 
 
-def load(context: Context, id: TaskRunId) -> Call:
+def load(context: Context, id: TaskRunId) -> FirstAttempt:
     run, guid = keys.wf_run_text(id.wf_run_id), id.task_guid
     prefix = keys.wf_run_by_text(context.tenant, run)
     raw = context.txn.get(prefix + keys.PART_TASK_RUN + keys.rare_text(guid))
     if raw is None or not guards.FIRST_ATTEMPT.fits(raw):
         raise Declined("state of the call")
     task_run = TaskRun.FromString(raw)
-    return Call(context, routes.of(context, task_run), task_run, prefix, run, guid, milliseconds(task_run.scheduled_at))
+    return FirstAttempt(
+        context, routes.of(context, task_run), task_run, prefix, run, guid, milliseconds(task_run.scheduled_at)
+    )
 
 
 def take(context: Context, queued: Pair, process: Process, ticket: Ticket) -> None:

@@ -18,7 +18,7 @@ from konik.statemachine.straight.guards import Declined
 from konik.statemachine.straight.links import linked
 
 
-class Route:
+class CallRoute:
     def __init__(self, context: Context, wf_spec_id: bytes, task: str, revision: int, queue: str) -> None:
         """The arguments are as a TaskRun stores them."""
         tenant = context.tenant
@@ -66,6 +66,6 @@ class Route:
         return found
 
 
-def of(context: Context, task_run: TaskRun) -> Route:
+def of(context: Context, task_run: TaskRun) -> CallRoute:
     spec = task_run.source.wf_spec_id.SerializeToString()
-    return linked(context, Route, spec, task_run.task_def_id.name, task_run.task_def_revision, task_run.queue)
+    return linked(context, CallRoute, spec, task_run.task_def_id.name, task_run.task_def_revision, task_run.queue)

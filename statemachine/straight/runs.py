@@ -18,7 +18,7 @@ from konik.statemachine.storage import counts, keys
 from konik.statemachine.storage.encoding import milliseconds, timestamp
 from konik.statemachine.storage.tables import TASK_RUNS, WF_RUNS, node_run_part, wf_spec_key
 from konik.statemachine.straight import guards, steps
-from konik.statemachine.straight.calls import Call
+from konik.statemachine.straight.calls import FirstAttempt
 from konik.statemachine.straight.guards import Declined
 from konik.statemachine.straight.links import linked
 from konik.statemachine.timing import timers
@@ -47,7 +47,7 @@ class Runs:
             self.bare_parts.add(keys.PART_VARIABLE)
 
 
-def end_job(call: Call, wf_run: WfRun, output: VariableValue) -> None:
+def end_job(call: FirstAttempt, wf_run: WfRun, output: VariableValue) -> None:
     """Completes the job whose call has succeeded."""
     context, prefix, thread = call.context, call.prefix, wf_run.thread_runs[0]
     if not backlog.has_fuel(context):

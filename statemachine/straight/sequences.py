@@ -8,7 +8,7 @@ from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.tables import node_run_part
 from konik.statemachine.straight import steps
-from konik.statemachine.straight.calls import Call
+from konik.statemachine.straight.calls import FirstAttempt
 from konik.statemachine.straight.guards import Declined
 from konik.statemachine.straight.links import linked
 from konik.statemachine.straight.steps import TaskStep
@@ -16,7 +16,7 @@ from konik.statemachine.values import work
 from konik.statemachine.values.expressions.evaluate import evaluate
 
 
-def on_success(run: Run, call: Call) -> None:
+def on_success(run: Run, call: FirstAttempt) -> None:
     """Anything but a task after the call is left to the engine, within the same transaction."""
     context, thread = run.context, run.threads[0]
     position = thread.current_node_position

@@ -49,7 +49,7 @@ class _Declared(NamedTuple):
     default: VariableValue
 
 
-class Start:
+class RunTemplate:
     """The version and the templates for all requests that differ only in their ids and values."""
 
     def __init__(
@@ -77,7 +77,7 @@ class Start:
         wf_run = WfRun(wf_spec_id=spec, status=RUNNING)
         wf_run.thread_runs.add(wf_spec_id=spec, thread_spec_name=main.name, status=RUNNING)
         if plan.semantics.has_incarnations:
-            wf_run.machine_version = version.KNOWN
+            wf_run.machine_version = version.active(context.txn)
             starts.record_passed(wf_run, plan, given)
         self._wf_run, self._entrypoint = (
             wf_run.SerializeToString(),
@@ -193,7 +193,7 @@ class Start:
         step.start(context, prefix, wf_run, steps.new(context, step.node_run, wf_run, 0, 0), arguments, queue)
 
 
-def of(context: Context, request: RunWfRequest) -> Start:
+def of(context: Context, request: RunWfRequest) -> RunTemplate:
     major = request.major_version if request.HasField("major_version") else None
     revision = request.revision if request.HasField("revision") else None
     given, signature = frozenset(request.variables), request.task_signature
@@ -202,4 +202,4 @@ def of(context: Context, request: RunWfRequest) -> Start:
         raise Declined("large value")
     if options is not None and not guards.OPTIONS.fits(options):
         raise Declined("option of the call")
-    return linked(context, Start, request.wf_spec_name, major, revision, signature, given, options)
+    return linked(context, RunTemplate, request.wf_spec_name, major, revision, signature, given, options)

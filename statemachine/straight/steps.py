@@ -19,10 +19,10 @@ from konik.statemachine.storage import counts, keys
 from konik.statemachine.storage.encoding import timestamp
 from konik.statemachine.storage.tables import NODE_RUNS, node_run_part
 from konik.statemachine.straight import guards
-from konik.statemachine.straight.calls import Call
+from konik.statemachine.straight.calls import FirstAttempt
 from konik.statemachine.straight.guards import Declined
 from konik.statemachine.straight.links import linked
-from konik.statemachine.straight.routes import Route
+from konik.statemachine.straight.routes import CallRoute
 from konik.statemachine.values.conform import conform
 
 
@@ -61,7 +61,7 @@ class TaskStep:
         self._task_run, self._types = task_run.SerializeToString(), [declared for _, declared, _ in inputs]
         self._count = counts.node_runs(context.tenant, spec.name, spec.major_version, spec.revision)
         self._called = spec.SerializeToString(), signatures.id.name, task_run.task_def_revision
-        self._default_route = linked(context, Route, *self._called, "")
+        self._default_route = linked(context, CallRoute, *self._called, "")
 
     def start(
         self,
@@ -86,8 +86,8 @@ class TaskStep:
         for number, value in enumerate(arguments):
             inputs[number].value.CopyFrom(conform(value, self._types[number], context))
         if queue and queue != DEFAULT_QUEUE:
-            task_run.queue, route = queue, linked(context, Route, *self._called, queue)
-        Call(context, route, task_run, prefix, keys.wf_run_text(run), guid, context.now_ms).schedule()
+            task_run.queue, route = queue, linked(context, CallRoute, *self._called, queue)
+        FirstAttempt(context, route, task_run, prefix, keys.wf_run_text(run), guid, context.now_ms).schedule()
         node_run.task.task_run_id.CopyFrom(id)
         context.store(NODE_RUNS, prefix + node_run_part(thread, position), node_run)
         counts.add(context, self._count, 1)
