@@ -66,7 +66,7 @@ class RawClient:
 
     async def connect(self, address: str) -> None:
         """Waits until the node accepts calls. After a restart, they fail here until the channel's backoff has ended."""
-        await asyncio.wait_for(self._channel(address).channel_ready(), CALL_MAX_S)
+        await asyncio.wait_for(self._channel(address).channel_ready(), self._timeout_s)
 
     async def call(self, address: str, rpc: str, request: bytes, timeout_s: float | None = None) -> bytes:
         """Calls an RPC once. Raises AioRpcError."""

@@ -157,6 +157,7 @@ async def complete(
     load = Load(wire, background, client.servers.addresses, workload, runs)
     worker = reporting_worker(Protocol.KONIK, wire, background, load.do, load.stored, 2 * in_flight, workload.task)
     try:
+        await asyncio.gather(*map(wire.connect, client.servers.addresses))  # Under valgrind, a handshake can time out.
         await worker.start(client)
         for _ in range(in_flight):
             load.start_run()
