@@ -9,6 +9,9 @@ from konik.api.cli.dev import HTTP_PORT_OFFSET, PEER_PORT_OFFSET, DevCluster
 from konik.cluster.config import ConfigurationError, load
 from tests.processes.server_processes import free_ports
 
+PORT = 15_500
+"""Below the ports of other tests' nodes, which run at the same time."""
+
 
 @pytest.mark.parametrize(
     ("offset", "flag"), [(0, "--port"), (PEER_PORT_OFFSET, "--peer-port"), (HTTP_PORT_OFFSET, "--http-port")]
@@ -23,24 +26,24 @@ def test_a_port_that_is_taken_is_named_before_anything_is_made(tmp_path: Path, o
 
 
 def test_a_directory_keeps_its_ports(tmp_path: Path) -> None:
-    DevCluster(1, 20_500, tmp_path, tls=False)
+    DevCluster(1, PORT, tmp_path, tls=False)
     with pytest.raises(ConfigurationError, match="the same --nodes and ports"):
-        DevCluster(1, 20_501, tmp_path, tls=False)
+        DevCluster(1, PORT + 1, tmp_path, tls=False)
 
 
 def test_ports_that_overlap_or_do_not_exist_are_refused(tmp_path: Path) -> None:
-    with pytest.raises(ConfigurationError, match="20502 cannot be used for peers .--port takes it too"):
-        DevCluster(3, 20_500, tmp_path, tls=False, peer_port=20_502)
+    with pytest.raises(ConfigurationError, match=f"{PORT + 2} cannot be used for peers .--port takes it too"):
+        DevCluster(3, PORT, tmp_path, tls=False, peer_port=PORT + 2)
     with pytest.raises(ConfigurationError, match="66000 cannot be used for HTTP .the highest port is 65535"):
         DevCluster(1, 64_000, tmp_path, tls=False)
 
 
 def test_the_directory_may_have_any_name(tmp_path: Path) -> None:
     directory = tmp_path / 'Zoë "\N{HORSE}"'
-    DevCluster(1, 20_500, directory, tls=False)
+    DevCluster(1, PORT, directory, tls=False)
     assert load(directory / "node-1.toml").data_dir == directory / "node-1"
 
 
 def test_the_peer_ports_of_further_partitions_must_be_free_too(tmp_path: Path) -> None:
-    with pytest.raises(ConfigurationError, match=r"20500 cannot be used for peers \(--port takes it too"):
-        DevCluster(1, 20_500, tmp_path, tls=False, peer_port=20_480, partitions=3)
+    with pytest.raises(ConfigurationError, match=rf"{PORT} cannot be used for peers \(--port takes it too"):
+        DevCluster(1, PORT, tmp_path, tls=False, peer_port=PORT - 20, partitions=3)
