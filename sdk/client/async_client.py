@@ -86,6 +86,8 @@ class Client(Connection):
     call, including its retries. `interceptors` surround each start of a run, and each task of a `Worker` with this
     client. `clock` and `chance` (a random number generator) are for tests.
 
+    A client fails over between the addresses that it knows, so list every node, or a load balancer.
+
     Use it as an async context manager, or call `close`. One client serves any number of concurrent calls, also from
     several event loops. Each loop has its own connections.
 
