@@ -101,7 +101,7 @@ class Side:
             outcome = run.status, run.rescuable, run.failure.failure_name, run.failure.classes[:], output
         except Refused:
             outcome = None
-        return outcome, attempts, incidents, len(permits.holders), len(permits.waiters)
+        return outcome, attempts, sorted(incidents), len(permits.holders), len(permits.waiters)
 
     def snapshot(self):
         return self.cluster.snapshot(), self.attempts, self.keys

@@ -15,11 +15,12 @@ from tests.workflows.generated.writer import written
 
 NO_BEHAVIOUR = {
     "it is the type of what `reminder(…)` or `limit(key)` returns, and code never names it": "Reminder Permit",
-    "it wraps the calls of a client or a worker": "Interceptor Interceptor.around_start Interceptor.around_task",
+    "it wraps the calls of a client or a worker": "Interceptor Interceptor.around_start Interceptor.around_task "
+    "Interceptor.around_process",
     "the worker calls it to run a task": "Task.arguments Task.invoke",
     "it serves a deploy": "Limit.definition Task.definition WorkflowFunction.compile",
     "a client or a script calls it": "WorkflowFunction.request WorkflowFunction.every WorkflowFunction.register "
-    "WorkflowFunction.start Task.run Task.every Task.node TaskStart RepeatedTask",
+    "WorkflowFunction.start Task.run Task.every Task.node TaskStart TaskStart.every RepeatedTask",
 }
 """The names that are no part of a workflow's behaviour, by the reason."""
 
