@@ -48,7 +48,7 @@ def no_change_passes_the_index_by(monkeypatch: pytest.MonkeyPatch) -> None:
     """Where only an object's status is looked at, nothing else has changed that it is found by."""
     update = index_entries.update
 
-    def checked(context: Context, table: Table[Any], stored: bytes, message: Any, was: Any) -> Any:
+    def checked(context: Context, table: Table[Any], stored: bytes, message: Any, was: Any = None) -> Any:
         if was is not None:
             indexed = INDEXED[table]
             before, after = (

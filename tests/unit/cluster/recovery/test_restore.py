@@ -283,7 +283,7 @@ die()
 
 POINTS = {
     "when the directory is there": "after(restore, 'Identity')",
-    "before the copy": "before(restore, '_copy')",
+    "before the copy": "before(restore.RestoreSource, 'build')",
     "in the middle of the copy": "in_the_middle_of_the_copy()",
     "before the copy is synced": "before(restore.os, 'fsync')",
     "before it is marked as this node's": "before(Image, 'write')",
