@@ -218,5 +218,6 @@ def test_a_page_or_a_count_reads_no_more_among_ten_times_as_many_runs(make: Any,
 
 
 @pytest.mark.parametrize(("polls", "writes_max"), [(64, 24.3), (8, 28.6)], ids=["tickets wait", "tasks wait"])
+@pytest.mark.no_oracle
 def test_a_task_under_load_writes_a_bounded_number_of_keys(polls: int, writes_max: float) -> None:
     assert key_writes.per_task(polls) <= writes_max

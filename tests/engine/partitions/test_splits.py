@@ -238,6 +238,7 @@ def test_a_definition_that_the_parent_gets_after_its_fork_reaches_the_child() ->
     split.child.start(group.run_id(2))
 
 
+@pytest.mark.no_oracle
 def test_a_deferred_batch_of_a_bulk_job_runs_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(bulk_jobs, "_delete_batch", batch := Mock(wraps=bulk_jobs._delete_batch))
     group = Partitioned(2)

@@ -71,6 +71,7 @@ def test_calls_in_a_lane_let_others_pass_and_all_return():
 
 
 @pytest.mark.parametrize("count", sample([20, 150], every=2))
+@pytest.mark.no_oracle
 def test_a_backlog_does_not_travel_between_its_keys(count, monkeypatch):
     story, requests, acquire = with_backlogs(), [], limit_keys.Key.acquire
     calls = [story.submit("abc", ["", "", f"own-{number}"]) for number in range(count)]
