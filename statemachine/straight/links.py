@@ -26,6 +26,6 @@ def linked(context: Context, make: Callable[..., T], *arguments: Hashable) -> T:
         if len(links) >= _LINKS_MAX:
             links.clear()
         links[key] = known
-    if type(known) is not str:
-        return known  # type: ignore[return-value]
-    raise Declined(known)
+    if isinstance(known, str):
+        raise Declined(known)
+    return known
