@@ -1,7 +1,7 @@
 """The fuel that workflows have spent in the current log entry.
 
 An entry has a background phase (timers and deferred messages) and then its commands. A tenant gets one share of fuel
-for the background phase and one for each command. Work beyond that waits in `engines/python/live/backlog.py`.
+for the background phase and one for each command. Work beyond that waits in the Python engine's `backlog.py`.
 """
 
 from collections.abc import Iterable

@@ -107,7 +107,7 @@ class Plans:
         self.unfinished: dict[bytes, tuple[Any, Any]] = {}
         """What queries have computed for their next call, oldest first. Commands never read it."""
         self.computations: dict[bytes, Any] = {}
-        """Programs that are between two slices. See `engines/python/live/slices.py`."""
+        """Programs that are between two slices. See `engines/python/live/sessions/slices.py`."""
 
     def put(self, key: bytes, definition: T) -> T:
         if len(self._cached) >= limits.DEFINITIONS_KEPT_MAX:

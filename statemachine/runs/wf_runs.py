@@ -77,7 +77,7 @@ class Run:
         self.affects_others = False
         """Whether the current pass has done something that other threads may be waiting for."""
         self.allowance = 0
-        """The fuel after which a session of the moving thread pauses, or 0. See `engines/python/live/slices.py`."""
+        """The fuel after which a session of the moving thread pauses, or 0. See the Python engine's `slices.py`."""
         self.start_task: Callable[[Run, ThreadRun, NodePlan, Any], bool] | None = None
         """The straight path's way to start a task. It holds for the version and the masks that the run has now."""
         self._latest: tuple[NodeRun | None, bytes] = None, b""

@@ -9,7 +9,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits
 from konik.statemachine.context import Context
-from konik.statemachine.engines.python.live import backlog
+from konik.statemachine.engines.python.live.scheduling import backlog
 from konik.statemachine.entry import KeyChanged
 from konik.statemachine.indexing import indexes
 from konik.statemachine.plan.compiled import Plan

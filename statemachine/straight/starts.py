@@ -14,7 +14,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import version
 from konik.statemachine.commands import wf_runs
 from konik.statemachine.context import Context
-from konik.statemachine.engines.python.live import standalone
+from konik.statemachine.engines.python.live.steps import standalone
 from konik.statemachine.indexing import index_entries, indexes
 from konik.statemachine.names import TASK_OPTIONS
 from konik.statemachine.plan.standalone import options_in, with_options

@@ -11,8 +11,11 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.engines.python import scheduler
-from konik.statemachine.engines.python.live import kept, pruning, threads, timeouts, transitions
-from konik.statemachine.engines.python.live.evaluation import Evaluator
+from konik.statemachine.engines.python.live import timeouts, transitions
+from konik.statemachine.engines.python.live.history import pruning
+from konik.statemachine.engines.python.live.scheduling import threads
+from konik.statemachine.engines.python.live.sessions import recording
+from konik.statemachine.engines.python.live.sessions.evaluation import Evaluator
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.node_type import At
@@ -82,7 +85,7 @@ def _arrive(run: Run, thread: ThreadRun, node: NodePlan, programs: Evaluator, st
     node_run = steps.new(context, step.node_run, wf_run, number, position)
     context.expose(NODE_RUNS, run.prefix + node_run_part(number, position), node_run)  # Programs can ask for it.
     if wf_run.greatest_threadrun_number:
-        node_run.sequence = kept.next_sequence(run)
+        node_run.sequence = recording.next_sequence(run)
     if node.has_time_limit:
         timeouts.start(At(run, thread, node_run, node))
     if step.are_programs:

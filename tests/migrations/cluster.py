@@ -42,7 +42,7 @@ from konik.sdk.registration import workflows as registration
 from konik.sdk.resources.machine_version import STRICT_RATES
 from konik.sdk.workflow_function import with_children
 from konik.statemachine import limits
-from konik.statemachine.engines.python.live import restarts
+from konik.statemachine.engines.python.live.steps import restarts
 from konik.statemachine.runs import ids
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import TASK_QUEUE, wf_spec_key, wf_spec_prefix

@@ -28,7 +28,7 @@ MUTANTS = (
     ),
     Mutant(
         "a migration keeps the meaning of an input that the run has not read",
-        "konik.statemachine.engines.python.live.inputs",
+        "konik.statemachine.engines.python.live.sessions.inputs",
         "return None if class_changes.means_the_same",
         "return None if True or class_changes.means_the_same",
         "workflows/test_migration.py::test_a_run_stays_if_the_new_version_would_misread_an_input_that_it_has_not_read",

@@ -28,7 +28,7 @@ MUTANTS = (
     ),
     Mutant(
         "a dropped interrupt has a reason",
-        "konik.statemachine.engines.python.live.threads",
+        "konik.statemachine.engines.python.live.scheduling.threads",
         "drops.drop(run.context, id, reason)",
         "pass",
         SCRIPT + "[dropped-interrupt]",

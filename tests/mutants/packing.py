@@ -29,7 +29,7 @@ MUTANTS = (
     ),
     Mutant(
         "the heap takes over the result of a task that is dropped",
-        "konik.statemachine.engines.python.live.pruning",
+        "konik.statemachine.engines.python.live.history.pruning",
         "take_over_result(RunHost(run), id.task_guid)",
         "pass",
         "workflows/test_large_values.py::test_a_result_outlives_the_task_that_keep_steps_drops",

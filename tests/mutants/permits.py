@@ -166,7 +166,7 @@ MUTANTS = (
     ),
     Mutant(
         "permits: the end of a thread releases",
-        f"{ENGINE}.threads",
+        f"{ENGINE}.scheduling.threads",
         "claims.release(run.context, run.id_of(thread))",
         "pass",
         TEST + "a_run_that_is_ended_releases_what_it_holds_and_waits_for[terminate]",
@@ -180,7 +180,7 @@ MUTANTS = (
     ),
     Mutant(
         "permits: a rescued child waits for the block of its parent",
-        f"{ENGINE}.blocks",
+        f"{ENGINE}.control.blocks",
         "_ancestors_hold(run, thread) and ",
         "",
         TEST + "a_rescue_acquires_again[True-None]",

@@ -8,21 +8,21 @@ TESTS = "workflows/retracing/"
 MUTANTS = (
     Mutant(
         "a difference needs its own consent",
-        PACKAGE + "moves",
+        PACKAGE + "migration.moves",
         "and each.consent in request.accept",
         "and bool(request.accept)",
         TESTS + "test_consents.py::test_a_different_past_needs_its_own_consent_once",
     ),
     Mutant(
         "a past timer that would have ended at another time is a difference",
-        PACKAGE + "comparison",
+        PACKAGE + "migration.comparison",
         "        if _effects(own) != _effects(new) if is_whole else own != new:",
         "        if False:",
         TESTS + "test_consents.py::test_a_different_past_needs_its_own_consent_once",
     ),
     Mutant(
         "a skipped step gives no result",
-        PACKAGE + "matching",
+        PACKAGE + "steps.matching",
         "partial(_refuse_output, node)",
         "lambda: None",
         TESTS + "test_consents.py::test_no_consent_gives_a_result_that_the_run_never_got",

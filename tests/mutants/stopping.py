@@ -14,7 +14,7 @@ MUTANTS = (
     ),
     Mutant(
         "compensation: one that fails is an incident",
-        "konik.statemachine.engines.python.live.node_runs",
+        "konik.statemachine.engines.python.live.history.node_runs",
         "compensations.on_failed(at, failure)",
         "pass",
         SCRIPT + "[failed compensation]",

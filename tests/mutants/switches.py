@@ -29,14 +29,14 @@ MUTANTS = (
     ),
     Mutant(
         "a switch does not take back a round that has begun",
-        f"{ENGINE}.live.first_waits",
+        f"{ENGINE}.live.repairs.first_waits",
         "_require_same_start(at, branches, trial)",
         "pass",
         TESTS + "test_first_waits.py::test_a_round_whose_start_would_now_differ_is_finished",
     ),
     Mutant(
         "the heap of a switch does not depend on earlier tasks",
-        f"{ENGINE}.live.origins",
+        f"{ENGINE}.live.history.switch_origins",
         "cells.standalone(host, key, cell)",
         "cell",
         TESTS + "test_later_repairs.py::test_a_large_result_from_before_the_switch_outlasts_its_task",

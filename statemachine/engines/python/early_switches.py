@@ -2,8 +2,10 @@
 
 from konik.api.pb.repairs_pb2 import RepairAction, RepairResult
 from konik.statemachine import limits
-from konik.statemachine.engines.python.live import first_waits, wakeups
-from konik.statemachine.engines.python.retrace import findings, moves
+from konik.statemachine.engines.python.live.repairs import first_waits
+from konik.statemachine.engines.python.live.scheduling import wakeups
+from konik.statemachine.engines.python.retrace.migration import moves
+from konik.statemachine.engines.python.retrace.tracing import findings
 from konik.statemachine.plan import reachability
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.rounds.comparison import compare

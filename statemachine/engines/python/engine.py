@@ -14,20 +14,18 @@ from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.engines.python import early_switches, scheduler
-from konik.statemachine.engines.python.live import (
-    inputs,
-    migration,
-    mirror,
-    races,
-    rescue,
-    results,
-    standalone,
-    timeouts,
-)
+from konik.statemachine.engines.python.live import migration, timeouts
 from konik.statemachine.engines.python.live.control import abort, failure_holds, pause, termination
-from konik.statemachine.engines.python.live.evaluation import evaluator
+from konik.statemachine.engines.python.live.repairs import rescue
+from konik.statemachine.engines.python.live.scheduling import races
+from konik.statemachine.engines.python.live.sessions import inputs, mirror, results
+from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
+from konik.statemachine.engines.python.live.steps import standalone
 from konik.statemachine.engines.python.live.steps.task import TASK
-from konik.statemachine.engines.python.retrace import assignments, cleanups, inspection, moves, rewinds, workspace
+from konik.statemachine.engines.python.retrace import assignments, inspection, rewinds
+from konik.statemachine.engines.python.retrace.failures import cleanups
+from konik.statemachine.engines.python.retrace.migration import moves
+from konik.statemachine.engines.python.retrace.tracing import workspace
 from konik.statemachine.plan.compiled import PYTHON, Plan
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
 from konik.statemachine.runs import failures, wf_runs

@@ -13,28 +13,10 @@ from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
 from konik.statemachine import limits
-from konik.statemachine.engines.python.live import (
-    backlog,
-    blocks,
-    continuations,
-    external_events,
-    first_waits,
-    holds,
-    migration,
-    node_runs,
-    pruning,
-    races,
-    rescue,
-    restarts,
-    slices,
-    stalls,
-    states,
-    threads,
-    timeouts,
-    transitions,
-)
+from konik.statemachine.engines.python.live import holds, migration, states, timeouts, transitions
 from konik.statemachine.engines.python.live.control import (
     abort,
+    blocks,
     deadline,
     discarding,
     failure_holds,
@@ -42,9 +24,13 @@ from konik.statemachine.engines.python.live.control import (
     interrupts,
     termination,
 )
-from konik.statemachine.engines.python.live.evaluation import evaluator
+from konik.statemachine.engines.python.live.history import node_runs, pruning
+from konik.statemachine.engines.python.live.repairs import continuations, first_waits, rescue, stalls
+from konik.statemachine.engines.python.live.scheduling import backlog, external_events, races, threads
+from konik.statemachine.engines.python.live.sessions import slices
+from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
 from konik.statemachine.engines.python.live.states import ThreadState, ThreadTurn
-from konik.statemachine.engines.python.live.steps import STEPS, group
+from konik.statemachine.engines.python.live.steps import STEPS, group, restarts
 from konik.statemachine.engines.python.live.switches import attempts
 from konik.statemachine.engines.python.retrace import rewinds
 from konik.statemachine.runs import failures, node_type

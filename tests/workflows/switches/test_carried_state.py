@@ -14,7 +14,7 @@ from konik.sdk import (
     undo,
     workflow,
 )
-from konik.statemachine.engines.python.live import origins
+from konik.statemachine.engines.python.live.history import switch_origins
 from konik.statemachine.storage import keys as storage_keys
 from tests.workflows.retracing.library import (
     DAY,
@@ -278,7 +278,7 @@ def test_no_random_value_is_drawn_twice(started):
 
 def test_a_run_with_keep_steps_switches_and_drops_the_copy_of_its_heap(started):
     def has_copy():
-        prefix = storage_keys.wf_run("default", run.read().id) + origins.HEAP
+        prefix = storage_keys.wf_run("default", run.read().id) + switch_origins.HEAP
         return any(cluster.engine.view.scan(prefix, storage_keys.after(prefix)))
 
     cluster, run = started(costing(10), keep_steps=10)

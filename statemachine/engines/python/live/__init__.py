@@ -1,1 +1,15 @@
-"""Live runs: starts, changes and ends their steps, and stores the history."""
+"""Live runs: starts, changes and ends their steps, and stores the history.
+
+An ordinary step passes through `states.py`, `transitions.py`, `sessions/evaluation.py` and `steps/task.py`. Each line
+below imports only the lines under it.
+
+    states.py repairs/                  what a woken thread does next; what an operator can change
+    transitions.py                      from one step to the next
+    switches/                           another version at the start of a round
+    holds.py timeouts.py migration.py   what else can happen at a step
+    steps/                              each type of step
+    control/                            aborts, pauses, interrupts, held failures and permits
+    history/                            finished steps, and their deletion
+    sessions/                           the programs between steps
+    scheduling/                         threads, and the order in which they move
+"""

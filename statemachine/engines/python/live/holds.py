@@ -4,8 +4,9 @@ Every arrival still wakes a held thread. The thread only records when its step w
 """
 
 from konik.statemachine import version
-from konik.statemachine.engines.python.live import external_events, node_runs, races, turns, wakeups
 from konik.statemachine.engines.python.live.control import abort
+from konik.statemachine.engines.python.live.history import node_runs
+from konik.statemachine.engines.python.live.scheduling import external_events, races, turns, wakeups
 from konik.statemachine.engines.python.live.steps import STEPS, waits
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.events import offers

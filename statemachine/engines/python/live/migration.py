@@ -15,9 +15,11 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
 from konik.statemachine import version
-from konik.statemachine.engines.python.live import blocks, inputs, node_runs, pruning
-from konik.statemachine.engines.python.live.evaluation import evaluator
-from konik.statemachine.engines.python.live.host import ReadOnlyHost
+from konik.statemachine.engines.python.live.control import blocks
+from konik.statemachine.engines.python.live.history import node_runs, pruning
+from konik.statemachine.engines.python.live.sessions import inputs
+from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
+from konik.statemachine.engines.python.live.sessions.host import ReadOnlyHost
 from konik.statemachine.engines.python.live.steps import STEPS
 from konik.statemachine.plan import misreadings
 from konik.statemachine.plan.carryover import WAITS, Carryover, carryover

@@ -6,8 +6,9 @@ from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.internal_pb2 import Timer
 from konik.api.pb.node_run_pb2 import Failure
 from konik.statemachine.context import Context
-from konik.statemachine.engines.python.live import node_runs, races, turns, wakeups
 from konik.statemachine.engines.python.live.control import abort, deadline
+from konik.statemachine.engines.python.live.history import node_runs
+from konik.statemachine.engines.python.live.scheduling import races, turns, wakeups
 from konik.statemachine.engines.python.live.steps import STEPS
 from konik.statemachine.engines.python.live.steps.step import value_of
 from konik.statemachine.runs import failures

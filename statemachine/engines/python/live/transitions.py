@@ -9,21 +9,13 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import flow
-from konik.statemachine.engines.python.live import (
-    backlog,
-    batches,
-    blocks,
-    kept,
-    migration,
-    node_runs,
-    pruning,
-    slices,
-    threads,
-    timeouts,
-)
-from konik.statemachine.engines.python.live.control import abort, discarding, failure_holds, handler_failures
-from konik.statemachine.engines.python.live.evaluation import Evaluator, evaluator
-from konik.statemachine.engines.python.live.steps import STEPS
+from konik.statemachine.engines.python.live import migration, timeouts
+from konik.statemachine.engines.python.live.control import abort, blocks, discarding, failure_holds, handler_failures
+from konik.statemachine.engines.python.live.history import node_runs, pruning
+from konik.statemachine.engines.python.live.scheduling import backlog, threads
+from konik.statemachine.engines.python.live.sessions import recording, slices
+from konik.statemachine.engines.python.live.sessions.evaluation import Evaluator, evaluator
+from konik.statemachine.engines.python.live.steps import STEPS, batches
 from konik.statemachine.engines.python.live.switches import attempts
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.plan.dataflow import Preamble
@@ -274,7 +266,7 @@ def enter(run: Run, thread: ThreadRun, node: NodePlan) -> At:
         pruning.on_step(run, thread)
     node_run = new_node_run(run, thread, node)
     if run.wf_run.greatest_threadrun_number or run.wf_run.repairs_made:
-        kept.set_sequence(run, node_run)
+        recording.set_sequence(run, node_run)
     return At(run, thread, node_run, node)
 
 
@@ -322,7 +314,9 @@ def _has_permits(run: Run, thread: ThreadRun, node: NodePlan, preamble: Preamble
         fail(enter(run, thread, node), failures.of(error, run.plan))
     else:
         postpone(
-            run, thread, Continuation(node_name=node.name, computed_at=kept.next_sequence(run), awaits_permits=True)
+            run,
+            thread,
+            Continuation(node_name=node.name, computed_at=recording.next_sequence(run), awaits_permits=True),
         )
     return False
 

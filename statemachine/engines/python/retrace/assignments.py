@@ -6,12 +6,14 @@ from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.retracing_pb2 import KeptRepair
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python.live import kept
-from konik.statemachine.engines.python.live.evaluation import evaluator
-from konik.statemachine.engines.python.live.host import RunHost
-from konik.statemachine.engines.python.live.recomputation import Recomputation
+from konik.statemachine.engines.python.live.repairs.recomputation import Recomputation
+from konik.statemachine.engines.python.live.sessions import recording
+from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
+from konik.statemachine.engines.python.live.sessions.host import RunHost
 from konik.statemachine.engines.python.live.steps import STEPS
-from konik.statemachine.engines.python.retrace import cleanups, history, outcomes, readers, rewinds
+from konik.statemachine.engines.python.retrace import rewinds
+from konik.statemachine.engines.python.retrace.failures import cleanups
+from konik.statemachine.engines.python.retrace.tracing import history, outcomes, readers
 from konik.statemachine.plan.labels import label
 from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.programs.session import ProgramFailed
@@ -62,7 +64,7 @@ def assign(run: Run, request: RepairAction.Assign) -> list[str]:
             except ProgramFailed as error:
                 reason = "" if _is_masked(run, name) else f": {error.failure.text}"
                 raise invalid(f"the value for {name} does not fit its type{reason}") from None
-            kept.keep_repair(
+            recording.keep_repair(
                 run,
                 KeptRepair(name=name, value=values[name], previous=previous.get(name), during_failure=during_failure),
             )

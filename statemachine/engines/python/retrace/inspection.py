@@ -7,10 +7,11 @@ from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
-from konik.statemachine.engines.python.retrace import history, matching, passes
-from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
-from konik.statemachine.engines.python.retrace.passes import Pass
-from konik.statemachine.engines.python.retrace.workspace import Workspace
+from konik.statemachine.engines.python.retrace.steps import matching
+from konik.statemachine.engines.python.retrace.tracing import history, passes
+from konik.statemachine.engines.python.retrace.tracing.history import PastStep, Untraceable
+from konik.statemachine.engines.python.retrace.tracing.passes import Pass
+from konik.statemachine.engines.python.retrace.tracing.workspace import Workspace
 from konik.statemachine.rejection import failed_precondition, not_found
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.tables import VARIABLES, variable_part

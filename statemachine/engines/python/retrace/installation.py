@@ -10,23 +10,17 @@ from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import version
 from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.kernel.requests import Alarm
-from konik.statemachine.engines.python.live import (
-    blocks,
-    kept,
-    migration,
-    mirror,
-    node_runs,
-    pruning,
-    rescue,
-    threads,
-    timeouts,
-    transitions,
-)
-from konik.statemachine.engines.python.live.control import abort, failure_holds, handler_failures
+from konik.statemachine.engines.python.live import migration, timeouts, transitions
+from konik.statemachine.engines.python.live.control import abort, blocks, failure_holds, handler_failures
+from konik.statemachine.engines.python.live.history import node_runs, pruning
+from konik.statemachine.engines.python.live.repairs import rescue
+from konik.statemachine.engines.python.live.scheduling import threads
+from konik.statemachine.engines.python.live.sessions import mirror, recording
 from konik.statemachine.engines.python.live.steps import STEPS, task
-from konik.statemachine.engines.python.retrace import findings, history, open_steps, outcomes
-from konik.statemachine.engines.python.retrace.history import PastStep
-from konik.statemachine.engines.python.retrace.tracer import AT_STEP, FAILED, Tracer
+from konik.statemachine.engines.python.retrace.steps import open_steps
+from konik.statemachine.engines.python.retrace.tracing import findings, history, outcomes
+from konik.statemachine.engines.python.retrace.tracing.history import PastStep
+from konik.statemachine.engines.python.retrace.tracing.tracer import AT_STEP, FAILED, Tracer
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.plan.labels import label
 from konik.statemachine.rejection import failed_precondition
@@ -61,7 +55,7 @@ def abandon(last: PastStep, cut: TraceCursor.Cut) -> None:
 
 def _mark(first: PastStep, cut: TraceCursor.Cut) -> None:
     marker = first.node_run.abandoned
-    marker.resumes_at, marker.sequence = first.thread.current_node_position + 1, kept.next_sequence(first.run)
+    marker.resumes_at, marker.sequence = first.thread.current_node_position + 1, recording.next_sequence(first.run)
     marker.assignments.update(cut.assignments)
     set_timestamp(marker.time, first.run.now_ms)
     first.run.save_node_run(first.node_run)
@@ -72,7 +66,7 @@ def continue_thread(run: Run, thread: ThreadRun, cursor: TraceCursor, *, is_rewi
     cut, is_caught = cursor.cut, cursor.cut.position > thread.current_node_position
     first = None if is_caught else history.record(run, thread, cut.position)
     # Failed code has just run again, but the code before an abandoned step keeps its place in the history.
-    computed_at = kept.next_sequence(run) if first is None or first.plan.kind == "nop" else first.node_run.sequence
+    computed_at = recording.next_sequence(run) if first is None or first.plan.kind == "nop" else first.node_run.sequence
     continuation = Continuation(replaces_from=cut.position, computed_at=computed_at, changed=cut.changed)
     _aim(continuation, cursor)
     if not is_rewind and (thread.HasField("failure") or history.last_record(run, thread).plan.node.shielded):
@@ -204,12 +198,12 @@ def install(new: Tracer, present: list[ThreadRun]) -> None:
     """Replaces the heap, and gives the run, its threads and their Variables the tracer's version."""
     run, plan, old = new.run, new.plan, new.run.plan
     new.commit()
-    kept.write_part(run, keys.PART_HEAP, new.heap.cells())
+    recording.write_part(run, keys.PART_HEAP, new.heap.cells())
     inputs = {name: outcomes.first_input(run, plan, name) for name in sorted(plan.programs.module.definitions.inputs)}
     outcomes.carry_inputs(run, plan)
     for name in sorted(old.programs.module.definitions.inputs - inputs.keys()):
         if (variable := run.context.load(VARIABLES, run.prefix + variable_part(0, name))) is not None:
-            kept.keep_first_input(run, variable)
+            recording.keep_first_input(run, variable)
     for thread in present:
         spec = plan.threads[new.cursors[thread.number].thread_spec]
         for name in run.thread_plan(thread).variables:

@@ -19,7 +19,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import PendingSwitch, ThreadRun
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import flow, requests
-from konik.statemachine.engines.python.live import kept, threads, timeouts, transitions, wakeups
+from konik.statemachine.engines.python.live import timeouts, transitions
 from konik.statemachine.engines.python.live.control import (
     abort,
     deadline,
@@ -29,26 +29,19 @@ from konik.statemachine.engines.python.live.control import (
     locks,
     pause,
 )
-from konik.statemachine.engines.python.live.evaluation import evaluator
-from konik.statemachine.engines.python.live.host import RunHost
-from konik.statemachine.engines.python.live.recomputation import Recomputation
+from konik.statemachine.engines.python.live.repairs.recomputation import Recomputation
+from konik.statemachine.engines.python.live.scheduling import threads, wakeups
+from konik.statemachine.engines.python.live.sessions import recording
+from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
+from konik.statemachine.engines.python.live.sessions.host import RunHost
 from konik.statemachine.engines.python.live.steps import child_wf, task
-from konik.statemachine.engines.python.retrace import (
-    alignment,
-    findings,
-    history,
-    installation,
-    losses,
-    matching,
-    outcomes,
-    passes,
-    readers,
-    workspace,
-)
-from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
-from konik.statemachine.engines.python.retrace.passes import Pass
-from konik.statemachine.engines.python.retrace.tracer import BEFORE_STEP, Tracer
-from konik.statemachine.engines.python.retrace.workspace import Workspace
+from konik.statemachine.engines.python.retrace import installation
+from konik.statemachine.engines.python.retrace.steps import alignment, losses, matching
+from konik.statemachine.engines.python.retrace.tracing import findings, history, outcomes, passes, readers, workspace
+from konik.statemachine.engines.python.retrace.tracing.history import PastStep, Untraceable
+from konik.statemachine.engines.python.retrace.tracing.passes import Pass
+from konik.statemachine.engines.python.retrace.tracing.tracer import BEFORE_STEP, Tracer
+from konik.statemachine.engines.python.retrace.tracing.workspace import Workspace
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.dataflow import CLOCK, local_name
 from konik.statemachine.plan.labels import label
@@ -167,7 +160,7 @@ class _Rewinding(Pass):
         run, progress = self.run, self.progress
         target = run.node_run(run.threads[0], progress.target)
         _add(main.cut.changed, target.recomputed_from)
-        changed = [*main.cut.changed, *kept.assigned_since(run, target.sequence)]
+        changed = [*main.cut.changed, *recording.assigned_since(run, target.sequence)]
         again = Recomputation(run, self._plan, main.thread_spec, main.node, changed)
         for name in () if again.is_possible(0, self.earlier.reader()) else again.names:
             name = local_name(name) or name
@@ -418,7 +411,7 @@ def _install(earlier: Tracer) -> None:
     installation.abandon(last, cursor.cut)
     if last.failure is not None and failures.REWOUND in last.failure.classes:
         _hide_cancellation(last)
-    kept.keep_repair(run, KeptRepair(abandoned_from=cursor.cut.position, abandoned_through=last.position))
+    recording.keep_repair(run, KeptRepair(abandoned_from=cursor.cut.position, abandoned_through=last.position))
     installation.install(earlier, [main])
     installation.continue_thread(run, main, cursor, is_rewind=True)
     _end_rewind(run, main)

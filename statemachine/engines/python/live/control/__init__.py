@@ -1,1 +1,1 @@
-"""What aborts, interrupts, pauses or terminates the threads of a run from outside their own code."""
+"""What holds or stops threads from outside their own code: aborts, interrupts, pauses, held failures and permits."""

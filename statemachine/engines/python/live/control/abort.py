@@ -10,8 +10,8 @@ from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.node_run_pb2 import Failure, NodeRun
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python.live import threads, wakeups
 from konik.statemachine.engines.python.live.control import interrupts, pause
+from konik.statemachine.engines.python.live.scheduling import threads, wakeups
 from konik.statemachine.runs import failures, node_type
 from konik.statemachine.runs.incidents import holds
 from konik.statemachine.runs.node_type import At

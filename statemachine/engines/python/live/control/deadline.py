@@ -9,8 +9,8 @@ from typing import Final
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.internal_pb2 import Timer
 from konik.statemachine.context import Context
-from konik.statemachine.engines.python.live import threads, wakeups
 from konik.statemachine.engines.python.live.control import abort, pause
+from konik.statemachine.engines.python.live.scheduling import threads, wakeups
 from konik.statemachine.runs import failures, node_type, wf_runs
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import TERMINAL, Run

@@ -10,9 +10,10 @@ from typing import Final
 from konik.api.pb.enums_pb2 import COMPLETED, HALTED
 from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
 from konik.statemachine import version
-from konik.statemachine.engines.python.live import node_runs, threads, wakeups
 from konik.statemachine.engines.python.live.control import abort, handler_failures
-from konik.statemachine.engines.python.live.evaluation import evaluator
+from konik.statemachine.engines.python.live.history import node_runs
+from konik.statemachine.engines.python.live.scheduling import threads, wakeups
+from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
 from konik.statemachine.plan.compiled import PYTHON
 from konik.statemachine.runs import failures, node_type
 from konik.statemachine.runs.failures import NodeFailed

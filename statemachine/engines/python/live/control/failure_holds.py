@@ -21,8 +21,9 @@ from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.kernel import flow, task_groups
-from konik.statemachine.engines.python.live import node_runs, threads, turns, wakeups
 from konik.statemachine.engines.python.live.control import abort, deadline, handler_failures, idleness, interrupts
+from konik.statemachine.engines.python.live.history import node_runs
+from konik.statemachine.engines.python.live.scheduling import threads, turns, wakeups
 from konik.statemachine.plan.compiled import PYTHON, NodePlan, Plan
 from konik.statemachine.runs import failures, wf_runs
 from konik.statemachine.runs.incidents import holds, steps

@@ -9,7 +9,8 @@ from typing import Final
 from konik.api.pb.enums_pb2 import ERROR
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import version
-from konik.statemachine.engines.python.live import pruning, threads, wakeups
+from konik.statemachine.engines.python.live.history import pruning
+from konik.statemachine.engines.python.live.scheduling import threads, wakeups
 from konik.statemachine.runs.node_type import WARNING, At
 from konik.statemachine.runs.wf_runs import FAILED, Run
 from konik.statemachine.storage import keys

@@ -7,8 +7,8 @@ only for idle branches, or for an idle child workflow, or whose step is over whi
 
 from konik.api.pb.wf_run_pb2 import CHILD
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python.live import threads, wakeups
 from konik.statemachine.engines.python.live.control import interrupts, locks
+from konik.statemachine.engines.python.live.scheduling import threads, wakeups
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.incidents import steps

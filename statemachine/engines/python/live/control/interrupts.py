@@ -11,8 +11,8 @@ from konik.api.pb.enums_pb2 import HALTED
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.wf_run_pb2 import INTERRUPT, Interrupted, ThreadHaltReason, ThreadRun
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python.live import threads, turns, wakeups
 from konik.statemachine.engines.python.live.control import handler_failures
+from konik.statemachine.engines.python.live.scheduling import threads, turns, wakeups
 from konik.statemachine.runs.events import external_events
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS, external_event_key

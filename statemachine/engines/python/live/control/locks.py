@@ -13,8 +13,8 @@ from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.permits_pb2 import Permit
 from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python.live import threads
 from konik.statemachine.engines.python.live.control import pause
+from konik.statemachine.engines.python.live.scheduling import threads
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.incidents import membership, records

@@ -7,7 +7,7 @@ there when they are woken, or when one of their attempts is due.
 
 from konik.api.pb.enums_pb2 import HALTED, RUNNING
 from konik.api.pb.wf_run_pb2 import ManualHalt, ParentHalted, ThreadHaltReason, ThreadRun
-from konik.statemachine.engines.python.live import threads, wakeups
+from konik.statemachine.engines.python.live.scheduling import threads, wakeups
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.tasks import pauses

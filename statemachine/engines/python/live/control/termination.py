@@ -3,8 +3,9 @@
 from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
-from konik.statemachine.engines.python.live import node_runs, threads, wakeups
 from konik.statemachine.engines.python.live.control import failure_holds
+from konik.statemachine.engines.python.live.history import node_runs
+from konik.statemachine.engines.python.live.scheduling import threads, wakeups
 from konik.statemachine.runs import failures, node_type
 from konik.statemachine.runs.tasks import pauses
 from konik.statemachine.runs.termination import stop_work

@@ -2,8 +2,7 @@
 
 from konik.api.pb.enums_pb2 import HALTED, RUNNING
 from konik.api.pb.permits_pb2 import Permit
-from konik.statemachine.engines.python.live import blocks
-from konik.statemachine.engines.python.live.control import abort, locks
+from konik.statemachine.engines.python.live.control import abort, blocks, locks
 from konik.statemachine.engines.python.live.steps.step import StepType
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.permits import claims, requests

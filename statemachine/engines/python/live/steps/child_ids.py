@@ -8,7 +8,7 @@ finished one from before.
 from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
 from konik.api.pb.wf_run_pb2 import CHILD
 from konik.statemachine import limits
-from konik.statemachine.engines.python.live import kept, masks
+from konik.statemachine.engines.python.live.sessions import masks, recording
 from konik.statemachine.engines.python.live.steps.step import value_of
 from konik.statemachine.names import is_name
 from konik.statemachine.runs import failures, termination, wf_runs
@@ -66,4 +66,4 @@ def _is_own(run: Run, start: NodeRunId, child: Run) -> bool:
         thread, position = run.thread(thread.parent_thread_id), thread.group_position
     if thread.number:  # A rewind keeps what handlers have done.
         return thread.number > run.wf_run.earlier_threads
-    return position > run.wf_run.first_position and not kept.is_rewound(run, position)
+    return position > run.wf_run.first_position and not recording.is_rewound(run, position)

@@ -4,9 +4,10 @@ from collections.abc import Mapping
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python.live import current_version, kept, masks, wakeups
 from konik.statemachine.engines.python.live.control import abort, discarding
-from konik.statemachine.engines.python.live.steps import child_ids
+from konik.statemachine.engines.python.live.scheduling import wakeups
+from konik.statemachine.engines.python.live.sessions import masks, recording
+from konik.statemachine.engines.python.live.steps import child_ids, current_version
 from konik.statemachine.engines.python.live.steps.step import StepType
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.runs import wf_runs
@@ -77,7 +78,7 @@ def _has_completed(at: At) -> bool:
 
 
 def _result(at: At) -> VariableValue | None:
-    kept.keep_child_result(at, at.work)
+    recording.keep_child_result(at, at.work)
     return WAIT_FOR_CHILD_WF_NODE.output(at)
 
 

@@ -15,8 +15,8 @@ from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
 from konik.api.pb.wf_spec_pb2 import StartMultipleThreadsNode
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import task_groups
-from konik.statemachine.engines.python.live import threads, wakeups
 from konik.statemachine.engines.python.live.control import abort
+from konik.statemachine.engines.python.live.scheduling import threads, wakeups
 from konik.statemachine.engines.python.live.steps.step import StepType, optional_int
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed

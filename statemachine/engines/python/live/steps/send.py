@@ -6,8 +6,9 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.internal_pb2 import EventReceipt, SentEvent
 from konik.statemachine import limits
 from konik.statemachine.context import Context
-from konik.statemachine.engines.python.live import masks, wakeups
 from konik.statemachine.engines.python.live.control import abort
+from konik.statemachine.engines.python.live.scheduling import wakeups
+from konik.statemachine.engines.python.live.sessions import masks
 from konik.statemachine.engines.python.live.steps.step import StepType, value_of
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.events import sends

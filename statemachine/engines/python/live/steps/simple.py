@@ -4,8 +4,9 @@ from contextlib import suppress
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python.live import blocks, restarts, totals
-from konik.statemachine.engines.python.live.control import abort, discarding
+from konik.statemachine.engines.python.live.control import abort, blocks, discarding
+from konik.statemachine.engines.python.live.scheduling import size_limits
+from konik.statemachine.engines.python.live.steps import restarts
 from konik.statemachine.engines.python.live.steps.step import StepType, value_of
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.node_type import At
@@ -17,7 +18,7 @@ from konik.statemachine.values.value import MASK
 
 def _begin(at: At) -> bool:
     if at.thread.number:
-        totals.admit_thread(at.run, at.thread)
+        size_limits.admit_thread(at.run, at.thread)
     elif at.run.wf_run.has_earlier_heap:
         return restarts.delete_earlier_heap(at.run)
     return not at.node_run.HasField("continuation") or blocks.may_continue(at)
@@ -77,7 +78,7 @@ def _may_end(at: At) -> bool:
 
 def _throw(at: At) -> None:
     """Only clients read a workflow event, so masked content is not stored at all."""
-    totals.admit_event(at.run)
+    size_limits.admit_event(at.run)
     THROW_EVENT_NODE.arrive(at)
     context = at.run.context
     key = workflow_event_key(context.tenant, at.node_run.throw_event.workflow_event_id)
@@ -86,7 +87,7 @@ def _throw(at: At) -> None:
     if at.run.masks(at.plan.node.throw_event.content):
         event.content.CopyFrom(MASK)
         context.save(WORKFLOW_EVENTS, key, event)
-    totals.on_event_published(at.run, event)
+    size_limits.on_event_published(at.run, event)
 
 
 ENTRYPOINT = StepType(proceed=_begin, output=_interrupt_content)

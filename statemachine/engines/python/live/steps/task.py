@@ -14,7 +14,8 @@ from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
-from konik.statemachine.engines.python.live import blocks, standalone
+from konik.statemachine.engines.python.live.control import blocks
+from konik.statemachine.engines.python.live.steps import standalone
 from konik.statemachine.engines.python.live.steps.step import StepType, optional_int
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed

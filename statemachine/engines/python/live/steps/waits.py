@@ -5,10 +5,11 @@ from konik.api.pb.node_run_pb2 import LogLine
 from konik.api.pb.user_task_pb2 import CANCELLED, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, messages, version
-from konik.statemachine.engines.python.live import batches, external_events, node_runs, races, turns, wakeups
 from konik.statemachine.engines.python.live.control import abort
-from konik.statemachine.engines.python.live.evaluation import evaluator
-from konik.statemachine.engines.python.live.steps import answers
+from konik.statemachine.engines.python.live.history import node_runs
+from konik.statemachine.engines.python.live.scheduling import external_events, races, turns, wakeups
+from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
+from konik.statemachine.engines.python.live.steps import answers, batches
 from konik.statemachine.engines.python.live.steps.step import StepType
 from konik.statemachine.runs import user_tasks, wf_runs
 from konik.statemachine.runs.events import external_events as events

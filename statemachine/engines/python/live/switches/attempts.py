@@ -11,9 +11,12 @@ from konik.api.pb.repairs_pb2 import Finding, Verdict
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import PendingSwitch
 from konik.statemachine import limits
-from konik.statemachine.engines.python.live import kept, migration, mirror, origins, pruning, wakeups
+from konik.statemachine.engines.python.live import migration
 from konik.statemachine.engines.python.live.control import interrupts
-from konik.statemachine.engines.python.live.inputs import GivenInputs
+from konik.statemachine.engines.python.live.history import pruning, switch_origins
+from konik.statemachine.engines.python.live.scheduling import wakeups
+from konik.statemachine.engines.python.live.sessions import mirror, recording
+from konik.statemachine.engines.python.live.sessions.inputs import GivenInputs
 from konik.statemachine.engines.python.live.switches import drafts
 from konik.statemachine.engines.python.live.switches.drafts import CannotSwitch, DraftHeap
 from konik.statemachine.plan.compiled import Plan
@@ -88,7 +91,7 @@ def prepare(run: Run, plan: Plan, head: str, accept: Sequence[str], ms: int) -> 
 def _pinned(run: Run) -> list[str]:
     """Returns the variables that operators have set. An earlier switch may have taken one into a helper function."""
     plan = run.plan
-    names = {kept.name_in(plan, run, name) for name in kept.assigned_since(run, 0)}
+    names = {recording.name_in(plan, run, name) for name in recording.assigned_since(run, 0)}
     gone = names - plan.entrypoint.variables.keys()
     moved = [each for each in plan.programs.owned[plan.entrypoint.name] if plain_name(each) in gone] if gone else []
     return sorted([*names - gone, *moved])
@@ -133,7 +136,7 @@ def _draft(run: Run, plan: Plan, carry: Carry, origin: SwitchOrigin) -> Prepared
     if (problem := migration.misread_input(run, plan, list(carry.inputs))) is not None:
         raise CannotSwitch(problem)
     old, new = (each.programs.module.definitions.inputs for each in (run.plan, plan))
-    first = origins.first_inputs(run)
+    first = switch_origins.first_inputs(run)
     origin.inputs.extend(sorted(old))
     inputs = {name: each.value for name, each in first.items() if name in new}
     for name in sorted(new - old):
@@ -147,7 +150,7 @@ def _draft(run: Run, plan: Plan, carry: Carry, origin: SwitchOrigin) -> Prepared
 
 def _restored_input(run: Run, new: Plan, name: str) -> VariableValue | None:
     """Returns what was passed for a parameter that comes back, as after a rollback. Raises CannotSwitch."""
-    if (first := origins.kept_input(run, name)) is None or run.wf_run.passed_inputs.get(name) is False:
+    if (first := switch_origins.kept_input(run, name)) is None or run.wf_run.passed_inputs.get(name) is False:
         return None
     if not first.masked or run.wf_run.masked or new.entrypoint.types[name].masked:
         session = Session(new.programs.module, GivenInputs(run.context, {name: first.value}))
@@ -162,8 +165,8 @@ def apply(run: Run, prepared: Prepared) -> Switch:
     plan, carry, draft, origin, old_inputs = prepared
     old, wf_run, main = run.plan, run.wf_run, run.threads[0]
     assert wakeups.first(run, wakeups.LIVE) is None, "a run switches while one of its threads is live"
-    origin.sequence = kept.next_sequence(run)
-    origins.store(run, origin, old_inputs)
+    origin.sequence = recording.next_sequence(run)
+    switch_origins.store(run, origin, old_inputs)
     for name in sorted(draft.inputs.keys() - set(origin.inputs)):  # The new parameters, which get their defaults.
         wf_run.passed_inputs[name] = False
         run.context.remove(KEPT_VALUES, run.prefix + first_input_part(name))

@@ -3,8 +3,8 @@
 from collections.abc import Mapping
 
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine.engines.python.live.evaluation import Evaluator
-from konik.statemachine.engines.python.live.host import RunHost
+from konik.statemachine.engines.python.live.sessions.evaluation import Evaluator
+from konik.statemachine.engines.python.live.sessions.host import RunHost
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.rounds.carry import Carry
 from konik.statemachine.programs import class_changes

@@ -1,0 +1,58 @@
+"""Reads a task's result as the code after its step will. A TaskDef does not describe the inside of a JSON value."""
+
+import json
+
+from konik.api.pb.ids_pb2 import NodeRunId
+from konik.api.pb.node_run_pb2 import NodeRun
+from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import limits
+from konik.statemachine.engines.python.live.sessions.inputs import GivenInputs
+from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.plan.dataflow import programs_of
+from konik.statemachine.plan.rounds.code import forms_in, parse
+from konik.statemachine.programs.meter import FUEL_MAX
+from konik.statemachine.programs.session import ProgramFailed, Session
+from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage.tables import wf_spec_key
+
+
+def fits(run: Run, step: NodeRunId, result: VariableValue) -> bool:
+    """Like the check of inputs, it has little fuel, and leaves the rest of a large value to the run."""
+    try:
+        _reread(run, step, [result], limits.FUEL_PER_INPUT_CHECK)
+    except ProgramFailed as failed:
+        return {"TypeError", "ValueError"}.isdisjoint(failed.failure.classes)
+    return True
+
+
+def read_alike(run: Run, step: NodeRunId, one: VariableValue, other: VariableValue) -> bool:
+    try:
+        values = _reread(run, step, [one, other], FUEL_MAX)
+    except ProgramFailed:
+        return False
+    return values[0] == values[1]
+
+
+def _reread(run: Run, step: NodeRunId, values: list[VariableValue], fuel: int) -> list[VariableValue]:
+    """Returns the values as the run would send them on, or as they are if the step is gone. Raises ProgramFailed."""
+    node_run = run.find_node_run(step.thread_run_number, step.position)
+    if node_run is None or not node_run.HasField("task"):
+        return values
+    plan = run.context.plan(wf_spec_key(run.context.tenant, node_run.wf_spec_id))
+    if plan is None:
+        return values
+    session = Session(module := plan.programs.module, GivenInputs(run.context, {}))
+    session.meter.refill(fuel)
+    typed = module.expression(json.dumps(["encode", None, _type_after(plan, node_run)]))
+    try:
+        return [session.reread(typed, each) for each in values]
+    finally:
+        run.context.fuel += session.meter.used
+
+
+def _type_after(plan: Plan, step: NodeRun) -> object:
+    """The next node reads the result, unless nothing uses it."""
+    nodes = plan.threads[step.thread_spec_name].nodes
+    following = nodes[nodes[step.node_name].edges[0].sink]
+    programs = [parse(each, "l" if following.kind == "nop" else "e") for each in programs_of(following.node)]
+    return next((form[1] for form in forms_in(programs) if form[0] == "output"), "any")

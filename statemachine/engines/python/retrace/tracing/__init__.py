@@ -1,0 +1,1 @@
+"""Runs one version's programs over a history. Start reading at `tracer.py`."""
