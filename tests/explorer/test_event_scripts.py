@@ -17,6 +17,9 @@ SCRIPTS = {
     "loser-that-continues": (
         "Script([First([Swallow([Wait()]), Wait('queued')], [Wait('b')])], [Start(), Send('b'), Send('queued')])"
     ),
+    "losing-batch": (
+        "Script([First([Child([Collect()])], [Child([Wait('queued')])])], [Send('queued'), Send('queued'), Start()])"
+    ),
     "small-batches": (
         "Script([First([Sleep()], [Child([Wait()])])], [Start(), Pause(), Send('a'), Time()], SmallBatches)"
     ),

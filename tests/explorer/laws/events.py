@@ -77,8 +77,11 @@ def run_drops_exactly_the_events_from_before_its_start(t):
 
 @rule
 def events_of_one_name_keep_their_order(t):
+    """An event that a rival's batch holds is not overtaken, although the rival may lose at once and return it."""
     for mark in t.after.receipts - t.before.receipts:
-        for sent in _unreceived(t.after):
+        rivals = [each for each in t.after.steps if each not in t.before.steps and each.site is not mark.site]
+        batched = {content for each in rivals for content in t.after.batch_before(each)}
+        for sent in (each for each in _unreceived(t.after) if each.content not in batched):
             is_overtaken = sent.name == mark.site.construct.event and sent.content < mark.value
             # A held wait may keep its event while a handler or a child takes the next one.
             if is_overtaken and not t.after.waiting_for(sent.name) and not t.after.orphans and not sent.waiters:
