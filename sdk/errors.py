@@ -183,7 +183,15 @@ class HandlerFailed(KonikError):
 
 
 class WorkflowSyntaxError(WorkflowError, SyntaxError):
-    """A workflow function uses code that the cluster cannot run. As a SyntaxError, it carries the file and line."""
+    """A workflow function uses code that the cluster cannot run. As a SyntaxError, it carries the file and line.
+
+    Those belong to the first refusal. `others` has an error for each further one, and the text has a line for each.
+    """
+
+    others: "tuple[WorkflowSyntaxError, ...]" = ()
+
+    def __str__(self) -> str:
+        return "\n".join(map(SyntaxError.__str__, (self, *self.others)))
 
 
 class RequestError(KonikError):

@@ -6,7 +6,7 @@ import inspect
 import math
 import threading
 import typing
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, TypedDict, TypeVar, Unpack, cast
 from uuid import UUID
@@ -16,13 +16,14 @@ from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec, WorkflowRetentionPolicy
 from konik.sdk.arguments import require_workflow
-from konik.sdk.errors import ValueConversionError, WorkflowError
+from konik.sdk.errors import ValueConversionError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language import rehearsal, source_files
 from konik.sdk.language.primitives import Callee, CurrentVersion, timeout
 from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
 from konik.sdk.names import dashed, is_a_name, prefixed
 from konik.sdk.options import takes_options
+from konik.sdk.refusals import add_refusals
 from konik.sdk.resources.runs import Run, TypedWorkflow
 from konik.sdk.resources.schedules import Overlap, Repeated, Timing
 from konik.sdk.resources.starts import IfExists, WithOptions, start_one, start_options
@@ -274,12 +275,25 @@ def with_children(
     if workflow in callers:
         names = " and ".join(sorted({each.name for each in callers[callers.index(workflow) :]}))
         raise WorkflowError(f"{names} call each other, so neither can be registered first; write a loop")
+    children = cast("list[WorkflowFunction[..., Any]]", workflow.compiled.children)
+    return [*all_with_children(children, (*callers, workflow)), workflow]
+
+
+def all_with_children(
+    workflows: Iterable[WorkflowFunction[..., Any]], callers: tuple[WorkflowFunction[..., Any], ...] = ()
+) -> list[WorkflowFunction[..., Any]]:
+    """Like `with_children`, for several workflows. One error has the refusals of all."""
     found: list[WorkflowFunction[..., Any]] = []
-    for child in workflow.compiled.children:
-        assert isinstance(child, WorkflowFunction), "every Callee is a WorkflowFunction"
-        below = with_children(cast(WorkflowFunction[..., object], child), (*callers, workflow))
-        found += (each for each in below if each not in found)
-    return [*found, workflow]
+    refusals: list[WorkflowSyntaxError] = []
+    for each in workflows:
+        try:
+            found += with_children(each, callers)
+        except WorkflowSyntaxError as refusal:
+            refusals.append(refusal)
+    if refusals:
+        add_refusals(refusals[0], refusals[1:])
+        raise refusals[0]
+    return list(dict.fromkeys(found))
 
 
 @typing.overload

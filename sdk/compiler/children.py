@@ -31,6 +31,11 @@ def compiling(function: object) -> Generator[None]:
         _compiling.reset(token)
 
 
+def is_for_parent() -> bool:
+    """Whether the workflow that is being compiled is only inspected, as the descendant of another one."""
+    return len(_compiling.get()) > 1
+
+
 def descendants(children: Iterable[Callee], *, has_declarations: bool = True) -> Iterator[Traits]:
     """Compiles the children and theirs. One that is refused is skipped, because its parent cannot be registered."""
     pending, seen = list[Any](children), set(_compiling.get())

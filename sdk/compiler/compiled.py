@@ -8,8 +8,8 @@ import traceback
 import typing
 import warnings
 from collections import defaultdict
-from collections.abc import Callable, Container, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Container, Generator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from datetime import timedelta
 from functools import partial
@@ -23,9 +23,19 @@ from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef
 from konik.sdk.compiler import catalog, decimals, graph, hazards, ir, sent_values, zones
-from konik.sdk.compiler.children import Traits, compiling, descendants
+from konik.sdk.compiler.children import Traits, compiling, descendants, is_for_parent
 from konik.sdk.compiler.constant_listing import constant_lines, constants_read
-from konik.sdk.compiler.constructs import blocks, calls, compensation, deadlines, members, names, patterns, restarts
+from konik.sdk.compiler.constructs import (
+    blocks,
+    calls,
+    compensation,
+    deadlines,
+    members,
+    names,
+    omitted,
+    patterns,
+    restarts,
+)
 from konik.sdk.compiler.constructs.concurrency import exit_step
 from konik.sdk.compiler.constructs.functions import new_scope
 from konik.sdk.compiler.exposed_secrets import warn_of_secrets
@@ -37,9 +47,10 @@ from konik.sdk.compiler.libraries import refusing_at_users_line
 from konik.sdk.compiler.mask_table import mask_table
 from konik.sdk.compiler.masking import holds_mask
 from konik.sdk.compiler.module import Module, content_type, unique
+from konik.sdk.compiler.omissions import Omissions, further_refusals
 from konik.sdk.compiler.operands import Known
 from konik.sdk.compiler.restart_digests import restart_digests
-from konik.sdk.compiler.source import Source, body_of, parameter_at, source_of, source_texts
+from konik.sdk.compiler.source import Source, body_of, parameter_at, parameters_of, source_of, source_texts
 from konik.sdk.compiler.translator import IMPORT_IT, Activation, Context, Crash, Translator
 from konik.sdk.compiler.types import is_exception_class, unwrapped
 from konik.sdk.compiler.write_guards import add_guards
@@ -48,6 +59,7 @@ from konik.sdk.language.class_paths import STANDARD
 from konik.sdk.language.primitives import Callee, Failure
 from konik.sdk.language.source_files import declares_workflow
 from konik.sdk.language.tasks import Task, needed_versions
+from konik.sdk.refusals import add_refusals
 from konik.sdk.resources.machine_version import EXCEPTIONS, FACTORIES, LANGUAGE, LOCALS, MASKS, RESTARTS, with_language
 from konik.sdk.values import schema, transfers
 from konik.sdk.values.conversion import to_value
@@ -55,7 +67,7 @@ from konik.sdk.values.typedefs import masks_result, masks_whole_value, structs_i
 
 ENTRYPOINT = "entrypoint"
 
-_CONSTRUCTS = (blocks, calls, patterns)
+_CONSTRUCTS = (blocks, calls, omitted, patterns)
 """Importing these registers all constructs with the translator."""
 
 
@@ -105,14 +117,27 @@ def compiled(
     The compiler calls the user's objects, which may raise anything. That and its own bugs also become refusals.
     """
     source = source_of(typing.cast(FunctionType, function))
-    try:
-        with compiling(function):
-            compile_with = partial(compile_source, name, source, deadline, searchable)
+    omissions = Omissions()
+    compile_with = _refusing_crashes(source)(
+        partial(compile_source, name, source, deadline, searchable, omissions=omissions)
+    )
+    with compiling(function):
+        try:
             result = _with_uncorrected(compile_with)
-            if any(each.is_declaration for each in descendants(result.children)):
-                with suppress(WorkflowError):
-                    return replace(result, undeclared=_with_uncorrected(partial(compile_with, has_declarations=False)))
-            return result
+        except WorkflowSyntaxError as refusal:
+            if not is_for_parent():
+                add_refusals(refusal, further_refusals(refusal, omissions, compile_with))
+            raise
+        if any(each.is_declaration for each in descendants(result.children)):
+            with suppress(WorkflowError):
+                return replace(result, undeclared=_with_uncorrected(partial(compile_with, has_declarations=False)))
+        return result
+
+
+@contextmanager
+def _refusing_crashes(source: Source) -> Generator[None]:
+    try:
+        yield
     except WorkflowError:
         raise
     except Crash as crash:
@@ -144,16 +169,19 @@ def compile_source(
     *,
     is_corrected: bool = True,
     has_declarations: bool = True,
+    omissions: Omissions | None = None,
 ) -> Compiled:
-    """Like `compiled`, but it lets an unexpected exception through."""
+    """Like `compiled`, but it stops at the first refusal, and lets an unexpected exception through."""
+    omissions = Omissions() if omissions is None else omissions
+    translate = partial(_translate, source, deadline, omissions)
     ambiguous, new_module = frozenset[str](), partial(Module, has_declarations=has_declarations)
-    warns = is_corrected and has_declarations  # The other forms would repeat the warnings.
+    warns = is_corrected and has_declarations and not omissions  # The other forms would repeat the warnings.
     if is_corrected:
-        to, inputs = _with_identities(source, deadline, partial(new_module, ambiguous))
+        to, inputs = _with_identities(source, translate, partial(new_module, ambiguous))
         if ambiguous := to.module.ambiguous_exceptions():  # They are known only now, and their names are in the IR.
-            to, inputs = _with_identities(source, deadline, partial(new_module, ambiguous))
+            to, inputs = _with_identities(source, translate, partial(new_module, ambiguous))
     else:
-        to, inputs = _translate(source, deadline, new_module(is_corrected=False))
+        to, inputs = translate(new_module(is_corrected=False))
     hazards.check(to)
     add_guards(to)
     has_masked_content = any(
@@ -201,7 +229,7 @@ def compile_source(
         forms=list(found.forms.values()),
         limits=list(found.limits.values()),
         children=list(found.children.values()),
-        exchanged=_exchanged(_annotations(source), to),
+        exchanged=_exchanged(_annotations(source, omissions), to),
         places=assembler.places,
         traits=Traits(
             frozenset(to.module.exception_names),
@@ -229,13 +257,15 @@ def _exchanged(hints: Mapping[str, Any], to: Translator) -> dict[tuple[str, str]
 Translation = tuple[Translator, dict[Variable, inspect.Parameter]]
 
 
-def _with_identities(source: Source, deadline: timedelta | None, new_module: Callable[..., Module]) -> Translation:
-    to, inputs = _translate(source, deadline, new_module())
+def _with_identities(
+    source: Source, translate: Callable[[Module], Translation], new_module: Callable[..., Module]
+) -> Translation:
+    to, inputs = translate(new_module())
     if changed := (identities := Identities(to, inputs)).changed():
         # The first translation has read these objects as constants. It is kept if the workflow needs one of them at
         # compile time, and no name leads a change to it.
         with suppress(*([] if identities.changed(by_name=True) else [WorkflowSyntaxError])):
-            to, inputs = _translate(source, deadline, new_module(changed))
+            to, inputs = translate(new_module(changed))
             identities = Identities(to, inputs)
         identities.warn_of_changes(source)
     if identities.is_noticed() or changed:
@@ -243,32 +273,33 @@ def _with_identities(source: Source, deadline: timedelta | None, new_module: Cal
     return to, inputs
 
 
-def _translate(source: Source, deadline: timedelta | None, module: Module) -> Translation:
+def _translate(source: Source, deadline: timedelta | None, omissions: Omissions, module: Module) -> Translation:
     try:
-        return _translate_into(module, source, deadline)
+        return _translate_into(module, source, deadline, omissions)
     except WorkflowError:
         if not module.wants_extension:
             raise
-    return _translate_into(module.extended(), source, deadline)
+    return _translate_into(module.extended(), source, deadline, omissions)
 
 
-def _translate_into(module: Module, source: Source, deadline: timedelta | None) -> Translation:
+def _translate_into(module: Module, source: Source, deadline: timedelta | None, omissions: Omissions) -> Translation:
     """Whether branches share objects is known only at the end, and decides what is evaluated before each step."""
     blank = copy.deepcopy(module)
-    to, inputs = _translate_once(source, deadline, module, has_shared_objects=False)
-    return _translate_once(source, deadline, blank, has_shared_objects=True) if to.has_shared_objects else (to, inputs)
+    translate = partial(_translate_once, source, deadline, omissions)
+    to, inputs = translate(module, has_shared_objects=False)
+    return translate(blank, has_shared_objects=True) if to.has_shared_objects else (to, inputs)
 
 
 def _translate_once(
-    source: Source, deadline: timedelta | None, module: Module, *, has_shared_objects: bool
+    source: Source, deadline: timedelta | None, omissions: Omissions, module: Module, *, has_shared_objects: bool
 ) -> Translation:
-    tree, hints = source.tree, _annotations(source)
+    tree, hints = source.tree, _annotations(source, omissions)
     thread, body = ir.Thread(ENTRYPOINT), ir.Inlined()
     returns = hints.get("return")
     result = None if returns is NoneType else ir.Variable("%result", thread)
     scope = new_scope(source, tree, None, thread)
     context = Context(scope, thread, thread.body, (Activation(tree, body, result, returns),))
-    to = Translator(source.function, context, module, has_shared_objects=has_shared_objects)
+    to = Translator(source.function, context, module, omissions=omissions, has_shared_objects=has_shared_objects)
     to.threads.append(thread)
     with refusing_at_users_line(source, to.definitions.sources):
         return to, _translate_workflow(source, deadline, hints, to)
@@ -288,6 +319,8 @@ def _translate_workflow(
         names.declare(variable, hints[variable.name], to)
         to.definitions.annotations.append(variable.type)
         to.arrivals.append(variable.type)
+        if to.omissions.has(parameter_at(tree, variable.name), source):
+            to.omissions.unknown.add(variable)
     with to.within(place=ir.Place(source.file, tree.lineno, "")):
         to.announce()
         with deadlines.time_limit(Known(deadline), tree, to):
@@ -345,18 +378,24 @@ def _with_locals(module: str, to: Translator, inputs: Container[Variable]) -> st
     return json.dumps(json.loads(module) | {LOCALS: types}) if types else module
 
 
-def _annotations(source: Source) -> dict[str, Any]:
+def _annotations(source: Source, omissions: Omissions) -> dict[str, Any]:
     """The annotations of the workflow. Each input needs one, because it arrives encoded."""
     arguments = source.tree.args
-    for each in filter(None, (arguments.vararg, arguments.kwarg)):
-        raise source.error(each, "a workflow has a fixed list of inputs. Name each parameter, or take a list or a dict")
-    for each in (*arguments.posonlyargs, *arguments.args, *arguments.kwonlyargs):
-        if each.annotation is None:
-            raise source.error(each, f"the parameter {each.arg!r} needs an annotation")
+    refused: dict[str, Any] = {}
+    if (returns := getattr(source.tree, "returns", None)) and omissions.has(returns, source):
+        refused["return"] = Any
+    for name in parameters_of(source.tree):
+        if omissions.has(each := parameter_at(source.tree, name), source):
+            refused[name] = Any
+        elif each in (arguments.vararg, arguments.kwarg):
+            advice = "Name each parameter, or take a list or a dict"
+            raise source.error(each, f"a workflow has a fixed list of inputs. {advice}")
+        elif each.annotation is None:
+            raise source.error(each, f"the parameter {name!r} needs an annotation, such as `{name}: str`")
     if getattr(source.function, "__no_type_check__", False) and inspect.signature(source.function).parameters:
         raise source.error(source.tree, "a workflow needs its annotations to read its inputs. Remove @no_type_check")
     try:
-        return typing.get_type_hints(source.function, include_extras=True)
+        return typing.get_type_hints(source.function, include_extras=True) | refused
     except Exception as error:  # An annotation can be any expression.
         message = f"an annotation cannot be read: {error}. {IMPORT_IT}"
         raise source.error(arguments if arguments.args else source.tree, message) from None

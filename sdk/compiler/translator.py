@@ -28,6 +28,7 @@ from konik.sdk.compiler.envelopes import Envelopes, check_use, mismatch
 from konik.sdk.compiler.ir import Block, Code, Thread, Variable
 from konik.sdk.compiler.masking import Masking
 from konik.sdk.compiler.module import Module, NotData, has_private_class
+from konik.sdk.compiler.omissions import Omissions
 from konik.sdk.compiler.operands import Computed, Known, Operand, Scope, type_of
 from konik.sdk.compiler.source import Source, heading_of
 from konik.sdk.compiler.types import Annotation, conflicts, is_immutable, named
@@ -84,6 +85,20 @@ class Crash(Exception):
 
     def __init__(self, source: Source, node: ast.AST) -> None:
         self.source, self.node = source, node
+
+
+@dataclass(eq=False)
+class OmittedStatement(ast.stmt):
+    """Stands for a statement that `Omissions` leaves out."""
+
+    original: ast.stmt
+
+
+@dataclass(eq=False)
+class OmittedExpression(ast.expr):
+    """Stands for an expression that `Omissions` leaves out."""
+
+    original: ast.expr
 
 
 @dataclass(frozen=True)
@@ -183,6 +198,7 @@ class Translator:
     module: Module = field(default_factory=Module)
     masking: Masking = field(default_factory=Masking)
     envelopes: Envelopes = field(default_factory=Envelopes)
+    omissions: Omissions = field(default_factory=Omissions)
     definitions: Definitions = field(default_factory=Definitions)
     threads: list[Thread] = field(default_factory=list)
     interrupts: list[InterruptDef] = field(default_factory=list)
@@ -229,6 +245,7 @@ class Translator:
 
     def refuse(self, node: ast.AST, message: str) -> WorkflowSyntaxError:
         """An error at the user's line, for the caller to raise."""
+        self.omissions.on_refusal(node, self.context.scope)
         return self.context.scope.source.error(node, message)
 
     def warn(self, node: ast.AST, message: str, source: Source | None = None) -> None:
@@ -266,8 +283,10 @@ class Translator:
             try:
                 with self.within(place=ir.Place(self.context.scope.source.file, node.lineno, heading_of(node))):
                     self.announce()
-                    statement(node, self)
-                    self.envelopes.on_statement(node, self.context.scope)
+                    is_omitted = self.omissions.has_statement(node, self.context.scope.source)
+                    translated = OmittedStatement(node) if is_omitted else node
+                    statement(translated, self)
+                    self.envelopes.on_statement(translated, self.context.scope)
             except RecursionError:
                 raise self.refuse(node, _TOO_DEEP) from None
             except UnreadableAnnotation as error:
@@ -463,6 +482,7 @@ class Translator:
     def bind(self, variable: Variable, code: Code) -> Variable:
         """Records that the variable receives the value of `code`, or a part of it."""
         self.masking.on_assignment(variable, code)
+        self.omissions.on_store(variable, code)
         variable.origin = ir.root_of(code) if not is_immutable(variable.type) else None
         return variable
 
@@ -472,6 +492,7 @@ class Translator:
     def mutate(self, receiver: Code, given: Code, node: ast.AST) -> None:
         """Records that the object of `receiver` is changed in place, and may keep something of `given`."""
         self.masking.on_mutation(receiver, given)
+        self.omissions.on_store(ir.root_of(receiver), given)
         variable, seen = ir.root_of(receiver), set[Variable]()
         # An alias shares its object with the variable that it came from, so that one is changed too.
         while variable is not None and variable not in seen and not is_immutable(variable.type):
@@ -529,6 +550,7 @@ class Translator:
         self.require_thread().has_steps = True
         self.steps += 1
         if self.steps > STEPS_MAX:
+            self.omissions.is_final = True
             raise self.refuse(at, f"a workflow has {STEPS_MAX} steps at most. Use a loop or child workflows")
         name = f"{self.steps}-{label}-{str(node.WhichOneof('node')).upper()}"
         step = ir.Step(name, node, partial(self.context.scope.source.error, at))
@@ -633,8 +655,12 @@ class _Expressions:
 
     def __call__(self, node: ast.expr, to: Translator) -> Operand:
         """Emits the steps of an expression, and gives its value. The value must be used before the next step."""
-        found = _expression.dispatch(type(node))(node, to)
-        to.envelopes.on_expression(node, found, to.context.scope)
+        is_omitted = to.omissions and to.omissions.has_expression(node, to.context.scope)
+        translated = OmittedExpression(node) if is_omitted else node
+        found = _expression.dispatch(type(translated))(translated, to)
+        if isinstance(found, Computed) and to.omissions.is_unknown(found.code):
+            to.omissions.on_use(node, to.context.scope.source)
+        to.envelopes.on_expression(translated, found, to.context.scope)
         return found
 
 

@@ -6,7 +6,7 @@ from typing import Any
 from konik.sdk.errors import DeployError, WorkflowError
 from konik.sdk.registration import declarations
 from konik.sdk.registration.contracts import Contract
-from konik.sdk.workflow_function import WorkflowFunction, with_children
+from konik.sdk.workflow_function import WorkflowFunction, all_with_children, with_children
 
 Function = WorkflowFunction[..., Any]
 
@@ -16,7 +16,7 @@ def in_order(workflows: Iterable[Function]) -> list[Function]:
 
     A workflow with a body takes the place of its declarations. Raises DeployError if one of them does not fit it.
     """
-    every = list(dict.fromkeys(each for workflow in workflows for each in with_children(workflow)))
+    every = all_with_children(workflows)
     defined = {each.name: each for each in reversed(every) if not each.compiled.is_declaration}
     found: dict[Function, None] = {}
 

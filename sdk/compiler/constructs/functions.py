@@ -84,12 +84,18 @@ def call_function(function: FunctionType, arguments: Arguments, node: ast.AST, t
         name: each for name, each in bound.items() if isinstance(each, Known) and not to.module.is_data(each.value)
     }
     # A closure reads the workflow's variables, which a function of the module cannot see.
-    id = None if any(isinstance(each.value, Closure) for each in static.values()) else function_id(source, static, to)
+    has_closure = any(isinstance(each.value, Closure) for each in static.values())
+    # Only an inlined function knows which of its parameters stand for refused code.
+    has_unknown = any(isinstance(each, Computed) and to.omissions.is_unknown(each.code) for each in bound.values())
+    id = None if has_closure or (has_unknown and to.context.thread) else function_id(source, static, to)
     if id is None:
         return _inline(source, source.tree, None, bound, hints, node, to)
     codes = {name: to.code(each, node) for name, each in bound.items() if name not in static}
     for name in sorted(to.module.mutated[id]):
         to.mutate(codes[name], codes, node)
+    if to.omissions.is_unknown(to.module.functions[id]["body"]):
+        to.omissions.unknown.add(result := to.local())
+        return Computed(result)
     return Computed(["function", id, [], codes], hints.get("return"))
 
 
