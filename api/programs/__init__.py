@@ -1,0 +1,4 @@
+"""The typed tree of the programs in a WfSpec. The SDK and the state machine share it, so it is pure.
+
+`tree` has the nodes, `walker` visits and rewrites them, and `serialization` converts them from and to their JSON.
+"""

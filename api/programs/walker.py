@@ -1,0 +1,66 @@
+"""Visits and rewrites the nodes of a program, in the order in which they are stored. Literals are not visited."""
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import TypeAlias, TypeVar, cast
+
+from konik.api.programs.tree import Literal, Node, Statement, Var
+
+Code: TypeAlias = Node | Literal | Sequence["Code"] | Mapping[str, "Code"]
+"""A node, a literal, or lists, tuples and dicts of them."""
+
+C = TypeVar("C", bound=Code)
+N = TypeVar("N", bound=Node)
+
+
+def children(code: Code) -> list[Node]:
+    """Returns the nodes directly below a node, or the outermost nodes in a collection."""
+    found: list[Node] = []
+    pending: list[object] = list(code.parts()) if isinstance(code, Node) else [code]
+    while pending:
+        part = pending.pop()
+        if isinstance(part, Node):
+            found.append(part)
+        elif isinstance(part, (list, tuple)):
+            pending += part
+        elif isinstance(part, dict):
+            pending += part.values()
+    return found[::-1]
+
+
+def walk(code: Code, descend: Callable[[Node], bool] | None = None) -> Iterator[Node]:
+    """Yields every node of the code, each before its children. It skips the children of those that fail `descend`."""
+    pending = children([code])[::-1]
+    while pending:
+        yield (node := pending.pop())
+        if descend is None or descend(node):
+            pending += reversed(children(node))
+
+
+def find(code: Code, kind: type[N]) -> list[N]:
+    """Returns the nodes of one class."""
+    return [node for node in walk(code) if isinstance(node, kind)]
+
+
+def contains(code: Code, *kinds: type[Node]) -> bool:
+    return any(isinstance(node, kinds) for node in walk(code))
+
+
+def names_in(code: Code) -> list[str]:
+    """Returns the name of each `Var`, whether it is read or assigned."""
+    return [each.name for each in find(code, Var)]
+
+
+def rewrite(code: C, change: Callable[[Node], Node | Literal]) -> C:
+    """Replaces every node by the result of `change`, children first. A statement that becomes None is removed."""
+
+    def visit(part: object) -> object:
+        if isinstance(part, Node):
+            return change(part.with_parts(list(map(visit, part.parts()))))
+        if isinstance(part, (list, tuple)):
+            pairs = zip(part, list(map(visit, part)), strict=True)
+            return [new for old, new in pairs if new is not None or not isinstance(old, Statement)]
+        if isinstance(part, dict):
+            return {name: visit(each) for name, each in part.items()}
+        return part
+
+    return cast(C, visit(code))
