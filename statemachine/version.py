@@ -363,6 +363,8 @@ PACED_SWEEPS: Final = Change(5)
 """The sweep after a split has smaller batches while the partition is busy."""
 JOB_DEPLOYS: Final = Change(5)
 """A job has the options of the newest served version, also after a rescue, and reaches only compatible workers."""
+DIGESTED_RESTARTS: Final = Change(5)
+"""The server does not slice the code before a restart if both versions have the compiler's digests."""
 
 
 class UnknownVersion(Exception):

@@ -4,13 +4,13 @@ The compiler writes a first wait, and then a loop around a wait that `gives_way`
 """
 
 import json
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 from functools import cached_property
 from typing import Any
 
-from konik.api.pb.wf_spec_pb2 import FailureEdge, WfSpec
+from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine.plan.batch_uses import receivers
-from konik.statemachine.plan.clauses import Clauses, is_finally
+from konik.statemachine.plan.clauses import Clauses
 from konik.statemachine.plan.dataflow import lists_in, names_in, programs_of
 
 
@@ -23,7 +23,6 @@ class CollectCall:
         self.event = self._nodes[first].external_event.external_event_def_id.name
         self.end = self._nodes[later].failure_edges[0].sink_node_name
         """The program that leaves the loop when a later wait times out."""
-        self._readers: dict[str, bool] = {}
 
     @cached_property
     def names(self) -> frozenset[str]:
@@ -36,16 +35,6 @@ class CollectCall:
         return list(lists_in([self.code(each) for each in sorted(self._nodes)]))
 
     @cached_property
-    def _following(self) -> list[str]:
-        return sorted(self._clauses.following(self.end))
-
-    @cached_property
-    def next_steps(self) -> list[str]:
-        """The steps at which a failure that is pending after the batch can be raised."""
-        nodes = self._nodes
-        return [each for each in self._following if not nodes[each].HasField("nop") and not nodes[each].shielded]
-
-    @cached_property
     def reading(self) -> str:
         """An expression that decodes the event of a later wait as the loop does, and changes nothing."""
         code = self.code(self._nodes[self.later].outgoing_edges[0].sink_node_name)
@@ -56,7 +45,7 @@ class CollectCall:
     def holders(self) -> set[str]:
         """The names that have all events of the batch at the next step."""
         found = set(self.names)
-        statements, count = list(lists_in([self.code(each) for each in self._following])), 0
+        statements, count = list(lists_in([self.code(each) for each in sorted(self._clauses.following(self.end))])), 0
         while count < len(found):
             count = len(found)
             for statement in statements:
@@ -84,31 +73,6 @@ class CollectCall:
         """Returns the statements of a program, or the arguments of a step."""
         programs = list(programs_of(self._nodes[name]))
         return programs[0] if self._nodes[name].nop.program else programs
-
-    # Version 4 decides with the following methods. Later versions use `cut_batches.py`.
-
-    def is_read_in_finally(self) -> bool:
-        """Returns whether a `finally` clause around the call reads the batch."""
-        return any(self._is_read_in(each) for each in self._clauses.edges(self.first) if is_finally(each))
-
-    def is_read_after(self, node: str, classes: Collection[str]) -> bool:
-        """Returns whether the batch is read after the node has failed with these classes."""
-        for edge in self._clauses.edges(node):
-            if is_finally(edge):
-                if self._is_read_in(edge):
-                    return True
-            # The first matching `except` takes the failure. An edge with `only_if` leads to compensations, and is no
-            # clause.
-            elif not edge.only_if and (not edge.classes or any(each in classes for each in edge.classes)):
-                return self._is_read_in(edge)
-        return False
-
-    def _is_read_in(self, clause: FailureEdge) -> bool:
-        """Only code that passes the events to a step counts as reading them."""
-        if (start := clause.sink_node_name) not in self._readers:
-            steps = receivers(self._spec, self._thread, start, self.holders, in_finally=is_finally(clause))
-            self._readers[start] = next(steps, None) is not None
-        return self._readers[start]
 
 
 def batches_of(spec: WfSpec, thread: str, clauses: Clauses) -> dict[str, CollectCall]:

@@ -81,7 +81,7 @@ class Programs:
         return json.loads(self._spec.module)
 
     @cached_property
-    def restart_arguments(self) -> Callable[[frozenset[str] | None], RestartArguments]:
+    def restart_arguments(self) -> Callable[[frozenset[str] | None, bool], RestartArguments]:
         """A cached function that analyses the restarts, given the events that a run handled before its last one."""
         return lru_cache(_SETS_OF_HANDLERS_KEPT)(partial(RestartArguments, self._spec, self.document))
 

@@ -7,22 +7,24 @@ from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine.plan.dataflow import programs_of
 from konik.statemachine.plan.early_code import early_code, is_guarded
 from konik.statemachine.plan.structure import WorkflowStructure
+from konik.statemachine.released.restart_slices import sliced
 
 
 class RestartArguments:
-    """A module before language version 4 has no digests, so its early code counts for all arguments together."""
+    """An argument is the same if the code that can run before a restart is, or the compiler's digest for it."""
 
-    def __init__(self, spec: WfSpec, module: dict[str, Any], handled: frozenset[str] | None) -> None:
+    def __init__(self, spec: WfSpec, module: dict[str, Any], handled: frozenset[str] | None, is_sliced: bool) -> None:
         """`handled` has the events whose handlers the run has started before a restart. None means any."""
         body = spec.thread_specs[spec.entrypoint_thread_name]
-        exits = {name: node.exit.restart for name, node in body.nodes.items() if node.exit.HasField("restart")}
-        self._passed = {name for each in exits.values() for name in each.inputs}
+        self._passed = {name for node in body.nodes.values() for name in node.exit.restart.inputs}
         self._inputs: Container[str] = module.get("inputs", ())
         self._digests = module.get("restarts")
         if type(self._digests) is dict and handled == frozenset():
             self._digests = self._digests.get("%body", self._digests)
         self._parameters = [each.var_def.name for each in body.variable_defs if each.var_def.name in self._inputs]
-        early = early_code(spec, module, sorted(exits), handled)
+        early = early_code(spec, handled)
+        if is_sliced:
+            early = sliced(early, module)
         used = WorkflowStructure(early, module | {"inputs": []}).temporaries
         # A parameter that this code neither uses nor passes has its default after a restart, in any version.
         while self._parameters and self._parameters[-1] not in used:

@@ -5,7 +5,6 @@ The compiler reuses temporaries, so they are followed along the edges. A variabl
 """
 
 import json
-import re
 from collections import defaultdict
 from collections.abc import Iterable
 from typing import Any, Final, Literal, NamedTuple, TypeAlias
@@ -13,7 +12,7 @@ from typing import Any, Final, Literal, NamedTuple, TypeAlias
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node, WfSpec
 from konik.statemachine.plan import mask_tables
-from konik.statemachine.plan.dataflow import OUTCOME, branches_of, lists_in, local_name, names_in
+from konik.statemachine.plan.dataflow import OUTCOME, branches_of, lists_in, local_name
 from konik.statemachine.plan.labels import label
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.values.walk import walk
@@ -21,9 +20,6 @@ from konik.statemachine.values.walk import walk
 _DRAWS: Final = ("uuid.uuid4", "random.")
 _STORING_METHODS: Final = ("add", "append", "appendleft", "extend", "extendleft", "insert", "setdefault", "update")
 _MEANT_TO_BE_READ: Final = ("user_task", "throw_event", "sleep", "start_multiple_threads")
-_HELPER: Final = re.compile(r'\["var","%[^"]*\.|\["function","[^%]')
-"""A helper's variable, or a call. The functions that start with `%` are the compiler's own, and have no masks."""
-_COMPUTED: Final = re.compile(r'\["(var|function)",')
 _VISITS_MAX: Final = 500_000
 """The analysis is not metered, so this bounds its time."""
 
@@ -52,19 +48,17 @@ class ValueFlows:
         self.table = mask_tables.read(module := json.loads(spec.module))
         self.fields = {Source("input", name): each for name, each in (self.table.inputs if self.table else {}).items()}
         """What the compiler has masked of each source that the code reads."""
-        self._inputs = frozenset(inputs)
-        self._has_methods = any(it.get("methods") or it.get("properties") for it in module.get("classes", {}).values())
-        self._masked_code: dict[tuple[str, ...], str] = {}
+        self.masked_code: dict[tuple[str, ...], str] = {}
         """The masked programs and arguments, by their nodes and their paths in them."""
-        self._unmasked_code = set[tuple[str, str]]()
-        """The expressions that give readers a computed value, each after its step or variable, if it has one."""
+        self.unmasked_code = set[tuple[str, str]]()
+        """The expressions that give readers a value, each after its step or variable, if it has one."""
         self._spec, self._visits, threads = spec, 0, sorted(spec.thread_specs.items())
-        self._is_masked = {v.var_def.name: v.var_def.type_def.masked for _, each in threads for v in each.variable_defs}
+        self.is_masked = {v.var_def.name: v.var_def.type_def.masked for _, each in threads for v in each.variable_defs}
         self._drawing = set[str]()
         self._find_drawing(module.get("functions", {}))
-        self._contents = dict.fromkeys(self._is_masked, _NOTHING)
+        self._contents = dict.fromkeys(self.is_masked, _NOTHING)
         self._arriving = defaultdict[tuple[str, str], dict[str, _Parts]](dict)
-        for name in sorted(self._inputs):
+        for name in sorted(inputs):
             self._assign(["var", name], frozenset([(Source("input", name), "")]), {})
         nodes = [(thread, name) for thread, each in threads for name in each.nodes]
         # In the order of the source, few rounds are needed.
@@ -87,19 +81,6 @@ class ValueFlows:
         """If the step has, the compiler masks every name for its error."""
         return any(getattr(part, "masked", False) for _, part in walk(self._node_at(error.node), ""))
 
-    def may_show_helper_in(self, new: "ValueFlows") -> bool:
-        """Returns whether `new` may show a helper's variable or result, whose own mask only the table records."""
-        added = [text for _, text in new._unmasked_code - self._unmasked_code]
-        if not added or not any(map(_HELPER.search, self._masked_code.values())):
-            return False
-        if sorted(self._masked_code.values()) != sorted(new._masked_code.values()):
-            return True
-        # The masked code is the same, so its values reach only temporaries and the variables that were masked.
-        # A function or a method could compute one of them again.
-        public = {name for name in (*self._is_masked, *new._inputs) if not self._is_masked.get(name)}
-        may_call = new._has_methods or any(map(_HELPER.search, added))
-        return may_call or not public.issuperset(names_in(map(json.loads, added)))
-
     def _node_at(self, at: tuple[str, str]) -> Node:
         return self._spec.thread_specs[at[0]].nodes[at[1]]
 
@@ -111,7 +92,7 @@ class ValueFlows:
                 self.fields[source] = fields
         if kind == "nop":
             if node.nop.masked:
-                self._masked_code[at] = node.nop.program
+                self.masked_code[at] = node.nop.program
             self._read(json.loads(node.nop.program or "[]"), held)
         else:
             self._read_arguments(at, kind, name, held)
@@ -139,7 +120,7 @@ class ValueFlows:
                     self._reach(parts, argument.masked)
                     self._note(step, json.loads(argument.program), argument.masked)
                 if argument.masked:
-                    self._masked_code[(*at, path)] = argument.program
+                    self.masked_code[(*at, path)] = argument.program
 
     def _read(self, code: Any, held: dict[str, _Parts]) -> _Parts:
         """Returns what an expression is computed from, and applies the code's assignments to `held`."""
@@ -211,13 +192,13 @@ class ValueFlows:
         return parts
 
     def _note(self, reader: str, code: Any, is_masked: bool) -> None:
-        if not is_masked and _COMPUTED.search(text := json.dumps(code)):
-            self._unmasked_code.add((reader, re.sub(r"%\d+", "%", text)))
+        if not is_masked:
+            self.unmasked_code.add((reader, json.dumps(code)))
 
     def _assign(self, target: Any, parts: _Parts, held: dict[str, _Parts], is_added: bool = False) -> None:
         match target:
             case ["var", str(name)] if name in self._contents:
-                self._reach(parts, is_masked := self._is_masked[name])
+                self._reach(parts, is_masked := self.is_masked[name])
                 self._note(name, target, is_masked)
                 self._contents[name] |= {(source, None if is_masked else field) for source, field in parts}
                 for source, _ in parts:

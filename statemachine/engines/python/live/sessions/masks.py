@@ -7,6 +7,7 @@ from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.disclosures import would_show as would_show
 from konik.statemachine.plan.value_flows import Source
 from konik.statemachine.rejection import Rejection
+from konik.statemachine.released.helper_masks import may_show_helper
 from konik.statemachine.runs import failures, indexed_inputs
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.wf_runs import Run
@@ -48,7 +49,8 @@ def lost_declaration(run: Run, plan: Plan) -> str | None:
     except Rejection as refusal:
         return refusal.message
     if before.table is None or (after.table is None and plan.programs.has_masks):
-        if not before.may_show_helper_in(after) or run.plan.programs.structure.keeps_masks_in(plan.programs.structure):
+        own = run.plan.programs
+        if not may_show_helper(own, plan.programs) or own.structure.keeps_masks_in(plan.programs.structure):
             return None
         return f"a helper's variable may be masked, and the new code may show it. {disclosures.RECORD_FIRST}"
     old, new = (each.programs.module.definitions.classes.keys() for each in (run.plan, plan))

@@ -17,6 +17,7 @@ from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
 from konik.statemachine.plan.batches import CollectCall
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.plan.cut_batches import Raise, is_read
+from konik.statemachine.released import batch_readers
 from konik.statemachine.runs import failures, node_type, wf_runs
 from konik.statemachine.runs.events import open_batches
 from konik.statemachine.runs.events.external_events import Unclaimed
@@ -116,11 +117,11 @@ def _is_overdue(at: At, batch: CollectCall) -> bool:
 
 
 def _survives_pending(at: At, batch: CollectCall) -> bool:
-    if not version.DELIVERED_BATCHES.is_active(at.run.context.txn):
-        return _legacy_survives_pending(at, batch)
     thread, failure, clause = at.thread.thread_spec_name, at.thread.pending_failure, None
     if handler_failures.is_pending(at.run, at.thread):  # It is raised at the end of its `try` body at the latest.
         clause = flow.clause_for(at.run.plan.programs.clauses[thread], at.plan, failure, is_cleanup=False)
+    if not version.DELIVERED_BATCHES.is_active(at.run.context.txn):
+        return batch_readers.survives_pending(at, batch, clause)
     passed, stops = _stops(at, _trial(at, batch, clause), clause)
     raised = (Raise(thread, x, x if _is_inside(at, clause, x) else batch.first, failure.classes) for x in stops)
     return all(is_read(at.run.plan, batch, passed, [each, *_raised_above(at)]) for each in raised)
@@ -129,7 +130,7 @@ def _survives_pending(at: At, batch: CollectCall) -> bool:
 def _survives_deadline(at: At, batch: CollectCall, *, can_grow: bool = False) -> bool:
     """Code that leaves the `timeout` block without a further step raises nothing."""
     if not version.DELIVERED_BATCHES.is_active(at.run.context.txn):
-        return _legacy_survives_deadline(at, batch)
+        return batch_readers.survives_deadline(at, batch, _expired(at, batch))
     thread, expired, classes = at.thread.thread_spec_name, _expired(at, batch), failures.deadline_reached().classes
     passed, stops = _stops(at, [batch.end] if can_grow else _trial(at, batch, expired), expired)
     raised = (Raise(thread, each, each, classes, expired) for each in stops if _is_inside(at, expired, each))
@@ -187,30 +188,3 @@ def _expired(at: At, batch: CollectCall) -> str | None:
 
 def _holds(at: At, test: Any) -> bool:
     return evaluate(VariableAssignment(program=json.dumps(["encode", test, "bool"])), Scope(at.run, at.thread)).bool
-
-
-# Legacy: the behaviour and the data of earlier versions.
-
-
-def _legacy_survives_pending(at: At, batch: CollectCall) -> bool:
-    failure, places = at.thread.pending_failure, batch.next_steps
-    if handler_failures.is_pending(at.run, at.thread):
-        clauses = at.run.plan.programs.clauses[at.thread.thread_spec_name]
-        if (clause := flow.clause_for(clauses, at.plan, failure, is_cleanup=False)) is not None:
-            places = [each if clauses.guards(clause, each) else batch.first for each in places]
-    return _legacy_is_read(at, batch, places, failure)
-
-
-def _legacy_survives_deadline(at: At, batch: CollectCall) -> bool:
-    expired = _expired(at, batch)
-    if expired is None:  # The block is around the thread's group.
-        return batch.is_read_in_finally()
-    clauses = at.run.plan.programs.clauses[at.thread.thread_spec_name]
-    inside = [each for each in batch.next_steps if clauses.guards(expired, each)]
-    if _legacy_is_read(at, batch, inside, Failure()):  # No step is refused, or clean-up around it gets the batch.
-        return True
-    return _legacy_is_read(at, batch, [expired], failures.not_in_time(at.plan.node))
-
-
-def _legacy_is_read(at: At, batch: CollectCall, places: list[str], failure: Failure) -> bool:
-    return batch.is_read_in_finally() or all(batch.is_read_after(each, failure.classes) for each in places)

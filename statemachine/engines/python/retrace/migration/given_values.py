@@ -128,7 +128,9 @@ def of_restart(run: Run, plan: Plan) -> Iterator[Finding]:
         yield from [findings.restarted()] if outcomes.parameters(plan) else ()
         return
     handled = _handled_before_restart(run)
-    old, new = (each.programs.restart_arguments(handled) for each in (run.plan, plan))
+    has_digests = all("restarts" in each.programs.document for each in (run.plan, plan))
+    is_sliced = not (has_digests and version.DIGESTED_RESTARTS.is_active(run.context.txn))
+    old, new = (each.programs.restart_arguments(handled, is_sliced) for each in (run.plan, plan))
     doubtful = [name for name in outcomes.parameters(plan) if old.may_differ(new, name)]
     for name in doubtful:
         yield _finding(name, f"it has restarted with a `{name}` that the new code may have computed differently")
