@@ -196,7 +196,7 @@ _FIELDS_BY_LIMIT: Final = {
         TaskNode.variables StartThreadNode.variables StartMultipleThreadsNode.variables ThreadGroup.branches
         WaitForThreadsNode.ThreadsToWaitFor.threads WaitForThreadsNode.per_thread_failure_handlers ThreadGroup.counts
         UserTaskNode.actions UTActionTrigger.UTATask.mutations RunChildWfNode.inputs Restart.inputs
-        RunChildWfNode.passed RunChildWfNode.defaulted Node.action_defaults
+        RunChildWfNode.passed RunChildWfNode.defaulted Node.action_defaults Node.default_digests
         VariableAssignment.FormatString.args InlineStructBuilder.fields MapBuilder.entries
         InlineStruct.fields InlineStructDef.fields
         PutWorkflowMigrationPlanRequest.thread_migrations ThreadMigrationPlanRequest.node_migrations

@@ -176,6 +176,7 @@ _ADDED_IN_5: Final = {
     "OverrideLimitRequest": "except_overridden",
     "RunWfRequest": "expires_ms expires_from unless_waiting",
     "ScheduleOptions": "expires_ms headers",
+    "Node": "default_digests",
     "TaskNode": "retry_on",
     "TypeDefinition": "is_any",
 }

@@ -365,6 +365,10 @@ JOB_DEPLOYS: Final = Change(5)
 """A job has the options of the newest served version, also after a rescue, and reaches only compatible workers."""
 DIGESTED_RESTARTS: Final = Change(5)
 """The server does not slice the code before a restart if both versions have the compiler's digests."""
+FIXED_ARGUMENTS: Final = Change(5)
+"""A move does not warn of a repeated step whose changed argument cannot get its old value again."""
+EXPLAINED_EXPIRY: Final = Change(5)
+"""The timeout of a wait says if the event can have expired while the run was on its way there."""
 
 
 class UnknownVersion(Exception):

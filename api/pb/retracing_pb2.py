@@ -28,7 +28,7 @@ from konik.api.pb import values_pb2 as konik_dot_v1_dot_values__pb2
 from konik.api.pb import wf_spec_pb2 as konik_dot_v1_dot_wf__spec__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18konik/v1/retracing.proto\x12\x08konik.v1\x1a\x17konik/v1/node_run.proto\x1a\x16konik/v1/repairs.proto\x1a\x15konik/v1/values.proto\x1a\x16konik/v1/wf_spec.proto\"\xb8\x01\n\nKeptRepair\x12\x0c\n\x04name\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12\x16\n\x0e\x61\x62\x61ndoned_from\x18\x03 \x01(\x05\x12\x19\n\x11\x61\x62\x61ndoned_through\x18\x04 \x01(\x05\x12\x16\n\x0e\x64uring_failure\x18\x14 \x01(\x08\x12)\n\x08previous\x18\x15 \x01(\x0b\x32\x17.konik.v1.VariableValue\"w\n\x05Seeds\x12%\n\x06ranges\x18\x01 \x03(\x0b\x32\x15.konik.v1.Seeds.Range\x12\x12\n\ngeneration\x18\x02 \x01(\x05\x1a\x33\n\x05Range\x12\r\n\x05\x66irst\x18\x01 \x01(\x04\x12\x0c\n\x04seed\x18\x02 \x01(\x0c\x12\r\n\x05moves\x18\x03 \x01(\x05\"\x83\x08\n\x11RetracingProgress\x12\x0f\n\x07purpose\x18\x01 \x01(\x0c\x12\r\n\x05steps\x18\x02 \x01(\x03\x12\x39\n\x07threads\x18\x03 \x03(\x0b\x32(.konik.v1.RetracingProgress.ThreadsEntry\x12\x13\n\x0blast_thread\x18\x04 \x01(\x05\x12\x13\n\x0blast_repair\x18\x05 \x01(\x04\x12\x10\n\x08unraised\x18\x06 \x03(\x05\x12\x1f\n\x06traces\x18\x07 \x03(\x0b\x32\x0f.konik.v1.Trace\x12#\n\x08\x66indings\x18\x08 \x03(\x0b\x32\x11.konik.v1.Finding\x12\x0e\n\x06target\x18\t \x01(\x05\x12*\n\tvariables\x18\n \x01(\x0b\x32\x17.konik.v1.StepVariables\x12\x12\n\nis_rewound\x18\x1e \x01(\x08\x12\'\n\x08new_seed\x18\x1f \x01(\x0b\x32\x15.konik.v1.Seeds.Range\x12\x15\n\rstill_failing\x18  \x03(\x05\x12\"\n\x07refusal\x18! \x01(\x0b\x32\x11.konik.v1.Verdict\x12\x13\n\x0bhas_skipped\x18\x32 \x01(\x08\x12\x38\n\nmismatches\x18\x33 \x03(\x0b\x32$.konik.v1.RetracingProgress.Mismatch\x12?\n\rcompensations\x18( \x03(\x0b\x32(.konik.v1.RetracingProgress.Compensation\x12\x39\n\x07\x64igests\x18\x14 \x03(\x0b\x32(.konik.v1.RetracingProgress.DigestsEntry\x12\x17\n\x0f\x63hanged_by_body\x18\x15 \x03(\t\x12\x1c\n\x14\x63hanged_from_outside\x18\x16 \x03(\t\x1a\'\n\x05Place\x12\x0c\n\x04next\x18\x01 \x01(\x05\x12\x10\n\x08standing\x18\x02 \x01(\x05\x1aQ\n\x0c\x43ompensation\x12\x0e\n\x06thread\x18\x01 \x01(\x05\x12\x10\n\x08position\x18\x02 \x01(\x05\x12\x1f\n\x07request\x18\x03 \x01(\x0b\x32\x0e.konik.v1.Node\x1a\\\n\x08Mismatch\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0c\n\x04made\x18\x02 \x01(\x0c\x12\r\n\x05\x61sked\x18\x03 \x01(\x0c\x12\x0f\n\x07is_read\x18\x04 \x01(\x08\x12\x14\n\x0cis_displaced\x18\x05 \x01(\x08\x1aQ\n\x0cThreadsEntry\x12\x0b\n\x03key\x18\x01 \x01(\x05\x12\x30\n\x05value\x18\x02 \x01(\x0b\x32!.konik.v1.RetracingProgress.Place:\x02\x38\x01\x1a.\n\x0c\x44igestsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x0c:\x02\x38\x01\"\x87\x04\n\x05Trace\x12-\n\x07\x63ursors\x18\x01 \x03(\x0b\x32\x1c.konik.v1.Trace.CursorsEntry\x12/\n\x08\x66\x61ilures\x18\x02 \x03(\x0b\x32\x1d.konik.v1.Trace.FailuresEntry\x12/\n\x08\x61ssigned\x18\x03 \x03(\x0b\x32\x1d.konik.v1.Trace.AssignedEntry\x12)\n\x05\x64raws\x18\x1e \x03(\x0b\x32\x1a.konik.v1.Trace.DrawsEntry\x12\x17\n\x0freturned_events\x18\x1f \x01(\r\x1a(\n\x05\x44raws\x12\r\n\x05\x66irst\x18\x01 \x01(\x04\x12\x10\n\x08\x63hecksum\x18\x02 \x01(\x04\x1a\x45\n\x0c\x43ursorsEntry\x12\x0b\n\x03key\x18\x01 \x01(\x05\x12$\n\x05value\x18\x02 \x01(\x0b\x32\x15.konik.v1.TraceCursor:\x02\x38\x01\x1a\x42\n\rFailuresEntry\x12\x0b\n\x03key\x18\x01 \x01(\x05\x12 \n\x05value\x18\x02 \x01(\x0b\x32\x11.konik.v1.Failure:\x02\x38\x01\x1a/\n\rAssignedEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\x1a\x43\n\nDrawsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12$\n\x05value\x18\x02 \x01(\x0b\x32\x15.konik.v1.Trace.Draws:\x02\x38\x01\"\x89\x07\n\x0bTraceCursor\x12\x13\n\x0bthread_spec\x18\x01 \x01(\t\x12\x0c\n\x04node\x18\x02 \x01(\t\x12*\n\x05state\x18\x03 \x01(\x0e\x32\x1b.konik.v1.TraceCursor.State\x12\x10\n\x08position\x18\x04 \x01(\x05\x12\"\n\x07\x66\x61ilure\x18\x05 \x01(\x0b\x32\x11.konik.v1.Failure\x12+\n\x06\x61larms\x18\x06 \x03(\x0b\x32\x1b.konik.v1.TraceCursor.Alarm\x12&\n\x03\x63ut\x18\x07 \x01(\x0b\x32\x19.konik.v1.TraceCursor.Cut\x12\x13\n\x0bhas_crashed\x18\x08 \x01(\x08\x12\x1f\n\x07request\x18\x14 \x01(\x0b\x32\x0e.konik.v1.Node\x12\x10\n\x08replaces\x18\x15 \x01(\x08\x12\x12\n\nbatch_size\x18\x16 \x01(\r\x1a\xa8\x01\n\x05\x41larm\x12.\n\x04kind\x18\x01 \x01(\x0e\x32 .konik.v1.TraceCursor.Alarm.Kind\x12\x0e\n\x06\x64ue_ms\x18\x02 \x01(\x03\x12\x0e\n\x06\x61\x63tion\x18\x03 \x01(\x05\x12\x0c\n\x04\x63\x61ll\x18\x04 \x01(\x0c\"A\n\x04Kind\x12\x0c\n\x08\x44\x45\x41\x44LINE\x10\x00\x12\x0b\n\x07TIMEOUT\x10\x01\x12\x10\n\x0c\x45ND_OF_SLEEP\x10\x02\x12\x0c\n\x08REMINDER\x10\x03\x1a\xe5\x02\n\x03\x43ut\x12\x10\n\x08position\x18\x01 \x01(\x05\x12\x0f\n\x07through\x18\x02 \x01(\x05\x12?\n\x0b\x61ssignments\x18\x03 \x03(\x0b\x32*.konik.v1.TraceCursor.Cut.AssignmentsEntry\x12\x37\n\x07\x64igests\x18\x04 \x03(\x0b\x32&.konik.v1.TraceCursor.Cut.DigestsEntry\x12\x0f\n\x07\x63hanged\x18\x05 \x03(\t\x12\x10\n\x08own_node\x18\x14 \x01(\t\x12\x1b\n\x13\x66ollows_failed_code\x18\x15 \x01(\x08\x12\x0f\n\x07repeats\x18\x16 \x01(\x08\x12\x0c\n\x04used\x18\x17 \x03(\t\x1a\x32\n\x10\x41ssignmentsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x05:\x02\x38\x01\x1a.\n\x0c\x44igestsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x0c:\x02\x38\x01\"1\n\x05State\x12\x0b\n\x07\x41T_STEP\x10\x00\x12\x0f\n\x0b\x42\x45\x46ORE_STEP\x10\x01\x12\n\n\x06\x46\x41ILED\x10\x02\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18konik/v1/retracing.proto\x12\x08konik.v1\x1a\x17konik/v1/node_run.proto\x1a\x16konik/v1/repairs.proto\x1a\x15konik/v1/values.proto\x1a\x16konik/v1/wf_spec.proto\"\xb8\x01\n\nKeptRepair\x12\x0c\n\x04name\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12\x16\n\x0e\x61\x62\x61ndoned_from\x18\x03 \x01(\x05\x12\x19\n\x11\x61\x62\x61ndoned_through\x18\x04 \x01(\x05\x12\x16\n\x0e\x64uring_failure\x18\x14 \x01(\x08\x12)\n\x08previous\x18\x15 \x01(\x0b\x32\x17.konik.v1.VariableValue\"w\n\x05Seeds\x12%\n\x06ranges\x18\x01 \x03(\x0b\x32\x15.konik.v1.Seeds.Range\x12\x12\n\ngeneration\x18\x02 \x01(\x05\x1a\x33\n\x05Range\x12\r\n\x05\x66irst\x18\x01 \x01(\x04\x12\x0c\n\x04seed\x18\x02 \x01(\x0c\x12\r\n\x05moves\x18\x03 \x01(\x05\"\x9d\x08\n\x11RetracingProgress\x12\x0f\n\x07purpose\x18\x01 \x01(\x0c\x12\r\n\x05steps\x18\x02 \x01(\x03\x12\x39\n\x07threads\x18\x03 \x03(\x0b\x32(.konik.v1.RetracingProgress.ThreadsEntry\x12\x13\n\x0blast_thread\x18\x04 \x01(\x05\x12\x13\n\x0blast_repair\x18\x05 \x01(\x04\x12\x10\n\x08unraised\x18\x06 \x03(\x05\x12\x1f\n\x06traces\x18\x07 \x03(\x0b\x32\x0f.konik.v1.Trace\x12#\n\x08\x66indings\x18\x08 \x03(\x0b\x32\x11.konik.v1.Finding\x12\x0e\n\x06target\x18\t \x01(\x05\x12*\n\tvariables\x18\n \x01(\x0b\x32\x17.konik.v1.StepVariables\x12\x12\n\nis_rewound\x18\x1e \x01(\x08\x12\'\n\x08new_seed\x18\x1f \x01(\x0b\x32\x15.konik.v1.Seeds.Range\x12\x15\n\rstill_failing\x18  \x03(\x05\x12\"\n\x07refusal\x18! \x01(\x0b\x32\x11.konik.v1.Verdict\x12\x13\n\x0bhas_skipped\x18\x32 \x01(\x08\x12\x38\n\nmismatches\x18\x33 \x03(\x0b\x32$.konik.v1.RetracingProgress.Mismatch\x12\x18\n\x10possible_repeats\x18\x34 \x03(\t\x12?\n\rcompensations\x18( \x03(\x0b\x32(.konik.v1.RetracingProgress.Compensation\x12\x39\n\x07\x64igests\x18\x14 \x03(\x0b\x32(.konik.v1.RetracingProgress.DigestsEntry\x12\x17\n\x0f\x63hanged_by_body\x18\x15 \x03(\t\x12\x1c\n\x14\x63hanged_from_outside\x18\x16 \x03(\t\x1a\'\n\x05Place\x12\x0c\n\x04next\x18\x01 \x01(\x05\x12\x10\n\x08standing\x18\x02 \x01(\x05\x1aQ\n\x0c\x43ompensation\x12\x0e\n\x06thread\x18\x01 \x01(\x05\x12\x10\n\x08position\x18\x02 \x01(\x05\x12\x1f\n\x07request\x18\x03 \x01(\x0b\x32\x0e.konik.v1.Node\x1a\\\n\x08Mismatch\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0c\n\x04made\x18\x02 \x01(\x0c\x12\r\n\x05\x61sked\x18\x03 \x01(\x0c\x12\x0f\n\x07is_read\x18\x04 \x01(\x08\x12\x14\n\x0cis_displaced\x18\x05 \x01(\x08\x1aQ\n\x0cThreadsEntry\x12\x0b\n\x03key\x18\x01 \x01(\x05\x12\x30\n\x05value\x18\x02 \x01(\x0b\x32!.konik.v1.RetracingProgress.Place:\x02\x38\x01\x1a.\n\x0c\x44igestsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x0c:\x02\x38\x01\"\x87\x04\n\x05Trace\x12-\n\x07\x63ursors\x18\x01 \x03(\x0b\x32\x1c.konik.v1.Trace.CursorsEntry\x12/\n\x08\x66\x61ilures\x18\x02 \x03(\x0b\x32\x1d.konik.v1.Trace.FailuresEntry\x12/\n\x08\x61ssigned\x18\x03 \x03(\x0b\x32\x1d.konik.v1.Trace.AssignedEntry\x12)\n\x05\x64raws\x18\x1e \x03(\x0b\x32\x1a.konik.v1.Trace.DrawsEntry\x12\x17\n\x0freturned_events\x18\x1f \x01(\r\x1a(\n\x05\x44raws\x12\r\n\x05\x66irst\x18\x01 \x01(\x04\x12\x10\n\x08\x63hecksum\x18\x02 \x01(\x04\x1a\x45\n\x0c\x43ursorsEntry\x12\x0b\n\x03key\x18\x01 \x01(\x05\x12$\n\x05value\x18\x02 \x01(\x0b\x32\x15.konik.v1.TraceCursor:\x02\x38\x01\x1a\x42\n\rFailuresEntry\x12\x0b\n\x03key\x18\x01 \x01(\x05\x12 \n\x05value\x18\x02 \x01(\x0b\x32\x11.konik.v1.Failure:\x02\x38\x01\x1a/\n\rAssignedEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\x1a\x43\n\nDrawsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12$\n\x05value\x18\x02 \x01(\x0b\x32\x15.konik.v1.Trace.Draws:\x02\x38\x01\"\x89\x07\n\x0bTraceCursor\x12\x13\n\x0bthread_spec\x18\x01 \x01(\t\x12\x0c\n\x04node\x18\x02 \x01(\t\x12*\n\x05state\x18\x03 \x01(\x0e\x32\x1b.konik.v1.TraceCursor.State\x12\x10\n\x08position\x18\x04 \x01(\x05\x12\"\n\x07\x66\x61ilure\x18\x05 \x01(\x0b\x32\x11.konik.v1.Failure\x12+\n\x06\x61larms\x18\x06 \x03(\x0b\x32\x1b.konik.v1.TraceCursor.Alarm\x12&\n\x03\x63ut\x18\x07 \x01(\x0b\x32\x19.konik.v1.TraceCursor.Cut\x12\x13\n\x0bhas_crashed\x18\x08 \x01(\x08\x12\x1f\n\x07request\x18\x14 \x01(\x0b\x32\x0e.konik.v1.Node\x12\x10\n\x08replaces\x18\x15 \x01(\x08\x12\x12\n\nbatch_size\x18\x16 \x01(\r\x1a\xa8\x01\n\x05\x41larm\x12.\n\x04kind\x18\x01 \x01(\x0e\x32 .konik.v1.TraceCursor.Alarm.Kind\x12\x0e\n\x06\x64ue_ms\x18\x02 \x01(\x03\x12\x0e\n\x06\x61\x63tion\x18\x03 \x01(\x05\x12\x0c\n\x04\x63\x61ll\x18\x04 \x01(\x0c\"A\n\x04Kind\x12\x0c\n\x08\x44\x45\x41\x44LINE\x10\x00\x12\x0b\n\x07TIMEOUT\x10\x01\x12\x10\n\x0c\x45ND_OF_SLEEP\x10\x02\x12\x0c\n\x08REMINDER\x10\x03\x1a\xe5\x02\n\x03\x43ut\x12\x10\n\x08position\x18\x01 \x01(\x05\x12\x0f\n\x07through\x18\x02 \x01(\x05\x12?\n\x0b\x61ssignments\x18\x03 \x03(\x0b\x32*.konik.v1.TraceCursor.Cut.AssignmentsEntry\x12\x37\n\x07\x64igests\x18\x04 \x03(\x0b\x32&.konik.v1.TraceCursor.Cut.DigestsEntry\x12\x0f\n\x07\x63hanged\x18\x05 \x03(\t\x12\x10\n\x08own_node\x18\x14 \x01(\t\x12\x1b\n\x13\x66ollows_failed_code\x18\x15 \x01(\x08\x12\x0f\n\x07repeats\x18\x16 \x01(\x08\x12\x0c\n\x04used\x18\x17 \x03(\t\x1a\x32\n\x10\x41ssignmentsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x05:\x02\x38\x01\x1a.\n\x0c\x44igestsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x0c:\x02\x38\x01\"1\n\x05State\x12\x0b\n\x07\x41T_STEP\x10\x00\x12\x0f\n\x0b\x42\x45\x46ORE_STEP\x10\x01\x12\n\n\x06\x46\x41ILED\x10\x02\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -58,41 +58,41 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_SEEDS_RANGE']._serialized_start=389
   _globals['_SEEDS_RANGE']._serialized_end=440
   _globals['_RETRACINGPROGRESS']._serialized_start=443
-  _globals['_RETRACINGPROGRESS']._serialized_end=1470
-  _globals['_RETRACINGPROGRESS_PLACE']._serialized_start=1123
-  _globals['_RETRACINGPROGRESS_PLACE']._serialized_end=1162
-  _globals['_RETRACINGPROGRESS_COMPENSATION']._serialized_start=1164
-  _globals['_RETRACINGPROGRESS_COMPENSATION']._serialized_end=1245
-  _globals['_RETRACINGPROGRESS_MISMATCH']._serialized_start=1247
-  _globals['_RETRACINGPROGRESS_MISMATCH']._serialized_end=1339
-  _globals['_RETRACINGPROGRESS_THREADSENTRY']._serialized_start=1341
-  _globals['_RETRACINGPROGRESS_THREADSENTRY']._serialized_end=1422
-  _globals['_RETRACINGPROGRESS_DIGESTSENTRY']._serialized_start=1424
-  _globals['_RETRACINGPROGRESS_DIGESTSENTRY']._serialized_end=1470
-  _globals['_TRACE']._serialized_start=1473
-  _globals['_TRACE']._serialized_end=1992
-  _globals['_TRACE_DRAWS']._serialized_start=1695
-  _globals['_TRACE_DRAWS']._serialized_end=1735
-  _globals['_TRACE_CURSORSENTRY']._serialized_start=1737
-  _globals['_TRACE_CURSORSENTRY']._serialized_end=1806
-  _globals['_TRACE_FAILURESENTRY']._serialized_start=1808
-  _globals['_TRACE_FAILURESENTRY']._serialized_end=1874
-  _globals['_TRACE_ASSIGNEDENTRY']._serialized_start=1876
-  _globals['_TRACE_ASSIGNEDENTRY']._serialized_end=1923
-  _globals['_TRACE_DRAWSENTRY']._serialized_start=1925
-  _globals['_TRACE_DRAWSENTRY']._serialized_end=1992
-  _globals['_TRACECURSOR']._serialized_start=1995
-  _globals['_TRACECURSOR']._serialized_end=2900
-  _globals['_TRACECURSOR_ALARM']._serialized_start=2321
-  _globals['_TRACECURSOR_ALARM']._serialized_end=2489
-  _globals['_TRACECURSOR_ALARM_KIND']._serialized_start=2424
-  _globals['_TRACECURSOR_ALARM_KIND']._serialized_end=2489
-  _globals['_TRACECURSOR_CUT']._serialized_start=2492
-  _globals['_TRACECURSOR_CUT']._serialized_end=2849
-  _globals['_TRACECURSOR_CUT_ASSIGNMENTSENTRY']._serialized_start=2751
-  _globals['_TRACECURSOR_CUT_ASSIGNMENTSENTRY']._serialized_end=2801
-  _globals['_TRACECURSOR_CUT_DIGESTSENTRY']._serialized_start=1424
-  _globals['_TRACECURSOR_CUT_DIGESTSENTRY']._serialized_end=1470
-  _globals['_TRACECURSOR_STATE']._serialized_start=2851
-  _globals['_TRACECURSOR_STATE']._serialized_end=2900
+  _globals['_RETRACINGPROGRESS']._serialized_end=1496
+  _globals['_RETRACINGPROGRESS_PLACE']._serialized_start=1149
+  _globals['_RETRACINGPROGRESS_PLACE']._serialized_end=1188
+  _globals['_RETRACINGPROGRESS_COMPENSATION']._serialized_start=1190
+  _globals['_RETRACINGPROGRESS_COMPENSATION']._serialized_end=1271
+  _globals['_RETRACINGPROGRESS_MISMATCH']._serialized_start=1273
+  _globals['_RETRACINGPROGRESS_MISMATCH']._serialized_end=1365
+  _globals['_RETRACINGPROGRESS_THREADSENTRY']._serialized_start=1367
+  _globals['_RETRACINGPROGRESS_THREADSENTRY']._serialized_end=1448
+  _globals['_RETRACINGPROGRESS_DIGESTSENTRY']._serialized_start=1450
+  _globals['_RETRACINGPROGRESS_DIGESTSENTRY']._serialized_end=1496
+  _globals['_TRACE']._serialized_start=1499
+  _globals['_TRACE']._serialized_end=2018
+  _globals['_TRACE_DRAWS']._serialized_start=1721
+  _globals['_TRACE_DRAWS']._serialized_end=1761
+  _globals['_TRACE_CURSORSENTRY']._serialized_start=1763
+  _globals['_TRACE_CURSORSENTRY']._serialized_end=1832
+  _globals['_TRACE_FAILURESENTRY']._serialized_start=1834
+  _globals['_TRACE_FAILURESENTRY']._serialized_end=1900
+  _globals['_TRACE_ASSIGNEDENTRY']._serialized_start=1902
+  _globals['_TRACE_ASSIGNEDENTRY']._serialized_end=1949
+  _globals['_TRACE_DRAWSENTRY']._serialized_start=1951
+  _globals['_TRACE_DRAWSENTRY']._serialized_end=2018
+  _globals['_TRACECURSOR']._serialized_start=2021
+  _globals['_TRACECURSOR']._serialized_end=2926
+  _globals['_TRACECURSOR_ALARM']._serialized_start=2347
+  _globals['_TRACECURSOR_ALARM']._serialized_end=2515
+  _globals['_TRACECURSOR_ALARM_KIND']._serialized_start=2450
+  _globals['_TRACECURSOR_ALARM_KIND']._serialized_end=2515
+  _globals['_TRACECURSOR_CUT']._serialized_start=2518
+  _globals['_TRACECURSOR_CUT']._serialized_end=2875
+  _globals['_TRACECURSOR_CUT_ASSIGNMENTSENTRY']._serialized_start=2777
+  _globals['_TRACECURSOR_CUT_ASSIGNMENTSENTRY']._serialized_end=2827
+  _globals['_TRACECURSOR_CUT_DIGESTSENTRY']._serialized_start=1450
+  _globals['_TRACECURSOR_CUT_DIGESTSENTRY']._serialized_end=1496
+  _globals['_TRACECURSOR_STATE']._serialized_start=2877
+  _globals['_TRACECURSOR_STATE']._serialized_end=2926
 # @@protoc_insertion_point(module_scope)

@@ -45,7 +45,7 @@ class Seeds(_message.Message):
     def __init__(self, ranges: _Optional[_Iterable[_Union[Seeds.Range, _Mapping]]] = ..., generation: _Optional[int] = ...) -> None: ...
 
 class RetracingProgress(_message.Message):
-    __slots__ = ("purpose", "steps", "threads", "last_thread", "last_repair", "unraised", "traces", "findings", "target", "variables", "is_rewound", "new_seed", "still_failing", "refusal", "has_skipped", "mismatches", "compensations", "digests", "changed_by_body", "changed_from_outside")
+    __slots__ = ("purpose", "steps", "threads", "last_thread", "last_repair", "unraised", "traces", "findings", "target", "variables", "is_rewound", "new_seed", "still_failing", "refusal", "has_skipped", "mismatches", "possible_repeats", "compensations", "digests", "changed_by_body", "changed_from_outside")
     class Place(_message.Message):
         __slots__ = ("next", "standing")
         NEXT_FIELD_NUMBER: _ClassVar[int]
@@ -105,6 +105,7 @@ class RetracingProgress(_message.Message):
     REFUSAL_FIELD_NUMBER: _ClassVar[int]
     HAS_SKIPPED_FIELD_NUMBER: _ClassVar[int]
     MISMATCHES_FIELD_NUMBER: _ClassVar[int]
+    POSSIBLE_REPEATS_FIELD_NUMBER: _ClassVar[int]
     COMPENSATIONS_FIELD_NUMBER: _ClassVar[int]
     DIGESTS_FIELD_NUMBER: _ClassVar[int]
     CHANGED_BY_BODY_FIELD_NUMBER: _ClassVar[int]
@@ -125,11 +126,12 @@ class RetracingProgress(_message.Message):
     refusal: _repairs_pb2.Verdict
     has_skipped: bool
     mismatches: _containers.RepeatedCompositeFieldContainer[RetracingProgress.Mismatch]
+    possible_repeats: _containers.RepeatedScalarFieldContainer[str]
     compensations: _containers.RepeatedCompositeFieldContainer[RetracingProgress.Compensation]
     digests: _containers.ScalarMap[str, bytes]
     changed_by_body: _containers.RepeatedScalarFieldContainer[str]
     changed_from_outside: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, purpose: _Optional[bytes] = ..., steps: _Optional[int] = ..., threads: _Optional[_Mapping[int, RetracingProgress.Place]] = ..., last_thread: _Optional[int] = ..., last_repair: _Optional[int] = ..., unraised: _Optional[_Iterable[int]] = ..., traces: _Optional[_Iterable[_Union[Trace, _Mapping]]] = ..., findings: _Optional[_Iterable[_Union[_repairs_pb2.Finding, _Mapping]]] = ..., target: _Optional[int] = ..., variables: _Optional[_Union[_repairs_pb2.StepVariables, _Mapping]] = ..., is_rewound: bool = ..., new_seed: _Optional[_Union[Seeds.Range, _Mapping]] = ..., still_failing: _Optional[_Iterable[int]] = ..., refusal: _Optional[_Union[_repairs_pb2.Verdict, _Mapping]] = ..., has_skipped: bool = ..., mismatches: _Optional[_Iterable[_Union[RetracingProgress.Mismatch, _Mapping]]] = ..., compensations: _Optional[_Iterable[_Union[RetracingProgress.Compensation, _Mapping]]] = ..., digests: _Optional[_Mapping[str, bytes]] = ..., changed_by_body: _Optional[_Iterable[str]] = ..., changed_from_outside: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, purpose: _Optional[bytes] = ..., steps: _Optional[int] = ..., threads: _Optional[_Mapping[int, RetracingProgress.Place]] = ..., last_thread: _Optional[int] = ..., last_repair: _Optional[int] = ..., unraised: _Optional[_Iterable[int]] = ..., traces: _Optional[_Iterable[_Union[Trace, _Mapping]]] = ..., findings: _Optional[_Iterable[_Union[_repairs_pb2.Finding, _Mapping]]] = ..., target: _Optional[int] = ..., variables: _Optional[_Union[_repairs_pb2.StepVariables, _Mapping]] = ..., is_rewound: bool = ..., new_seed: _Optional[_Union[Seeds.Range, _Mapping]] = ..., still_failing: _Optional[_Iterable[int]] = ..., refusal: _Optional[_Union[_repairs_pb2.Verdict, _Mapping]] = ..., has_skipped: bool = ..., mismatches: _Optional[_Iterable[_Union[RetracingProgress.Mismatch, _Mapping]]] = ..., possible_repeats: _Optional[_Iterable[str]] = ..., compensations: _Optional[_Iterable[_Union[RetracingProgress.Compensation, _Mapping]]] = ..., digests: _Optional[_Mapping[str, bytes]] = ..., changed_by_body: _Optional[_Iterable[str]] = ..., changed_from_outside: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Trace(_message.Message):
     __slots__ = ("cursors", "failures", "assigned", "draws", "returned_events")

@@ -1332,6 +1332,7 @@ export interface Node {
   blocks?: AcquireNode[];
   defaults?: number;
   actionDefaults?: number[];
+  defaultDigests?: string[];
 }
 
 export interface NodeLoad {

@@ -24,7 +24,7 @@ COUNTED_RUNS_MAX: Final = 1_000
 
 Spec = PutWfSpecRequest | WfSpec
 
-ANNOTATIONS: Final = ("places", "source", "defaults", "action_defaults")
+ANNOTATIONS: Final = ("places", "source", "defaults", "action_defaults", "default_digests")
 """The fields of a Node that only describe its source code. The SDK cannot import the state machine's list."""
 
 

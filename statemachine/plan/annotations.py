@@ -4,7 +4,7 @@ from typing import Final
 
 from konik.api.pb.wf_spec_pb2 import Node
 
-ANNOTATIONS: Final = ("places", "source", "defaults", "action_defaults")
+ANNOTATIONS: Final = ("places", "source", "defaults", "action_defaults", "default_digests")
 
 
 def clear_annotations(node: Node) -> None:

@@ -12,6 +12,7 @@ from konik.statemachine import version
 from konik.statemachine.plan.clauses import Clauses
 from konik.statemachine.plan.conditions import Conditions
 from konik.statemachine.plan.dataflow import Dataflow
+from konik.statemachine.plan.fixed_values import FixedValues
 from konik.statemachine.plan.labels import Label, label
 from konik.statemachine.plan.restart_arguments import RestartArguments
 from konik.statemachine.plan.structure import WorkflowStructure
@@ -88,6 +89,10 @@ class Programs:
     @cached_property
     def structure(self) -> WorkflowStructure:
         return WorkflowStructure(self._spec, self.document)
+
+    @cached_property
+    def fixed_values(self) -> FixedValues:
+        return FixedValues(self._spec, self.module.definitions.inputs)
 
     @cached_property
     def usages(self) -> Usages:

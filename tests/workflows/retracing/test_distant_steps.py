@@ -136,7 +136,45 @@ def priced(shape, cents):
 @pytest.mark.parametrize("shape", sample(["constant", "metered", "by_month", "discounted"], every=3))
 @pytest.mark.parametrize("days", [1, 8])
 def test_a_price_fix_in_an_endless_loop_needs_one_consent(shape, days):
-    assert consents(priced(shape, 10), priced(shape, 31), days) == ["arguments:charge", UNDECIDED.format("charge")]
+    notes = [] if shape == "constant" else [UNDECIDED.format("charge")]
+    assert consents(priced(shape, 10), priced(shape, 31), days) == ["arguments:charge", *notes]
+
+
+def worded(shape, word):
+    def helper() -> None:
+        while True:
+            notify(word)
+
+    def with_input(name: str = "Ada") -> None:
+        text = word + name
+        while True:
+            if note(text):
+                sleep(DAY)
+
+    def numbered() -> None:
+        for month in range(99):
+            note(f"{word} {month}")
+            sleep(DAY)
+
+    def through_alias() -> None:
+        state = {"text": word}
+        alias = state
+        while True:
+            note(state["text"])
+            sleep(DAY)
+            alias["text"] = str(check("next"))
+
+    def other_statement() -> None:
+        notify(word)
+        note(str(check("next")))
+
+    return locals()[shape]
+
+
+@pytest.mark.parametrize("shape", sample("helper with_input numbered through_alias other_statement".split(), every=3))
+def test_a_corrected_text_is_reported_as_unchecked_only_if_the_old_one_can_return(shape):
+    notes = [UNDECIDED.format("note")] * (shape in ("through_alias", "other_statement"))
+    assert consents(worded(shape, "Helo"), worded(shape, "Hello")) == ["arguments:note", *notes]
 
 
 def refunding(charges, refunds):

@@ -1,10 +1,12 @@
 """Decides whether a step's arguments differ from earlier ones only in what the new code adds by default."""
 
 from collections.abc import Sequence
+from hashlib import sha256
 
-from konik.api.pb.expressions_pb2 import VariableAssignment
+from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_spec_pb2 import Node
 from konik.statemachine import version
 from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.retrace.tracing.tracer import Tracer
@@ -23,8 +25,9 @@ def are_same(tracer: Tracer, step: NodePlan, new: Sequence[object], old: Sequenc
     match old, new:
         case [*had, requests.ChildStart() as before], [*has, requests.ChildStart() as after]:
             return _is_same_child(tracer, given, had, before, has, after)
-    # Only trailing arguments that the compiler has filled with their defaults may be new.
-    if not 0 <= len(new) - len(old) <= step.node.defaults or new[len(given) :] != old[len(given) :]:
+    if not _adds_only_defaults(step.node, step.node.task, step.node.defaults, len(old), new):
+        return False
+    if new[len(given) :] != old[len(given) :]:
         return False
     return all(_reads_as(tracer, *each) for each in zip(given, old, new, strict=False))
 
@@ -39,11 +42,23 @@ def equate_reminders(own: Tracer, new: Tracer, thread: int) -> None:
         if before.call == after.call or had.task_def_id != has.task_def_id:
             continue
         defaults = form.action_defaults[after.action] if after.action < len(form.action_defaults) else 0
-        if 0 <= len(has.variables) - len(had.variables) <= defaults:
+        if 0 <= len(has.variables) - len(had.variables) <= defaults + len(form.default_digests):
             old = [requests.value(each, own.evaluator(thread)) for each in had.variables]
             values = [requests.value(each, new.evaluator(thread)) for each in has.variables]
-            if all(_reads_as(new, *each) for each in zip(has.variables, old, values, strict=False)):
+            is_kept = all(_reads_as(new, *each) for each in zip(has.variables, old, values, strict=False))
+            if is_kept and _adds_only_defaults(form, has, defaults, len(old), values):
                 after.call = before.call
+
+
+def _adds_only_defaults(node: Node, call: TaskNode, filled: int, count: int, arguments: Sequence[object]) -> bool:
+    """Returns whether each argument after the first `count` is a default. The compiler has `filled` the last ones."""
+    for index in range(count, len(arguments) - filled):
+        if not isinstance(value := arguments[index], VariableValue):
+            return False
+        digest = sha256(f"{call.task_def_id.name} {index} ".encode() + value.SerializeToString(deterministic=True))
+        if int.from_bytes(digest.digest()[:8], "big") not in node.default_digests:
+            return False
+    return count <= len(arguments)
 
 
 def _due_reminders(tracer: Tracer, thread: int) -> list[TraceCursor.Alarm]:

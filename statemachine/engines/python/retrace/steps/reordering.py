@@ -2,7 +2,7 @@
 
 The next steps are computed and compared exactly. For the rest of the future, the cause of the difference decides: a
 *displaced* call may still come, and needs a consent. Any other is taken for a correction, and the report says that this
-is unchecked.
+is unchecked, unless the changed argument cannot get its old value again.
 """
 
 import json
@@ -17,6 +17,9 @@ from konik.api.pb.repairs_pb2 import Finding
 from konik.api.pb.retracing_pb2 import RetracingProgress
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
+from konik.api.programs import tree
+from konik.api.programs.serialization import parse_argument, parse_block
+from konik.api.programs.walker import find
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.kernel.requests import Request
@@ -24,7 +27,7 @@ from konik.statemachine.engines.python.retrace.tracing import findings
 from konik.statemachine.engines.python.retrace.tracing.history import Untraceable
 from konik.statemachine.engines.python.retrace.tracing.tracer import BEFORE_STEP, FAILED, Tracer
 from konik.statemachine.plan import reachability
-from konik.statemachine.plan.compiled import NodePlan
+from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.plan.dataflow import branches_of, lists_in, names_in, programs_of
 from konik.statemachine.plan.labels import label
 from konik.statemachine.plan.loop_items import LoopItems
@@ -52,12 +55,48 @@ def note(
     changed = [
         index for index, pair in enumerate(zip(made.arguments, asked.arguments, strict=False)) if pair[0] != pair[1]
     ]
+    if version.FIXED_ARGUMENTS.is_active(new.run.context.txn):
+        _note_possible_repeats(progress, new, step, {index: made.arguments[index] for index in changed})
     items = _items(own, thread, changed)
     is_displaced = bool(items and items - _items(new, thread, changed)) or _has_moved(own, new, thread.number)
     if is_displaced or not is_full:
         following = [program for edge in step.edges for program in programs_of(nodes[edge.sink].node)]
         is_read = step.kind == "run_child_wf" or any(each[:1] == ["output"] for each in lists_in(following))
         progress.mismatches.add(name=name, made=before, asked=after, is_read=is_read, is_displaced=is_displaced)
+
+
+def _note_possible_repeats(progress: RetracingProgress, new: Tracer, step: NodePlan, past: dict[int, object]) -> None:
+    """`past` has the old value of each changed argument."""
+    nodes = [(spec, node) for spec, each in new.plan.threads.items() for node in each.nodes.values()]
+    new.run.context.fuel += len(nodes)
+    known, found = set(progress.possible_repeats), set[str]()
+    for spec, node in nodes:
+        if node.name not in known and label(node.node) == label(step.node):
+            new.run.context.fuel += limits.FUEL_PER_PROGRAM
+            given = enumerate(_expressions(new.plan, spec, node))
+            if all(_can_become(new.plan, each, past[index]) for index, each in given if index in past):
+                found.add(node.name)
+    progress.possible_repeats.extend(sorted(found))
+
+
+def _expressions(plan: Plan, spec: str, step: NodePlan) -> list[tree.Expression]:
+    """Returns the step's arguments. One that was just saved in a temporary is replaced by its computation."""
+    flow = plan.programs.dataflow_of(spec)
+    preamble = flow.preamble(step.name) if flow else None
+    statements = find(parse_block(json.dumps(preamble.statements)), tree.Assign) if preamble else []
+    saved = {each.target: each.value for each in statements}
+    given = (parse_argument(each.program).value if each.program else None for each in requests.given(step))
+    return [saved.get(each, each) if isinstance(each, tree.Var) else each for each in given]
+
+
+def _can_become(plan: Plan, code: tree.Expression, past: object) -> bool:
+    """A fixed argument cannot, and neither can an f-string with text that the past value lacks."""
+    if isinstance(code, tree.FString) and isinstance(past, VariableValue) and past.HasField("str"):
+        for piece in code.pieces:
+            match piece:
+                case str(text) | tree.FormatField(str(text), None, None) if text not in past.str:
+                    return False
+    return not plan.programs.fixed_values.is_fixed(code)
 
 
 def _arguments(step: NodePlan) -> list[object]:
@@ -131,7 +170,10 @@ def compare(progress: RetracingProgress, own: Tracer, new: Tracer) -> Iterator[F
     # A new formula can permute the arguments. Only a computed step and a kept difference would show that.
     is_full, reported = len(progress.mismatches) >= _HORIZON, {label(step.node) for step in again}
     consents = {each.consent for each in progress.findings}
-    for step in [*unknown, *(calls.values() if is_full else ())]:
+    unchecked = [*unknown, *(calls.values() if is_full else ())]
+    if version.FIXED_ARGUMENTS.is_active(new.run.context.txn):
+        unchecked = [each for each in unchecked if each.name in progress.possible_repeats]
+    for step in unchecked:
         has_effect = step.kind != "external_event"
         if has_effect and findings.arguments(step).consent in consents and label(step.node) not in reported:
             reported.add(label(step.node))
