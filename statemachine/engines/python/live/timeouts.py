@@ -5,6 +5,7 @@ from operator import attrgetter
 from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.internal_pb2 import Timer
 from konik.api.pb.node_run_pb2 import Failure
+from konik.statemachine import version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live.control import abort, deadline
 from konik.statemachine.engines.python.live.history import node_runs
@@ -12,7 +13,7 @@ from konik.statemachine.engines.python.live.scheduling import races, turns, wake
 from konik.statemachine.engines.python.live.steps import STEPS
 from konik.statemachine.engines.python.live.steps.step import value_of
 from konik.statemachine.runs import failures
-from konik.statemachine.runs.events import open_batches, remote_waits
+from konik.statemachine.runs.events import external_events, open_batches, remote_waits
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import At, at_node
 from konik.statemachine.runs.wf_runs import TERMINAL
@@ -106,4 +107,14 @@ def _expire(at: At) -> None:
     if not node_run.turn and node_run.status not in TERMINAL and open_batches.size(at) and races.has_lost_in_parent(at):
         turns.record(at, turns.at_time(at.run, at.run.now_ms))  # The batch stays open, so the abort can return it.
     is_deadline = node_run.HasField("deadline") and milliseconds(node_run.deadline) == node_runs.due_ms(node_run)
-    cancel(at, failures.deadline_reached() if is_deadline else failures.not_in_time(at.plan.node))
+    cancel(at, failures.deadline_reached() if is_deadline else _timeout(at))
+
+
+def _timeout(at: At) -> Failure:
+    """A key keeps no record of an expired event, so only the times tell whether the run can have missed one."""
+    context, failure = at.run.context, failures.not_in_time(at.plan.node)
+    if at.plan.kind == "external_event" and version.EXPLAINED_EXPIRY.is_active(context.txn):
+        config = external_events.config_of(context, at.plan.node.external_event.external_event_def_id.name)
+        if 0 < config.ttl_seconds <= at.node_run.arrival_time.seconds - at.run.wf_run.start_time.seconds:
+            failure.message = failure.text = f"{failure.text}, or expired before the run reached this wait"
+    return failure
