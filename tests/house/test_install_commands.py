@@ -1,7 +1,9 @@
-"""Konik is not on PyPI. A command that installs it by name would install someone else's package."""
+"""The commands that install Konik work. None uses its bare name, which on PyPI would be someone else's package."""
 
 import re
+import shlex
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -52,3 +54,13 @@ def test_no_file_says_to_install_konik_by_name():
     )
     lines = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout.splitlines()
     assert [line for line in lines if BY_NAME.search(line)] == []
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("page", ["README.md", "docs/tutorial.md"])
+def test_a_page_installs_konik_from_a_local_git_url(page, tmp_path):
+    lines = re.findall(r"^(?:python3 -m venv|pip install) .*", (ROOT / page).read_text(), re.MULTILINE)
+    script = "\n".join([*lines, ".venv/bin/konik dev --help"])
+    script = script.replace("python3", shlex.quote(sys.executable)).replace("git+URL", f"git+{ROOT.as_uri()}")
+    done = subprocess.run(["sh", "-ec", script], cwd=tmp_path, capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr

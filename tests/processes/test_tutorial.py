@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from tests.processes.server_processes import eventually, free_ports
-from tests.processes.test_readme import PORT_OFFSETS
+from tests.processes.test_readme import DOCUMENTED_PORTS, PORT_OFFSETS
 
 PAGE = Path(__file__).parents[2] / "docs" / "tutorial.md"
 PROGRAMS = Path(sys.executable).parent
@@ -30,9 +30,8 @@ class Reader:
     def __init__(self, folder: Path, stack: ExitStack) -> None:
         self.folder, self._stack = folder, stack
         self.port = free_ports(3, PORT_OFFSETS)[0]
-        self.servers = ",".join(f"localhost:{self.port + number}" for number in range(3))
         self.environment = os.environ | {
-            "KONIK_SERVERS": self.servers,
+            "KONIK_SERVERS": f"localhost:{self.port}",  # Like the default, this names only the first node.
             "PATH": f"{PROGRAMS}:{os.environ['PATH']}",
             "PYTEST_ADDOPTS": "-c /dev/null",
             "PYTHONUNBUFFERED": "1",
@@ -55,6 +54,11 @@ class Reader:
         if line.startswith(tuple(READY)):
             self._begin(line)
             return
+        if line.startswith("export "):
+            self._export(*line.removeprefix("export ").split("="))
+            return
+        if line.startswith("kill "):
+            self.type("konik leader transfer node-1")  # The worst case: the node at the default address dies.
         done = subprocess.run(
             line.replace("PID", str(self._leader())) if "PID" in line else line,
             shell=True,
@@ -65,6 +69,11 @@ class Reader:
         )
         assert done.returncode == 0, f"{line}\n{done.stdout}{done.stderr}"
         self.said = done.stdout
+
+    def _export(self, name: str, value: str) -> None:
+        self.environment[name] = re.sub(
+            r"(?<=:)\d+", lambda port: str(self.port + DOCUMENTED_PORTS.index(int(port[0]))), value
+        )
 
     def _begin(self, line: str) -> None:
         if line.startswith("konik dev"):
