@@ -15,9 +15,10 @@ from zoneinfo import ZoneInfo
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec, WorkflowRetentionPolicy
+from konik.sdk import source_files
 from konik.sdk.arguments import require_workflow
 from konik.sdk.errors import ValueConversionError, WorkflowError, WorkflowSyntaxError
-from konik.sdk.language import rehearsal, source_files
+from konik.sdk.language import rehearsal
 from konik.sdk.language.primitives import Callee, CurrentVersion, timeout
 from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
@@ -125,8 +126,8 @@ class WorkflowFunction(Callee, Generic[P, R]):
         is_own = threading.get_ident() == self._defining_thread
         with decimal.localcontext(decimal.getcontext() if is_own else self._decimal_context):
             result = compiled(self.name, self.function, self.deadline, searchable=self.searchable)
-        undeclared = result.undeclared or result
-        for each in (result, result.uncorrected, undeclared, undeclared.uncorrected):
+        forms = filter(None, (result, result.previous, result.undeclared))
+        for each in (each for form in forms for each in (form, form.uncorrected)):
             if each is not None and self._retention is not None:
                 each.request.retention_policy.CopyFrom(self._retention)
         return result

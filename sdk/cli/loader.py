@@ -14,9 +14,9 @@ from typing import Any
 
 from konik.sdk.cli import django_project, sources
 from konik.sdk.cli.errors import UsageError
-from konik.sdk.language.source_files import is_stub
 from konik.sdk.language.tasks import Task
 from konik.sdk.registration import tasks as task_registration
+from konik.sdk.source_files import is_stub
 from konik.sdk.workflow_function import WorkflowFunction
 
 

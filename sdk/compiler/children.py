@@ -14,7 +14,6 @@ class Traits(NamedTuple):
 
     exception_paths: frozenset[str]
     can_fail_masked: bool
-    has_compensations: bool
     is_declaration: bool
 
 

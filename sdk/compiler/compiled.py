@@ -22,9 +22,9 @@ from konik.api.pb.limits_pb2 import PutLimitRequest
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef
-from konik.sdk.compiler import catalog, decimals, graph, hazards, ir, sent_values, zones
+from konik.sdk.compiler import catalog, decimals, graph, ir, sent_values, zones
 from konik.sdk.compiler.children import Traits, compiling, descendants, is_for_parent
-from konik.sdk.compiler.constant_listing import constant_lines, constants_read
+from konik.sdk.compiler.constant_listing import constant_lines
 from konik.sdk.compiler.constructs import (
     blocks,
     calls,
@@ -38,7 +38,6 @@ from konik.sdk.compiler.constructs import (
 )
 from konik.sdk.compiler.constructs.concurrency import exit_step
 from konik.sdk.compiler.constructs.functions import new_scope
-from konik.sdk.compiler.exposed_secrets import warn_of_secrets
 from konik.sdk.compiler.factory_digests import factory_digests
 from konik.sdk.compiler.identity import Identities
 from konik.sdk.compiler.input_index import input_index
@@ -57,10 +56,10 @@ from konik.sdk.compiler.write_guards import add_guards
 from konik.sdk.errors import TaskSignatureError, ValueConversionError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.class_paths import STANDARD
 from konik.sdk.language.primitives import Callee, Failure
-from konik.sdk.language.source_files import declares_workflow
 from konik.sdk.language.tasks import Task, needed_versions
 from konik.sdk.refusals import add_refusals
 from konik.sdk.resources.machine_version import EXCEPTIONS, FACTORIES, LANGUAGE, LOCALS, MASKS, RESTARTS, with_language
+from konik.sdk.source_files import declares_workflow
 from konik.sdk.values import schema, transfers
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.typedefs import masks_result, masks_whole_value, structs_in, type_definition
@@ -99,6 +98,9 @@ class Compiled:
     """Whether its body is empty, so that it stands for a workflow that another codebase deploys."""
     declared_children: frozenset[str]
     """The names of the children that are declarations."""
+    has_improvements: bool = False
+    previous: "Compiled | None" = None
+    """If it `has_improvements`, the workflow as release 0.4.0 compiled it. Older clusters get this form."""
     uncorrected: "Compiled | None" = None
     """The workflow for a cluster with the first language version, if its `needs` only correct results of that one."""
     undeclared: "Compiled | None" = None
@@ -128,6 +130,9 @@ def compiled(
             if not is_for_parent():
                 add_refusals(refusal, further_refusals(refusal, omissions, compile_with))
             raise
+        if result.has_improvements:
+            with suppress(WorkflowError):
+                result = replace(result, previous=_with_uncorrected(partial(compile_with, is_previous=True)))
         if any(each.is_declaration for each in descendants(result.children)):
             with suppress(WorkflowError):
                 return replace(result, undeclared=_with_uncorrected(partial(compile_with, has_declarations=False)))
@@ -169,20 +174,24 @@ def compile_source(
     *,
     is_corrected: bool = True,
     has_declarations: bool = True,
+    is_previous: bool = False,
     omissions: Omissions | None = None,
 ) -> Compiled:
     """Like `compiled`, but it stops at the first refusal, and lets an unexpected exception through."""
     omissions = Omissions() if omissions is None else omissions
     translate = partial(_translate, source, deadline, omissions)
-    ambiguous, new_module = frozenset[str](), partial(Module, has_declarations=has_declarations)
-    warns = is_corrected and has_declarations and not omissions  # The other forms would repeat the warnings.
+    ambiguous, new_module = (
+        frozenset[str](),
+        partial(Module, has_declarations=has_declarations, is_previous=is_previous),
+    )
+    # The other forms would repeat the warnings.
+    warns = is_corrected and has_declarations and not is_previous and not omissions
     if is_corrected:
         to, inputs = _with_identities(source, translate, partial(new_module, ambiguous))
         if ambiguous := to.module.ambiguous_exceptions():  # They are known only now, and their names are in the IR.
             to, inputs = _with_identities(source, translate, partial(new_module, ambiguous))
     else:
         to, inputs = translate(new_module(is_corrected=False))
-    hazards.check(to)
     add_guards(to)
     has_masked_content = any(
         map(holds_mask, [*members.visible_failures(to), *filter(is_exception_class, to.module.class_ids)])
@@ -205,10 +214,7 @@ def compile_source(
     request = assembler.request(name)
     request.input_index.CopyFrom(input_index(request, {each.name: each.type for each in inputs}, searchable))
     found = to.definitions
-    read = list(constants_read([source, *found.sources]))
-    if warns:
-        warn_of_secrets(source, read, request, found)
-    constants = constant_lines(read, request, found)
+    constants = constant_lines([source, *found.sources], request, found)
     request.sources.extend(source_texts([source, *found.sources], found.declarations, constants))
     # Last, so that the number and the paths disclose no constant.
     module = zones.with_zones(_with_locals(_with_exceptions(request.module, to), to, inputs), assembler.zones)
@@ -234,12 +240,12 @@ def compile_source(
         traits=Traits(
             frozenset(to.module.exception_names),
             has_masked_content or assembler.has_masks,
-            bool(to.threads[0].compensations),
             is_declaration,
         ),
         needs=assembler.needs | ({catalog.NAMESAKES: catalog.SINCE[catalog.NAMESAKES]} if ambiguous else {}),
         variables={each.name: each.type for each in to.threads[0].variables if each.type is not None},
         is_declaration=is_declaration,
+        has_improvements=to.module.has_improvements,
         declared_children=frozenset(name for name, each in found.children.items() if declares_workflow(each.function)),
     )
 

@@ -12,7 +12,6 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
-from itertools import islice
 from pathlib import PurePath
 from types import MappingProxyType
 from typing import Any, Final, cast
@@ -37,9 +36,6 @@ _UNKNOWN: Final = object()
 _NUMBERS: Final = (int, float, bool)
 _PUBLIC: Final = (Decimal, timedelta, date, time, datetime, ZoneInfo, range, type(None))
 
-ConstantRead = tuple[Source, ast.expr, object]
-"""An expression that names a constant, with its function and its value."""
-
 
 class _Masked:
     """The value of a masked field."""
@@ -48,35 +44,21 @@ class _Masked:
         self.value = value
 
 
-def constant_lines(read: Iterable[ConstantRead], request: PutWfSpecRequest, used: Definitions) -> list[str]:
+def constant_lines(sources: Iterable[Source], request: PutWfSpecRequest, used: Definitions) -> list[str]:
     listing, places = _Listing(request, used), dict[str, str]()
-    for source, node, value in read:
+    for source, node, value in _constants_read(sources):
         for line in listing.lines(ast.unparse(node), value):
             places.setdefault(line, f"{PurePath(source.file).name}:{node.lineno}")
     lines = [f"{line}  # {place}" for line, place in places.items()]
     return sorted([*lines, *(line for limit in used.limits.values() for line in _limit_lines(limit))])
 
 
-def constants_read(sources: Iterable[Source]) -> Iterator[ConstantRead]:
+def _constants_read(sources: Iterable[Source]) -> Iterator[tuple[Source, ast.expr, object]]:
     for source in sources:
         local = {*bindings_of(body_of(source.tree)), *parameters_of(source.tree)}
         outside = {name: value for name, value in source.outside.items() if name not in local}
         for node, value in sorted(_reads(source.tree, outside), key=lambda read: read[0].lineno):
             yield source, node, value
-
-
-def strings_in(value: object) -> Iterator[tuple[str, bool]]:
-    """Yields the strings of a constant, without the keys of dicts, and whether each is inside a masked field."""
-    pending: list[tuple[Any, bool]] = [(value, False)]
-    for each, is_masked in islice(pending, _PARTS_MAX):
-        kind = type(cast(object, each))
-        if kind is str:
-            yield each, is_masked
-        elif kind is _Masked:
-            pending.append((each.value, True))
-        else:
-            parts = each.values() if kind in (dict, MappingProxyType) else _parts(each)
-            pending += ((part, is_masked) for part in parts)
 
 
 def _limit_lines(limit: PutLimitRequest) -> Iterator[str]:
@@ -153,12 +135,12 @@ def _elements(code: object) -> list[Any]:
 
 
 def _secrets(request: PutWfSpecRequest, used: Definitions) -> set[str]:
-    """The `masked_literals`, and the strings of masked code."""
+    """The `_masked_literals`, and the strings of masked code."""
     programs = [json.loads(node.nop.program) for node in nodes_of(request) if node.nop.masked]
-    return masked_literals(request, used) | {each for each in _elements(programs) if isinstance(each, str)}
+    return _masked_literals(request, used) | {each for each in _elements(programs) if isinstance(each, str)}
 
 
-def masked_literals(request: PutWfSpecRequest, used: Definitions) -> set[str]:
+def _masked_literals(request: PutWfSpecRequest, used: Definitions) -> set[str]:
     """The literals that reach masked parameters, and those of masked variables."""
     found, arguments, masked = set[str](), list[Any](), list[str]()
     for each in request.thread_specs[request.entrypoint_thread_name].variable_defs:

@@ -56,7 +56,11 @@ class Module:
         *,
         is_corrected: bool = True,
         has_declarations: bool = True,
+        is_previous: bool = False,
     ) -> None:
+        self._is_previous = is_previous
+        self.has_improvements = False
+        """Whether the workflow has a construct that `may_improve` guards."""
         self.is_corrected = is_corrected
         """Whether it may use the corrections of language version 3, which the first one cannot run."""
         self.has_declarations = has_declarations
@@ -84,6 +88,11 @@ class Module:
         self.initializers: dict[object, type] = {}
         """The exception class of each `__init__` that the workflow runs."""
 
+    def may_improve(self) -> bool:
+        """Guards output that differs from that of release 0.4.0. It is False in the forms for earlier releases."""
+        self.has_improvements = True
+        return self.is_corrected and self.has_declarations and not self._is_previous
+
     def require_extension(self) -> None:
         """Guards a construct that earlier releases refused. Raises WorkflowError in the first translation.
 
@@ -97,7 +106,11 @@ class Module:
     def extended(self) -> "Module":
         """Returns an empty module with the same options, which has all constructs."""
         module = Module(
-            self._qualified, self.changing, is_corrected=self.is_corrected, has_declarations=self.has_declarations
+            self._qualified,
+            self.changing,
+            is_corrected=self.is_corrected,
+            has_declarations=self.has_declarations,
+            is_previous=self._is_previous,
         )
         module.is_extended = True
         return module

@@ -8,7 +8,7 @@ from typing import Any
 from konik.sdk.compiler.ir import Code, Thread, Variable
 from konik.sdk.compiler.source import Source
 from konik.sdk.compiler.types import Annotation
-from konik.sdk.language.source_files import Definition
+from konik.sdk.source_files import Definition
 
 
 @dataclass(frozen=True)

@@ -1,6 +1,6 @@
 """Warns of values that lose their class or their mask when they leave a workflow, or that are masked too late.
 
-It follows the expressions that build a value, and ignores the order of statements.
+It reads the expression that is sent, with its parts. A variable stands for an expression only if that is its one value.
 """
 
 from collections import defaultdict
@@ -25,7 +25,7 @@ _SENDING = frozenset({"task", "run_child_wf", "send_event", "throw_event", "exit
 
 def check(source: Source, to: Translator, inputs: Container[Variable]) -> None:
     """The masks must be solved."""
-    values = _Values(to)
+    values = _Values(to, inputs)
     for step in (each for each in values.steps if each.node.WhichOneof("node") in _SENDING):
         messages = [
             loss
@@ -48,40 +48,27 @@ def check(source: Source, to: Translator, inputs: Container[Variable]) -> None:
                 to.warn(source.tree, f"in a result, {message}", source)
     assigned = [(name, code) for each, name in to.masking.names.items() for code in to.masking.values_of(each)]
     for name, code in assigned + to.masking.arguments:
-        for origin in values.readable_sources(code, inputs, set()):
+        for origin in values.readable_sources(code, set()):
             to.warn(source.tree, f"{name} is masked, but every reader sees its value in {origin}", source)
 
 
 class _Values:
-    def __init__(self, to: Translator) -> None:
-        self._to = to
+    def __init__(self, to: Translator, inputs: Container[Variable]) -> None:
+        self._to, self._inputs = to, inputs
         self.types = ModuleTypes(to.module.classes)
         self.steps: list[ir.Step] = []
-        self._built = defaultdict[Variable | str, list[Code]](list)
-        """What each variable is given, and each function returns. A mutation counts as a display of what it adds."""
-        bodies = {id: each["body"] for id, each in to.module.functions.items()}
-        for function, body in (*bodies.items(), *(("", each.body) for each in to.threads)):
-            for node in effects.nodes_of(body):
-                self._read(node, function)
-
-    def _read(self, node: Any, function: str) -> None:
-        match node:
-            case ir.Step():
-                self.steps.append(node)
-            case ["return", value]:
-                self._built[function].append(value)
-            case ["assign" | "let", Variable() as name, value]:
-                self._built[name].append(value)
-            case ["method", Variable() as name, "update" | "extend", [["dict" | "list", *_] as value], _]:
-                self._built[name].append(value)
-            case ["method", Variable() as name, "append", [value], _]:
-                self._built[name].append(["list", value])
-            case ["assign", ["item", Variable() as name, key], value] if class_of(name.type) is dict:
-                self._built[name].append(["dict", [key, value]])
-            case ["assign", ["attribute", Variable() as name, field], value]:
-                self._built[name].append(["new", "", {field: value}])
-            case _:
-                pass
+        self._assigned = defaultdict[Variable, list[Code]](list)
+        self._assigned_fields = defaultdict[Variable, dict[str, Code]](dict)
+        for node in (node for thread in to.threads for node in effects.nodes_of(thread.body)):
+            match node:
+                case ir.Step():
+                    self.steps.append(node)
+                case ["assign" | "let", Variable() as variable, value]:
+                    self._assigned[variable].append(value)
+                case ["assign", ["attribute", Variable() as variable, field], value]:
+                    self._assigned_fields[variable][field] = value
+                case _:
+                    pass
 
     def _origins(self, code: Code, role: object, seen: set[tuple[int, str]]) -> Iterator[Code]:
         """The expression, and those that it takes its value from. Each is visited once in a role."""
@@ -92,8 +79,8 @@ class _Values:
             seen.add(key)
             yield each
             match each:
-                case (Variable() as owner) | ["function", str(owner), _, _]:
-                    pending += self._built[owner]
+                case Variable() if each not in self._inputs and len(self._assigned[each]) == 1:
+                    pending += self._assigned[each]
                 case ir.Sensitivity(inner) | ["let" | "shared", _, inner] | ["item", ["tuple", *_, inner], -1]:
                     pending.append(inner)
                 case ["choose", _, *choices] | ["or", *choices]:
@@ -131,9 +118,7 @@ class _Values:
                     parts = [(element, item) for element in keywords.values()]
                 case ["comprehension", _, element, _], _:
                     parts = [(element, item)]
-                case _, RecordRef(id) if wanted == RecordRef(
-                    id
-                ):  # With type arguments or subclasses it is not followed.
+                case _, RecordRef(id) if wanted == RecordRef(id):  # It has no type arguments and no subclasses.
                     given, fields = _fields_set_by(each), self.types.classes[id].fields
                     parts = [(given[field.python_name], field.type) for field in fields if field.python_name in given]
                 case _:
@@ -141,16 +126,18 @@ class _Values:
             for part, declared in parts:
                 yield from self.losses(part, declared, seen)
 
-    def readable_sources(self, code: Code, inputs: Container[Variable], seen: set[tuple[int, str]]) -> Iterator[str]:
+    def readable_sources(self, code: Code, seen: set[tuple[int, str]]) -> Iterator[str]:
         """Describes where the value has entered the run without a mask, and how to add one."""
         for each in () if self._to.masking.is_masked(code) else self._origins(code, None, seen):
             match each:
-                case Variable() if each in inputs:
+                case Variable() if each in self._inputs:
                     yield f"the input {each.name!r}. Mask that parameter or its field"
+                case str() if each:
+                    yield "the compiled code. Read a secret in a @task"
                 case ir.Output():
                     yield "the step or the event that it comes from. Mask that task's result or that event's type"
                 case ["attribute" | "item", owner, _]:
-                    yield from self.readable_sources(owner, inputs, seen)
+                    yield from self.readable_sources(owner, seen)
                 case _:
                     pass
 
@@ -161,6 +148,8 @@ class _Values:
         fields = record_of(kind).fields
         for each in self._origins(code, kind, seen):
             given = dict.fromkeys(fields, each.given) if isinstance(each, ir.Output) else _fields_set_by(each)
+            if isinstance(each, Variable):
+                given = self._assigned_fields[each]
             for name in given.keys() & fields.keys():
                 if schema.is_masked(fields[name].type):
                     yield from self.exposed_fields(given[name], fields[name].type, seen)

@@ -19,7 +19,7 @@ from typing import Any
 
 from konik.api.pb.wf_spec_pb2 import SourceText
 from konik.sdk.errors import WorkflowError, WorkflowSyntaxError
-from konik.sdk.language.source_files import Definition, definitions_of
+from konik.sdk.source_files import Definition, definitions_of
 
 
 @dataclass(frozen=True)

@@ -4,6 +4,8 @@
 alias, only the run can tell. So this module gives candidates, and `write_guards.py` has the run check them.
 """
 
+import ast
+import inspect
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -12,6 +14,7 @@ from typing import Any, NamedTuple
 from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.ir import Block, Code, Thread, Variable
 from konik.sdk.compiler.translator import Translator
+from konik.sdk.source_files import is_stub, syntax_of
 
 _PATH_LENGTH_MAX = 8
 _PATHS_MAX = 32
@@ -55,6 +58,8 @@ class Read(NamedTuple):
     """If the code has looked inside the object, the paths by which that is known."""
     is_stale: bool = False
     """Whether a step has followed."""
+    has_yielded: bool = False
+    """Whether one of those steps lets other coroutines run in Python too."""
 
 
 class Write(NamedTuple):
@@ -79,6 +84,9 @@ class _Value(NamedTuple):
         if not self.path and all(each.is_stale for each in self.reads):
             return self
         return _Value((), self.aliases, frozenset(each._replace(is_stale=True) for each in self.reads))
+
+    def after_yield(self) -> "_Value":
+        return self._replace(reads=frozenset(each._replace(has_yielded=True) for each in self.reads))
 
 
 _Values = dict[tuple[str, Thread | None], _Value]
@@ -149,6 +157,9 @@ class Flow:
         for block in ir.blocks_of(statement):
             skipped = dict(self._values)
             self._run(block, thread)
+            if isinstance(statement, ir.Try) and block is statement.body:  # It is not skipped, but its step can raise.
+                yielded = (x for x in skipped if all(read.has_yielded for read in self._values[x].reads))
+                skipped |= {name: skipped[name].after_yield() for name in yielded}
             self._join([skipped])
 
     def _join(self, alternatives: Sequence[_Values]) -> None:
@@ -169,6 +180,20 @@ class Flow:
             self._values = {name: self._adopted(value, branches, site) for name, value in self._values.items()}
         if not step.node.HasField("wait_for_child_wf"):  # The step before it has given the child its arguments.
             self._output = given.after_step()
+        if any(each.is_asyncio for each in branches) or (thread.is_asyncio and self._suspends(step)):
+            self._values = {name: value.after_yield() for name, value in self._values.items()}
+            self._output = self._output.after_yield()
+
+    def _suspends(self, step: ir.Step) -> bool:
+        """Whether the step calls a coroutine that awaits something, or whose code is in another program."""
+        task = self._to.definitions.tasks.get(step.node.task.task_def_id.name)
+        called = task or self._to.definitions.children.get(step.node.run_child_wf.wf_spec_name)
+        if called is None or not inspect.iscoroutinefunction(called.function):
+            return False
+        function = inspect.unwrap(getattr(called.function, "__func__", called.function))
+        if not inspect.isfunction(function) or is_stub(function):
+            return True
+        return any(isinstance(each, ast.Await | ast.AsyncWith | ast.AsyncFor) for each in syntax_of(function))
 
     def _adopted(self, value: _Value, branches: Sequence[Thread], start: Site) -> _Value:
         """What a branch has read before a step counts as read by its parent, at the start of the branches."""

@@ -36,8 +36,8 @@ from konik.sdk.compiler.uses import Operation, Use
 from konik.sdk.errors import TaskSignatureError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.class_paths import class_path
 from konik.sdk.language.primitives import Callee
-from konik.sdk.language.source_files import Definition
 from konik.sdk.language.tasks import Task
+from konik.sdk.source_files import Definition
 from konik.sdk.values import schema
 from konik.sdk.values.records import UnreadableAnnotation
 

@@ -3,6 +3,8 @@
 The thread notes the object and the value that it reads. Before it writes to the same place, it looks whether the value
 has changed, apart from its own changes. If so, a number is added to the present value, and any other write raises.
 For a plain variable it logs a warning instead, because replacing a handler's value is often intended.
+
+Coroutines are not guarded against each other across an `await` that suspends, because Python loses that update too.
 """
 
 import logging
@@ -13,7 +15,7 @@ from typing import NamedTuple
 from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.constructs.task_groups import Unsupported
 from konik.sdk.compiler.ir import Block, Code, Thread, Variable
-from konik.sdk.compiler.stale_writes import WHOLE, Flow, Part, Path, Site, Write, code_of
+from konik.sdk.compiler.stale_writes import WHOLE, Flow, Part, Path, Read, Site, Write, code_of
 from konik.sdk.compiler.translator import Translator
 
 _LOST = (
@@ -44,7 +46,13 @@ def add_guards(to: Translator) -> None:
     flow, edits = Flow(to), _Edits()
     sources = defaultdict[tuple[Site, Path], set[_Source]](set)
     for write in flow.writes:
-        sources[write.site, write.path].update(each for each in _sources(write) if _is_contested(each, flow))
+        guarded = sources[write.site, write.path]
+        for source, read in _sources(write):
+            if not _is_contested(source, flow):
+                continue
+            is_as_in_python = read.has_yielded and not _is_contested(source, flow, counts_coroutines=False)
+            if not (is_as_in_python and to.module.may_improve()):
+                guarded.add(source)
     watches: dict[_Source, _Watch] = {}
     for (site, path), found in sources.items():
         if any(_augend(site, each) for each in found):  # `order.total += fee(order)` replaces nothing.
@@ -68,18 +76,18 @@ def add_guards(to: Translator) -> None:
 # Which writes need a guard
 
 
-def _sources(write: Write) -> Iterator[_Source]:
+def _sources(write: Write) -> Iterator[tuple[_Source, Read]]:
     if any(not each.is_stale and each.path == write.path for each in write.reads):
         return  # It builds on the present value.
     stale = [each for each in write.reads if each.is_stale and _is_own(write.site.thread, each.site.thread)]
     is_copied, last = any(each.aliases & write.aliases for each in stale), write.path[-1]
     for read in stale:
         if not read.aliases and _may_be_same(read.path[-1], last):
-            yield _Source(read.site, read.path, False, is_copied)
+            yield _Source(read.site, read.path, False, is_copied), read
         rests = {whole[len(x) :] for x in read.aliases for whole in write.aliases if whole[: len(x)] == x != whole}
         for rest in rests:
             is_any_key = len(rest) == 1 and not ir.is_literal(last.code) and last != WHOLE
-            yield _Source(read.site, (*read.path, *rest), True, False, is_any_key)
+            yield _Source(read.site, (*read.path, *rest), True, False, is_any_key), read
 
 
 def _may_be_same(one: Part, other: Part) -> bool:
@@ -103,7 +111,7 @@ def _is_own(thread: Thread, reader: Thread) -> bool:
     return reader in _lineage(thread)
 
 
-def _is_contested(source: _Source, flow: Flow) -> bool:
+def _is_contested(source: _Source, flow: Flow, *, counts_coroutines: bool = True) -> bool:
     """Whether code that can run during the reader's step may change the place."""
     readers, last = _lineage(source.site.thread), source.path[-1]
     for site, parts in flow.changes.items():
@@ -112,7 +120,7 @@ def _is_contested(source: _Source, flow: Flow) -> bool:
             # `order.state = ship(order)` is meant to replace a state that a handler has set, as it does in Python.
             if writers[-1] is not readers[-1] and not source.is_indirect:
                 return True
-            for reader in readers:
+            for reader in (each for each in readers if counts_coroutines or not each.is_asyncio):
                 # Each branch has another item, so two writes under that key never meet.
                 is_own_key = part == last and last.code is reader.own_item
                 if not is_own_key and any(each in writers for each in reader.rivals):

@@ -25,9 +25,9 @@ from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.sdk.errors import TaskException, TaskFailed, WorkflowError
 from konik.sdk.language.error_attributes import public_attributes
 from konik.sdk.language.retries import RetryAfter, RetryPolicy
-from konik.sdk.language.source_files import is_stub
 from konik.sdk.language.task_context import TaskBlocks, TaskContext, activate
 from konik.sdk.names import is_a_name
+from konik.sdk.source_files import is_stub
 from konik.sdk.values.annotations import may_be_none
 
 R = TypeVar("R")

@@ -20,9 +20,10 @@ from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
 from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.api.pb.task_run_pb2 import VarNameAndVal
 from konik.api.pb.values_pb2 import ReturnType
+from konik.sdk import source_files
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import KonikError, TaskSignatureError, ValueConversionError
-from konik.sdk.language import rehearsal, source_files
+from konik.sdk.language import rehearsal
 from konik.sdk.language.class_paths import class_path
 from konik.sdk.language.limits import Limits, Permit, checked_queue, permits_of, terms_of
 from konik.sdk.language.retries import CLASS_LISTS, ExceptionClasses, InvalidOption, Retries, RetryPolicy, is_within

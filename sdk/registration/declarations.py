@@ -17,11 +17,11 @@ from konik.api.pb.enums_pb2 import VariableType
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import ThreadVarDef, WfSpec
 from konik.sdk.errors import PermissionDenied
-from konik.sdk.language.source_files import is_stub_body
 from konik.sdk.logs import logger
 from konik.sdk.registration.compatibility import declared_input, declared_result
 from konik.sdk.registration.contracts import Contract
 from konik.sdk.registration.specs import Spec, latest_version, nodes_of, version_text
+from konik.sdk.source_files import is_stub_body
 from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.schema import is_masked
 

@@ -30,7 +30,7 @@ from konik.sdk.values.type_json import type_json
 from konik.sdk.values.type_tree import RecordRef
 
 SAME_OUTPUT_SINCE: Final = 4
-"""The first language version whose SDK compiles every workflow as this one does. Raise it when the output changes."""
+"""The first language version whose output this compiler reproduces, if need be as a workflow's `previous` form."""
 
 _DERIVED: Final = frozenset(
     "places source defaults action_defaults masked mask_correlation_key outgoing_edges failure_edges shielded_if "
@@ -54,6 +54,8 @@ class Workflow(declarations.Workflow, Protocol):
     @property
     def limits(self) -> Sequence[PutLimitRequest]: ...
     @property
+    def previous(self) -> "Workflow | None": ...
+    @property
     def uncorrected(self) -> "Workflow | None": ...
     @property
     def undeclared(self) -> "Workflow | None": ...
@@ -72,8 +74,9 @@ async def version_of(client: ApiClient, name: str, family: Mapping[str, Workflow
 
 async def _is_unchanged(client: ApiClient, stored: WfSpec, family: Mapping[str, Workflow]) -> bool:
     workflow = family[stored.id.name]
-    earlier = workflow.undeclared or workflow
-    forms = (each.request for each in (workflow, earlier, earlier.uncorrected) if each is not None)
+    previous = workflow.previous or workflow
+    earlier = workflow.undeclared or previous
+    forms = (each.request for each in (previous, earlier, earlier.uncorrected) if each is not None)
     if not any(_has_same_text(stored, each) and _has_same_values(stored, each) for each in forms):
         return False
     had, has = Contract.of(stored), Contract.declared(workflow.exchanged)

@@ -18,8 +18,8 @@ from konik.api.pb.task_def_pb2 import TaskDef, TaskDefRevision
 from konik.api.pb.values_pb2 import TypeDefinition
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.sdk import source_files
 from konik.sdk.errors import AlreadyExists, NotFound, PermissionDenied
-from konik.sdk.language import source_files
 from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
 from konik.sdk.names import TASK_PREFIX

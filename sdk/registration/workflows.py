@@ -53,6 +53,7 @@ from konik.sdk.registration.tasks import is_stub, register_call, register_unless
 from konik.sdk.registration.zone_rules import Zones, changed_zones, with_latest
 from konik.sdk.resources.machine_version import (
     DECLARATIONS,
+    IMPROVEMENTS,
     OPTIONAL_LOCKS,
     PROGRAMS,
     REPAIRS,
@@ -89,6 +90,8 @@ class CompiledWorkflow(declarations.Workflow, Protocol):
     @property
     def limits(self) -> Sequence[PutLimitRequest]: ...
     @property
+    def previous(self) -> "CompiledWorkflow | None": ...
+    @property
     def uncorrected(self) -> "CompiledWorkflow | None": ...
     @property
     def undeclared(self) -> "CompiledWorkflow | None": ...
@@ -109,6 +112,9 @@ async def register_workflows(
     language, workflows = await for_cluster(client, workflows)
     marks, specs = await fingerprints_in(client, workflows), dict(declared.deployed)
     versions = {} if is_deploy else {name: await _readable_version(client, name, marks[name]) for name in marks}
+    if None in versions.values():
+        previous = await _registered_previously(client, workflows)
+        versions = {name: known or previous.get(name) for name, known in versions.items()}
     unknown = [name for name, known in versions.items() if known is None]
     for earlier, stored in await _registered_undeclared(client, given, unknown, language):
         name = earlier.request.name
@@ -188,6 +194,17 @@ async def register_workflows(
     return [specs[name] for name in family if name in specs]
 
 
+async def _registered_previously(client: ApiClient, workflows: Sequence[CompiledWorkflow]) -> dict[str, WfSpec]:
+    """Returns the versions that have this code as release 0.4.0 compiled it. Only a deploy replaces them."""
+    found: dict[str, WfSpec] = {}
+    if any(each.previous for each in workflows):
+        for name, mark in (await fingerprints_in(client, [each.previous or each for each in workflows])).items():
+            stored = await _readable_version(client, name, mark)
+            if stored is not None and language_of(stored.module) < IMPROVEMENTS:
+                found[name] = stored
+    return found
+
+
 async def _registered_undeclared(
     client: ApiClient, workflows: Sequence[CompiledWorkflow], names: Collection[str], language: int
 ) -> list[tuple[CompiledWorkflow, WfSpec]]:
@@ -196,7 +213,7 @@ async def _registered_undeclared(
     Their fingerprints were different. Taken for new code, they would revert a deploy when a process restarts.
     """
     wanted = {each.request.name for each in workflows if each.undeclared and each.request.name in names}
-    forms = [each.undeclared or each for each in workflows] if wanted else []
+    forms = [each.undeclared or each.previous or each for each in workflows] if wanted else []
     forms = [(each.uncorrected or each) if language == PROGRAMS else each for each in forms]
     marks, found = fingerprints(forms, has_declarations=False), list[tuple[CompiledWorkflow, WfSpec]]()
     for form in (each for each in forms if each.request.name in wanted):
@@ -328,6 +345,8 @@ async def for_cluster(client: ApiClient, workflows: Sequence[CompiledWorkflow]) 
             await require_version(client, f"lock=False in {subject}", needed=OPTIONAL_LOCKS)
     language, fitting = await active_language(client), list(workflows)
     for index, workflow in enumerate(workflows):
+        if language < IMPROVEMENTS and workflow.previous is not None:
+            fitting[index] = workflow = workflow.previous
         if language == PROGRAMS and workflow.uncorrected is not None:
             fitting[index] = workflow.uncorrected
             log.warning(

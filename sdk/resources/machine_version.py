@@ -79,7 +79,10 @@ SHARED_POLLS: Final = 5
 JOB_DEPLOYS: Final = 5
 """The first version of the state machine that keeps a job from workers with an incompatible signature."""
 
-LANGUAGE: Final = 4
+IMPROVEMENTS: Final = 5
+"""The first language version that gets the output which the compiler's `may_improve` guards."""
+
+LANGUAGE: Final = 5
 """The newest language version. A language version has the number of the state machine that introduced it."""
 
 _RELEASES: Final = {2: "0.2.0", 3: "0.3.0", 4: "0.4.0", 5: "0.5.0"}

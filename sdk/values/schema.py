@@ -3,8 +3,8 @@
 `statemachine/programs/codec/linker.py` gives the grammar of the descriptions.
 """
 
+import ast
 import builtins
-import dis
 import enum
 import types
 import warnings
@@ -16,6 +16,7 @@ from typing import Any
 from uuid import UUID
 
 from konik.sdk.errors import TaskSignatureError, ValueConversionError
+from konik.sdk.source_files import syntax_of
 from konik.sdk.values import transfers
 from konik.sdk.values.codec.choices import Enumeration, has_missing_hook, is_portable
 from konik.sdk.values.codec.classes import RecordShape, Slot
@@ -315,6 +316,7 @@ def _reading(annotation: Any) -> Generator[None]:
 
 _SCALARS = (str, bytes, int, float, bool, Decimal, UUID, date, datetime, time, timedelta, timezone)
 _COLLECTIONS = (list, dict, set, frozenset, tuple)
+_NOT_CONSTANT = (ast.Global, ast.Import, ast.ImportFrom, ast.FunctionDef, ast.ClassDef, ast.Lambda, ast.GeneratorExp)
 
 
 def constant_default(field: Field) -> object:
@@ -345,17 +347,16 @@ def _is_constant(factory: Any, enclosing: tuple[Any, ...]) -> bool:
 
 
 def _uses_only_constants(function: types.FunctionType, enclosing: tuple[Any, ...]) -> bool:
+    """Whether its source names only its own variables, scalars, members of enums and constant factories."""
     code = function.__code__
-    if code.co_argcount or code.co_freevars or any(isinstance(each, types.CodeType) for each in code.co_consts):
+    if code.co_argcount or code.co_freevars or not (nodes := syntax_of(function)):
         return False
     members = set[str]()
-    for instruction in dis.get_instructions(code):
-        if instruction.opname == "LOAD_GLOBAL":
-            used = function.__globals__.get(instruction.argval, getattr(builtins, instruction.argval, None))
-            if isinstance(used, enum.EnumType):
-                members.update(used.__members__)
-            elif type(used) not in _SCALARS and not _is_constant(used, (*enclosing, function)):
-                return False
-        elif instruction.opcode in dis.hasname and instruction.argval not in members:
+    for name in {each.id for each in nodes if isinstance(each, ast.Name)}.difference(code.co_varnames):
+        used = function.__globals__.get(name, getattr(builtins, name, None))
+        if isinstance(used, enum.EnumType):
+            members.update(used.__members__)
+        elif type(used) not in _SCALARS and not _is_constant(used, (*enclosing, function)):
             return False
-    return True
+    attributes = {each.attr for each in nodes if isinstance(each, ast.Attribute)}
+    return attributes <= members and not any(isinstance(each, _NOT_CONSTANT) for each in nodes)

@@ -3,7 +3,6 @@
 import linecache
 import sys
 import types
-import warnings
 from contextlib import contextmanager, nullcontext
 from copy import copy
 from functools import cached_property
@@ -196,10 +195,7 @@ class Program:
         sys.modules[name] = module = types.ModuleType(name)
         try:
             exec(compile(text, f"{name}.py", "exec"), vars(module))
-            with warnings.catch_warnings():
-                # The explorer writes these hazards on purpose.
-                warnings.filterwarnings("ignore", ".* (are dropped when it completes|can still lose after)")
-                return [each.compiled for each in with_children(module.flow)]
+            return [each.compiled for each in with_children(module.flow)]
         finally:
             del sys.modules[name], linecache.cache[f"{name}.py"]
 

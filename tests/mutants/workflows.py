@@ -35,7 +35,7 @@ MUTANTS = (
     ),
     Mutant(
         "the compiler compiles the code that Python has loaded",
-        "konik.sdk.language.source_files",
+        "konik.sdk.source_files",
         "if _defines(text.lines, code):",
         "if text.lines:",
         "workflows/test_loaded_source.py::test_each_workflow_keeps_its_code_across_a_reload",

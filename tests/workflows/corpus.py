@@ -20,7 +20,7 @@ from konik.sdk import WorkflowError, WorkflowSyntaxError
 from konik.sdk.compiler.compiled import compile_source
 from konik.sdk.compiler.source import Source, bindings_of, body_of, parameters_of, source_of
 from konik.sdk.compiler.translator import Crash
-from konik.sdk.language.source_files import SourceLost
+from konik.sdk.source_files import SourceLost
 from konik.testing.engine import Engine
 
 _SKIPPED = ("__main__", "tests", "test", "testing", "conftest", "mypy")

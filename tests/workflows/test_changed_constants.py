@@ -78,7 +78,7 @@ def versions(tmp_path):
         ("QUEUE = 'q71'", "charge.options(queue=QUEUE)(1)", "QUEUE = 'q71'"),
     ],
 )
-@pytest.mark.filterwarnings("ignore:.*is part of the compiled code")
+@pytest.mark.filterwarnings("ignore:.*in the compiled code")
 def test_a_changed_constant_is_shown_with_the_line_that_reads_it(versions, constant, use, shown):
     old, new = versions(constant, use)
     before, after = (f"{each.sources[0].file}:{each.sources[0].first_line + 2}" for each in (old, new))
@@ -118,7 +118,7 @@ def test_literals_defaults_and_options_are_shown_with_both_values(versions, part
         ("PRO = Tariff(1, 'hunter71')", "log_in(PRO.token)"),
     ],
 )
-@pytest.mark.filterwarnings("ignore:.*is part of the compiled code")
+@pytest.mark.filterwarnings("ignore:.*in the compiled code")
 def test_a_masked_constant_is_not_shown_but_its_change_is(versions, parts):
     old, new = versions(*parts)
     shown = "\n".join(workflow_difference(old, new))
@@ -130,7 +130,7 @@ def test_a_number_in_a_masked_variable_is_not_shown(versions):
     assert "PIN = *****" in str(new.sources)
 
 
-@pytest.mark.filterwarnings("ignore:.*is part of the compiled code")
+@pytest.mark.filterwarnings("ignore:.*in the compiled code")
 def test_the_listing_of_an_earlier_release_is_compared_without_its_secrets(versions):
     old, new = versions("TOKEN, PRICE, FEE = 'hunter71', 71, 5", "log_in(TOKEN); charge(PRICE + FEE)")
     old.sources[-1].text = "FEE = 5\nPRICE = 71\nTOKEN = 'hunter71'"

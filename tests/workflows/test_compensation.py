@@ -88,14 +88,12 @@ def races(loser: str) -> str:
 
 
 @pytest.mark.parametrize("loser", ["branch", "child", "nested", "stubborn"])
-@pytest.mark.filterwarnings("ignore:.*are dropped when it completes")
 def test_a_loser_of_first_that_completes_anyway_is_compensated(loser):
     cluster = Cluster(races)
     cluster.replace(book, lambda what: cluster.send(go, "key", "event") or what)
     assert (cluster.start(races, loser).result, refunds(cluster)) == ("event", ["room"])
 
 
-@pytest.mark.filterwarnings("ignore:.*are dropped when it completes")
 def test_a_loser_from_before_the_upgrade_is_compensated_too():
     cluster = cluster_of_version(2)
     cluster.deploy(races)
@@ -115,7 +113,6 @@ def too_slow(in_child: bool) -> str:
 
 
 @pytest.mark.parametrize("in_child", [False, True])
-@pytest.mark.filterwarnings("ignore:.*are dropped when it completes")
 def test_what_has_timed_out_but_completes_anyway_is_compensated(in_child):
     cluster = Cluster(too_slow)
     cluster.replace(book, lambda what: cluster.skip(HOUR) or what)
@@ -280,7 +277,6 @@ def dispatcher() -> None:
         sleep(HOUR)
 
 
-@pytest.mark.filterwarnings("ignore:.*are dropped when it completes")
 def test_a_child_with_a_failed_compensation_outlasts_its_step():
     cluster = Cluster(dispatcher)
     Bank(cluster)

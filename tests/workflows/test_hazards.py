@@ -14,11 +14,7 @@ from tests.workflows.python import module_of
 MORE = """
 import logging
 from decimal import Decimal
-lock, pool = Limit("lock", concurrent=1), Limit("pool", concurrent=2)
-
-@workflow
-def book() -> None:
-    undo(double, double(1))
+lock = Limit("lock", concurrent=1)
 
 @workflow
 def flow(total: int = 0, is_again: bool = False) -> Any:
@@ -29,8 +25,6 @@ def source_of(body):
     return HEAD + MORE + "".join(f"    {line}\n" for line in body.splitlines())
 
 
-EACH = "seen, found = set(), {}\nfor key in parallel([1, 1]):\n"
-ONCE = "  if key not in seen:\n   double(key)\n   seen.add(key)"
 HANDLER = """if is_again: return total
 box = Box([])
 @interrupt(queued, pauses=False)
@@ -42,9 +36,6 @@ def tip(text: str) -> None:
 sleep(timedelta(hours=1))
 """
 HAZARDS = [
-    EACH + ONCE + " # test",
-    "book() # compensations\ndouble(1)",
-    "first(lambda: double(int(paid.wait('a'))), lambda: queued.wait('a')) # taken",
     "with lock(Decimal(total)): # strings\n double(1)",
     "logging.info('a', extra={'b': 1}) # extra",
     HANDLER + "copied = total\nrestart(copied, True) # handler",
@@ -52,30 +43,12 @@ HAZARDS = [
     HANDLER + "try:\n restart(total, True) # handler\nfinally:\n total = 0",
     HANDLER + "restart(total + 1, True)",
     HANDLER + "restart(0, True)",
-    EACH + " if key in seen:\n  continue\n double(key)\n seen.add(key) # test",
-    EACH + " is_new = found.get(key) is None\n if is_new:\n  found[key] = double(key) # test",
-    "left = 1\nfor key in parallel([1, 1]):\n if left > 0:\n  double(key)\n  left -= 1 # test",
-    EACH + " with pool:\n" + ONCE + " # test",
-    EACH + " if key not in seen:\n  with lock:\n   seen.add(key) # test",
-    EACH + " with lock(key):\n" + ONCE,
-    EACH.replace("[1, 1]", "range(2)") + ONCE,
-    EACH + " if key not in found:\n  found[key] = None\n  found[key] = double(key)",
-    EACH + " n = double(key)\n if n not in seen:\n  seen.add(n)",
-    "for _ in range(2):\n book() # compensations",
-    "for _ in parallel(range(2)):\n book() # compensations",
-    "double(1)\nbook()",
-    "book()\nundo(double, 1)\ndouble(1)",
-    "book()\ntry:\n double(1)\nexcept Exception:\n double(-1)",
-    "first(book, named)",
-    "first(book, named) # compensations\ndouble(1)",
-    "named()\ndouble(1)",
-    "double(int(first(lambda: paid.wait('a'), lambda: queued.wait('a'))))",
     "with lock(({total, 1}, 'a')): # strings\n double(1)",
     "with lock((total, 'a')):\n double(1)",
 ]
 
 
-@pytest.mark.parametrize("body", sample(HAZARDS, every=5))
+@pytest.mark.parametrize("body", sample(HAZARDS, every=2))
 def test_the_compiler_warns_at_the_lines_with_a_comment(body):
     source = source_of(body)
     expected = {n: line.partition("# ")[2] for n, line in enumerate(source.splitlines(), 1) if "# " in line}

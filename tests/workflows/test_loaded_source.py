@@ -9,8 +9,8 @@ import zipfile
 import pytest
 
 from konik.sdk import WorkflowError, WorkflowSyntaxError, workflow
-from konik.sdk.language.source_files import definitions_of
 from konik.sdk.registration.tasks import is_stub
+from konik.sdk.source_files import definitions_of
 from konik.testing import Cluster
 
 PRICE = "from konik.sdk import workflow\n@workflow\ndef price(n: int) -> int:\n    return n * {}\n"

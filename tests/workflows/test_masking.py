@@ -114,7 +114,7 @@ class Lock:
         (Lock, Lock(5)),
     ],
 )
-@pytest.mark.filterwarnings("ignore:.*is part of the compiled code")
+@pytest.mark.filterwarnings("ignore:.*in the compiled code")
 def test_a_masked_result_reaches_a_parent_but_no_client(annotation, value):
     @workflow
     def issues() -> annotation:

@@ -79,7 +79,6 @@ def serve_in_branches() -> None:
 
 
 @pytest.mark.parametrize("flow", [serve, serve_in_child, serve_in_branches])
-@pytest.mark.filterwarnings("ignore:.*are dropped when it completes")
 def test_a_run_that_has_survived_an_abort_is_ended_by_the_next(flow):
     cluster = Cluster(flow)
     run = cluster.start(flow)

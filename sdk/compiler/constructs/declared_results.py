@@ -15,7 +15,7 @@ from konik.sdk.compiler.source import Source
 from konik.sdk.compiler.translator import Activation, Translator
 from konik.sdk.compiler.types import named
 from konik.sdk.language.primitives import Callee, first
-from konik.sdk.language.source_files import declares_workflow
+from konik.sdk.source_files import declares_workflow
 from konik.sdk.values.annotations import may_be_none
 
 

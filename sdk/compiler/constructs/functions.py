@@ -21,7 +21,7 @@ from konik.sdk.compiler.source import Source, bindings_of, body_of, parameters_o
 from konik.sdk.compiler.translator import Activation, Context, NeedsInlining, Translator, expression
 from konik.sdk.compiler.types import IMMUTABLE, Annotation
 from konik.sdk.errors import WorkflowError
-from konik.sdk.language.source_files import Definition
+from konik.sdk.source_files import Definition
 
 
 @dataclass(frozen=True, eq=False)

@@ -14,6 +14,7 @@ from konik.sdk.compiler.translator import Translator, expression
 from konik.sdk.compiler.uses import Operation
 from konik.sdk.errors import TaskException
 from konik.sdk.language.primitives import Failure
+from konik.sdk.source_files import names_in
 
 _HOOKS = ("__new__", "__setattr__", "__getattribute__")
 
@@ -113,7 +114,7 @@ def _initialize(instance: Operand, node: ast.Call, is_failure: bool, to: Transla
 
 
 def attribute_names(kind: type) -> set[str]:
-    """The names that a class declares, or that its `__init__` may assign, without those of Konik's own classes."""
+    """The names that a class declares, or that its `__init__` uses, without those of Konik's own classes."""
     found = set[str]()
     for base in kind.__mro__:
         if base is BaseExceptionGroup:
@@ -122,5 +123,5 @@ def attribute_names(kind: type) -> set[str]:
             found.update(name for name, member in vars(base).items() if not inspect.isfunction(member))
             found.update(inspect.get_annotations(base))
             if inspect.isfunction(initializer := vars(base).get("__init__")):
-                found.update(inspect.unwrap(initializer).__code__.co_names)
+                found.update(names_in(inspect.unwrap(initializer)))
     return found - {"name", "message", "content"} if issubclass(kind, TaskException) else found

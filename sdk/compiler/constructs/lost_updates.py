@@ -1,8 +1,7 @@
 """Finds a write to a shared object whose value was computed from that object before a step.
 
 Another branch can change the object during the step, so `totals[key] = totals[key] + charge()` loses its update. This
-module follows values through the IR of a branch. It also finds a write that comes a step after a test of the same
-object, as in `if key not in seen: charge(key); seen.add(key)`.
+module follows values through the IR of a branch.
 """
 
 import enum
@@ -13,7 +12,6 @@ from typing import Any, NamedTuple
 from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.ir import Block, Code, Variable
 from konik.sdk.compiler.translator import Translator
-from konik.sdk.language.limits import is_lock
 
 
 class _Key(enum.Enum):
@@ -39,8 +37,6 @@ class Write(NamedTuple):
     reads: frozenset[_Read]
     """The reads from which the written value is computed."""
     place: ir.Place | None
-    tested: frozenset[_Read]
-    """The reads in the conditions since the last write to the same place."""
 
 
 class _Value(NamedTuple):
@@ -61,9 +57,6 @@ class _Value(NamedTuple):
 _Values = dict[tuple[str, ir.Thread | None], _Value]
 """The value of each variable, by its name and its thread."""
 
-_TESTS = ("%tests", None)
-"""The entry of `_Values` with the reads of the conditions that the code has passed."""
-
 
 def writes_of(thread: ir.Thread, shared: Container[Variable], to: Translator) -> list[Write]:
     flow = _Flow(shared, thread.own_item, to)
@@ -75,12 +68,6 @@ def is_lost(write: Write, others: Iterable[Write]) -> bool:
     """Whether one of the other writes can change what this one has read of its own variable before a step."""
     stale = [each for each in write.reads if each.is_stale and each.path[0] is write.path[0]]
     return any(_changes(other.path, read) for other in others for read in stale)
-
-
-def is_late(write: Write, others: Iterable[Write]) -> bool:
-    """Whether another branch can pass the same test during the step between that test and this write."""
-    tested = frozenset(each for each in write.tested if _changes(write.path, each))
-    return all(each.is_stale for each in tested) and is_lost(write._replace(reads=tested), others)
 
 
 def _changes(written: Path, read: _Read) -> bool:
@@ -133,8 +120,6 @@ class _Flow:
     def _compound(self, statement: object) -> None:
         if isinstance(statement, ir.For):
             self._assign(statement.target, self._part(self._value(statement.iterable), _Key.ANY))
-        elif isinstance(statement, ir.If | ir.While):
-            self._test(statement.test)
         else:
             self._reads(ir.expressions_of(statement))
         for block in ir.blocks_of(statement):
@@ -142,23 +127,13 @@ class _Flow:
             self.run(block)
             self._join([skipped])
 
-    def _test(self, code: Code) -> None:
-        reads = self._reads([code])
-        match code:
-            case ["compare", "in" | "not in", key, _] if self._key(key) is _Key.OWN:
-                pass  # No other branch asks for this item.
-            case _:
-                self._join([{_TESTS: _Value(reads=reads)}])
-
     def _join(self, alternatives: Sequence[_Values]) -> None:
         for name, value in (each for values in alternatives for each in values.items()):
             self.values[name] = value.joined(self.values.get(name, _Value()))
 
     def _step(self, step: ir.Step) -> None:
         given = _Value(reads=self._reads(ir.expressions_of(step)))
-        limits = (self.to.definitions.limits[each.limit] for block in step.node.blocks for each in block.permits)
-        kept = _TESTS if any(is_lock(each.settings) for each in limits) else None  # A lock keeps a test true.
-        self.values = {name: value if name == kept else value.after_step() for name, value in self.values.items()}
+        self.values = {name: value.after_step() for name, value in self.values.items()}
         started, place = step.node.start_multiple_threads, self.place
         for thread in self.to.threads:
             if thread.name in (started.thread_spec_name, *started.group.branches):
@@ -202,7 +177,6 @@ class _Flow:
     def _call(self, id: str, arguments: dict[str, Code]) -> _Value:
         given: _Values = {(name, None): self._value(code) for name, code in arguments.items()}
         reads = frozenset(read for value in given.values() for read in value.used())
-        given[_TESTS] = self.values.get(_TESTS, _Value())
         _Flow(self.shared, None, self.to, self.place, self.writes, given).run(self.to.module.functions[id]["body"])
         return _Value(reads=reads)
 
@@ -239,6 +213,4 @@ class _Flow:
             self._join([{(root.name, root.thread): _Value(reads=reads)}])
 
     def _write(self, paths: Iterable[Path], reads: frozenset[_Read]) -> None:
-        tested, written = self.values.get(_TESTS, _Value()).reads, list(paths)
-        self.writes += (Write(path, reads, self.place, tested) for path in written)
-        self.values[_TESTS] = _Value(reads=frozenset(x for x in tested if not any(_changes(y, x) for y in written)))
+        self.writes += (Write(path, reads, self.place) for path in paths)

@@ -26,7 +26,7 @@ from konik.sdk.compiler.translator import MemberUse, NeedsInlining, Translator
 from konik.sdk.compiler.types import class_of, is_exception_class
 from konik.sdk.errors import TaskSignatureError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.primitives import Failure
-from konik.sdk.language.source_files import SourceLost
+from konik.sdk.source_files import SourceLost
 from konik.sdk.values.records import is_record, record_of
 from konik.sdk.values.schema import has_sealed_default
 

@@ -20,7 +20,7 @@ from konik.sdk.compiler.types import IMMUTABLE, Annotation, class_of, common, el
 from konik.sdk.compiler.uses import Operation
 from konik.sdk.errors import WorkflowSyntaxError
 from konik.sdk.language.primitives import Failure
-from konik.sdk.language.source_files import Definition
+from konik.sdk.source_files import Definition, names_in
 from konik.sdk.values import schema
 from konik.sdk.values.records import is_record, library_of, record_of
 
@@ -73,11 +73,12 @@ def _varies(owner: object, name: str) -> bool:
     member = inspect.getattr_static(type(owner), name, None)
     if not isinstance(member, property) or not inspect.isfunction(member.fget) or not is_record(type(owner)):
         return False
-    with suppress(Exception):  # Reading it once more reports that.
+    try:
         first, second = getattr(owner, name), getattr(owner, name)
         is_changing = isinstance(first, IMMUTABLE) and first != second
-        return is_changing or not _CLOCKS.isdisjoint(member.fget.__code__.co_names)
-    return False
+    except Exception:  # Reading it once more reports that.
+        return False
+    return is_changing or not _CLOCKS.isdisjoint(names_in(member.fget))
 
 
 def _attribute_type(kind: type[object] | None, name: str) -> Annotation:

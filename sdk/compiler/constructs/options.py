@@ -5,7 +5,6 @@ neither its programs nor its fingerprint.
 """
 
 import ast
-import dis
 import enum
 import inspect
 from collections.abc import Callable, Iterable, Iterator
@@ -21,6 +20,7 @@ from konik.sdk.compiler.translator import NeedsInlining, Translator
 from konik.sdk.compiler.types import is_exception_class
 from konik.sdk.compiler.uses import COMPARISON, Operation, Reach, Use
 from konik.sdk.errors import ValueConversionError, WorkflowError
+from konik.sdk.source_files import names_in, syntax_of
 from konik.sdk.values import schema
 from konik.sdk.values.codec.classes import RecordShape, Slot
 from konik.sdk.values.codec.compiler import shape_of
@@ -133,11 +133,13 @@ def is_assigned_by(kind: type, name: str) -> bool:
     """Whether a method of the class assigns to an attribute of this name."""
     for _, member in own_members(kind):
         function = inspect.unwrap(getattr(member, "__func__", member))
-        for each in dis.get_instructions(function) if inspect.isfunction(function) else ():
-            # A frozen class assigns with `object.__setattr__(self, "name", …)`, where the name is a string constant.
-            is_reflective = each.opname == "LOAD_CONST" and {"setattr", "__setattr__"} & {*function.__code__.co_names}
-            if each.argval == name and (each.opname == "STORE_ATTR" or is_reflective):
+        for each in syntax_of(function) if inspect.isfunction(function) else ():
+            if isinstance(each, ast.Attribute) and isinstance(each.ctx, ast.Store) and each.attr == name:
                 return True
+            # A frozen class assigns with `object.__setattr__(self, "name", …)`.
+            if isinstance(each, ast.Constant) and each.value == name:
+                if {"setattr", "__setattr__"}.intersection(names_in(function)):
+                    return True
     return False
 
 
@@ -221,9 +223,7 @@ def _record_texts(kind: Any, instance: Variable, to: Translator) -> Iterator[tup
         shown = {each: info.wrapped_property for each, info in kind.model_computed_fields.items() if info.repr}
     elif library not in ("dataclasses", "attrs") or "__repr__" in dict(own_members(kind)):
         return
-    elif not is_record(owner) or (
-        library_of(owner) == "attrs" and "__qualname__" not in owner.__repr__.__code__.co_names
-    ):
+    elif not is_record(owner) or (library_of(owner) == "attrs" and not _prints_qualified_name(owner)):
         yield "__repr__", Difference(Operation.TEXT, f"the option `repr` of {kind.__name__}")
         return
     elif library_of(owner) == "attrs":
@@ -248,6 +248,15 @@ def _record_texts(kind: Any, instance: Variable, to: Translator) -> Iterator[tup
     yield "__repr__", ["fstring", f"{name}(", *joined(", "), ")"]
     if library == "pydantic":
         yield "__str__", ["fstring", *joined(" ")]
+
+
+def _prints_qualified_name(kind: Any) -> bool:
+    """attrs does not record its option `repr_ns`. An object without a class shows which name the method asks for."""
+    try:
+        kind.__repr__(type("Classless", (), {"__class__": None})())
+    except AttributeError as error:
+        return error.name == "__qualname__"
+    return False
 
 
 def _shown_fields(kind: type) -> list[str]:

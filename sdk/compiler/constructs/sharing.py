@@ -99,13 +99,6 @@ def _refuse_lost_updates(branches: Sequence[Branch], shared: set[Variable], to: 
                     f"this writes a value that depends on {name!r} from before a step, and other branches change "
                     f"{name!r} meanwhile. Assign the step's result to a name first, and read {name!r} after it",
                 )
-            if lost_updates.is_late(write, others):
-                at = _access_of(write, branch)
-                message = (
-                    f"a step lies between the test of {_name(at)} and this change, so several branches can pass that "
-                    "test. Make the change before the step, or take a lock around both"
-                )
-                to.warn(at.node, message, at.source)
 
 
 def _access_of(write: lost_updates.Write, branch: Branch) -> Access:

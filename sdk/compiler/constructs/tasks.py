@@ -29,8 +29,8 @@ from konik.sdk.language.named_limits import named_limits
 from konik.sdk.language.primitives import Callee, CurrentVersion
 from konik.sdk.language.rehearsal import problem_of_child_id
 from konik.sdk.language.retries import CLASS_LISTS, InvalidOption
-from konik.sdk.language.source_files import declares_workflow
 from konik.sdk.language.tasks import StartOptions, StepOptions, Task, write_options
+from konik.sdk.source_files import declares_workflow
 from konik.sdk.values import schema
 
 _COMPUTABLE = ("retries", "timeout", "queue")

@@ -1,5 +1,6 @@
 """Branches and handlers update one object under several names."""
 
+import asyncio
 from datetime import timedelta
 
 import pytest
@@ -9,6 +10,7 @@ from tests.samples import sample
 from tests.workflows.branches.library import flow_of
 from tests.workflows.generated.branches import module, outcomes
 from tests.workflows.python import module_of, outcome_of
+from tests.workflows.test_language_versions import activate, cluster_of_version
 
 LOST = "Unsupported: another branch or a handler has changed"
 ORDERS = "one = Account()\nfor order in parallel([Order(one, 10), Order(one if a else Account(), 20)]):"
@@ -26,6 +28,50 @@ def test_two_orders_add_to_the_total_of_one_customer():
 
 def test_another_write_fails_only_if_it_loses_an_update():
     assert totals("order.account.total = cost(order.account.total + order.n)") == ["10", LOST, LOST]
+
+
+SLOW = """
+@task
+async def slow(n: int) -> int:
+    await asyncio.sleep(0)
+    return n
+"""
+IN_COROUTINES = [
+    "+= await slow(2)",
+    "+= await echo(2)",
+    "+= cost(2)",
+    "*= await slow(2)",
+    "= await slow(each.total + 2)",
+    "+= cost(1) + await asyncio.wait_for(slow(2), 60)",
+    "+= sum(await asyncio.gather(echo(1), echo(2)))",
+]
+
+
+@pytest.mark.parametrize("update", sample(IN_COROUTINES, every=3))
+def test_coroutines_lose_an_update_exactly_where_python_does(update):
+    start = "await asyncio.gather(*(work(x) for x in [one, one]))"
+    lines = ["one = Account(1)", f"async def work(each):\n    each.total {update}", start, "return str(one.total)"]
+    flow = module_of(module(lines) + SLOW).flow
+    assert Cluster(flow).start(flow, 0).result == asyncio.run(flow(0))
+
+
+def test_the_guard_of_an_earlier_release_stays_until_a_deploy():
+    work = "async def work(each):\n    each.total += await slow(2)"
+    lines = ["one = Account()", work, "await asyncio.gather(*(work(x) for x in [one, one]))", "return str(one.total)"]
+    flow, cluster = module_of(module(lines) + SLOW).flow, cluster_of_version(4)
+    cluster.sync_client().register(flow)
+    activate(cluster, 5)
+    cluster.sync_client().register(flow)
+    assert cluster.start(flow, 0).result == "4"
+    cluster.deploy(flow)
+    assert cluster.start(flow, 0).result == "2"
+
+
+def test_a_coroutine_is_still_guarded_against_the_other_branches_of_parallel():
+    work = "async def work(each):\n    each.total += await slow(2)"
+    lines = [work, ORDERS, "    await asyncio.gather(work(order.account))", "return str(one.total)"]
+    flow = module_of(module(lines) + SLOW).flow
+    assert Cluster(flow).start(flow, 1).result == "4"
 
 
 HANDLER = "@interrupt(tipped, pauses={})\ndef tip(n: int) -> None:\n    same.total += n\n"

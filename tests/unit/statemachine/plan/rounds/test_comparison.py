@@ -49,7 +49,6 @@ def check(edit, old):
 
 
 @pytest.mark.parametrize("name", sample(EDITS, every=8))
-@pytest.mark.filterwarnings("ignore:.*can still lose after")
 def test_an_edit(name):
     check(EDITS[name], plan_of(EDITS[name].source(False)))
 
