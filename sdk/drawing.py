@@ -1,6 +1,5 @@
 """Writes a workflow's graph as text: its nodes, their edges, and the code that runs between the steps."""
 
-import json
 from collections.abc import Iterator, Mapping
 
 from google.protobuf.message import Message
@@ -17,6 +16,7 @@ from konik.api.pb.expressions_pb2 import (
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.values_pb2 import Comparator, TypeDefinition
 from konik.api.pb.wf_spec_pb2 import Edge, FailureHandlerDef, Node, ThreadSpec
+from konik.api.programs.serialization import parse_argument, parse_block
 from konik.sdk import listing
 from konik.sdk.values.conversion import from_value
 
@@ -66,7 +66,7 @@ def _thread(name: str, thread: ThreadSpec, places: Mapping[str, str]) -> Iterato
             yield f"    if it fails with {_caught(handler)}: {handler.handler_spec_name}"
         if node.nop.program:
             sinks = [edge.sink_node_name for edge in node.outgoing_edges]
-            yield from (f"    {line}" for line in listing.statement_lines(json.loads(node.nop.program), sinks))
+            yield from (f"    {line}" for line in listing.statement_lines(parse_block(node.nop.program), sinks))
         else:
             yield from (f"    {_edge(edge)}" for edge in node.outgoing_edges)
 
@@ -186,7 +186,7 @@ def expression(of: VariableAssignment) -> str:
     """Formats an assignment as a Python-like expression."""
     match of.WhichOneof("source"):
         case "program":
-            shown = listing.expression(json.loads(of.program))
+            shown = listing.expression(parse_argument(of.program))
         case "variable_name":
             shown = of.variable_name
         case "literal_value":

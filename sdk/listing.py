@@ -5,9 +5,11 @@ Names that start with `%` are the compiler's temporaries.
 """
 
 import json
-from collections.abc import Iterator, Sequence
-from typing import Any
+from collections.abc import Iterator, Mapping, Sequence
 
+from konik.api.programs import tree, walker
+from konik.api.programs.serialization import parse_functions, stored
+from konik.api.programs.tree import Expression
 from konik.sdk.resources.machine_version import PROGRAMS, with_language
 from konik.sdk.values.type_json import verbatim_text
 
@@ -23,133 +25,138 @@ def module_lines(text: str) -> Iterator[str]:
         for field in entry.get("fields", ()):
             others = {key: value for key, value in field.items() if key not in ("name", "type") and value is not True}
             yield f"  {field['name']}: {verbatim_text(field['type'])}" + (f" {json.dumps(others)}" if others else "")
-    for id, function in module["functions"].items():
-        defaults = function.get("defaults", {})
+    for id, function in parse_functions(module).items():
+        defaults = function.defaults
         parameters = (
-            f"{name}={expression(defaults[name])}" if name in defaults else name for name in function["parameters"]
+            f"{name}={expression(defaults[name])}" if name in defaults else name for name in function.parameters
         )
-        yield from _block(f"def {id}({', '.join(parameters)})", function["body"], ())
+        yield from _block(f"def {id}({', '.join(parameters)})", function.body, ())
     yield from (f"input {name}: {verbatim_text(described)}" for name, described in module["variables"].items())
 
 
-def statement_lines(statements: Sequence[Any], sinks: Sequence[str] = ()) -> Iterator[str]:
+def statement_lines(statements: tree.Block, sinks: Sequence[str] = ()) -> Iterator[str]:
     """`sinks` are the nodes that the program's exits lead to."""
     for statement in statements:
         match statement:
-            case ["at", _]:
+            case tree.SetPlace():
                 pass
-            case ["exit", edge]:
+            case tree.Exit(edge):
                 yield f"-> {sinks[edge]}"
-            case ["assign", target, value]:
+            case tree.Assign(target, value):
                 yield f"{expression(target)} = {expression(value)}"
-            case ["do", value]:
+            case tree.Do(value):
                 yield expression(value)
-            case ["forget", *names]:
+            case tree.Forget(names):
                 yield f"forget {', '.join(names)}"
-            case ["if" | "while" as word, test, body, otherwise]:
+            case tree.If(test, body, otherwise) | tree.While(test, body, otherwise):
+                word = "if" if isinstance(statement, tree.If) else "while"
                 yield from _block(f"{word} {expression(test)}", body, sinks)
                 yield from _block("else", otherwise, sinks)
-            case ["for", target, iterable, body, otherwise]:
+            case tree.For(target, iterable, body, otherwise):
                 yield from _block(f"for {expression(target)} in {expression(iterable)}", body, sinks)
                 yield from _block("else", otherwise, sinks)
-            case ["advance", target, iterator, exhausted]:
+            case tree.Advance(target, iterator, exhausted):
                 yield from _block(f"{expression(target)} = next({expression(iterator)}), or else", exhausted, sinks)
-            case ["try", body, handlers, otherwise, final]:
+            case tree.Try(body, handlers, otherwise, final):
                 yield from _block("try", body, sinks)
-                for classes, target, handler in handlers:
-                    heading = f"except {', '.join(classes)}" + (f" as {expression(target)}" if target else "")
-                    yield from _block(heading, handler or [["pass"]], sinks)
+                for handler in handlers:
+                    name = f" as {expression(handler.target)}" if handler.target else ""
+                    yield from _block(f"except {', '.join(handler.classes)}{name}", handler.body, sinks)
+                    yield from () if handler.body else ["  pass"]
                 yield from _block("else", otherwise, sinks)
                 yield from _block("finally", final, sinks)
-            case [word, *operands]:
-                yield " ".join((word, *([_listed(operands)] if operands else [])))
             case _:
-                pass
+                word, *operands = stored(statement)
+                yield f"{word} {_listed(operands)}" if operands else word
 
 
-def _block(heading: str, statements: Sequence[Any], sinks: Sequence[str]) -> Iterator[str]:
+def _block(heading: str, statements: tree.Block, sinks: Sequence[str]) -> Iterator[str]:
     if statements or heading not in ("else", "finally"):
         yield f"{heading}:"
         yield from (f"  {line}" for line in statement_lines(statements, sinks))
 
 
-def expression(code: Any) -> str:
+def expression(code: walker.Code) -> str:
     match code:
-        case ["var" | "local" | "class", name]:
-            return str(name)
-        case ["let", target, value]:
+        case tree.Var(name) | tree.Local(name) | tree.ClassObject(name):
+            return name
+        case tree.Let(target, value):
             return f"({expression(target)} := {expression(value)})"
-        case ["list" | "tuple" | "set" as kind, *items]:
-            return _listed(items).join(_BRACKETS[kind])
-        case ["unpack", *targets]:
+        case tree.Display(items):
+            return _listed(items).join(_BRACKETS[stored(code)[0]])
+        case tree.Unpack(targets):
             return f"({_listed(targets)})"
-        case ["star", value]:
-            return f"*{expression(value)}"
-        case ["dict", *entries]:
-            return ", ".join(f"{expression(key)}: {expression(value)}" for key, value in entries).join("{}")
-        case ["binary" | "compare" | "inplace" as kind, symbol, left, right]:
-            return f"({expression(left)} {symbol}{'=' if kind == 'inplace' else ''} {expression(right)})"
-        case ["unary", symbol, value]:
+        case tree.Star(starred) | tree.StarTarget(starred):
+            return f"*{expression(starred)}"
+        case tree.DictDisplay(pairs):
+            return _listed(pairs).join("{}")
+        case tree.Pair(key, value):
+            return f"{expression(key)}: {expression(value)}"
+        case tree.BinaryOp(symbol, left, right) | tree.Compare(symbol, left, right):
+            return f"({expression(left)} {symbol} {expression(right)})"
+        case tree.InPlaceOp(symbol, left, right):
+            return f"({expression(left)} {symbol}= {expression(right)})"
+        case tree.UnaryOp(symbol, value):
             return f"{symbol}{' ' if symbol == 'not' else ''}{expression(value)}"
-        case ["and" | "or" as word, *operands]:
-            return f" {word} ".join(map(expression, operands)).join("()")
-        case ["choose", test, then, otherwise]:
+        case tree.AndOp(operands) | tree.OrOp(operands):
+            return (" and " if isinstance(code, tree.AndOp) else " or ").join(map(expression, operands)).join("()")
+        case tree.Choose(test, then, otherwise):
             return f"({expression(then)} if {expression(test)} else {expression(otherwise)})"
-        case ["item", owner, index]:
+        case tree.Item(owner, index):
             return f"{expression(owner)}[{expression(index)}]"
-        case ["slice", *bounds]:
-            return ":".join("" if each is None else expression(each) for each in bounds)
-        case ["attribute", owner, name]:
+        case tree.SliceIndex(start, stop, step):
+            return ":".join("" if each is None else expression(each) for each in (start, stop, step))
+        case tree.Attribute(owner, name):
             return f"{expression(owner)}.{name}"
-        case ["member", kind, name]:
+        case tree.MemberByName(kind, name):
             return f"{kind}.{name}"
-        case ["call" | "function", name, arguments, keywords]:
+        case tree.BuiltInCall(name, arguments, keywords) | tree.FunctionCall(name, arguments, keywords):
             return _call(name, arguments, keywords)
-        case ["method", owner, name, arguments, keywords]:
+        case tree.MethodCall(owner, name, arguments, keywords):
             return _call(f"{expression(owner)}.{name}", arguments, keywords)
-        case ["new", kind, fields] | ["restore" | "validate", kind, fields, _]:
+        case tree.New(kind, fields) | tree.Restore(kind, fields) | tree.Validate(kind, fields):
             return _call(kind, [], fields)
-        case ["exception", kind, arguments]:
+        case tree.NewException(kind, arguments):
             return _call(kind, arguments, {})
-        case ["lambda", names, body]:
+        case tree.LambdaExpression(names, body):
             return f"(lambda {', '.join(names)}: {expression(body)})"
-        case ["comprehension", kind, element, clauses]:
-            return _comprehension(kind, element, clauses)
-        case ["fstring", *parts]:
-            return "f" + repr("".join(each if isinstance(each, str) else _field(*each[1:]) for each in parts))
-        case ["isinstance", value, names]:
+        case tree.Comprehension(kind, element, clauses):
+            return " ".join(map(expression, (element, *clauses))).join(_BRACKETS[kind])
+        case tree.ForClause(target, iterable, conditions):
+            return " if ".join((f"for {expression(target)} in {expression(iterable)}", *map(expression, conditions)))
+        case tree.FString(parts):
+            return "f" + repr("".join(each if isinstance(each, str) else _field(each) for each in parts))
+        case tree.IsInstance(value, names):
             return f"isinstance({expression(value)}, {' | '.join(names)})"
-        case ["constant", encoded, described]:
+        case tree.EncodedConstant(encoded, described):
             return f"<{verbatim_text(described)} {encoded}>"
-        case ["output", described]:
+        case tree.StepOutput(described):
             return f"<output as {verbatim_text(described)}>"
-        case ["encode", value, described]:
+        case tree.Encode(value, described):
             return expression(value) + ("" if isinstance(described, str) else f" as {verbatim_text(described)}")
-        case [word, *operands]:
-            return _call(word, operands, {}) if operands else f"<{word}>"
+        case tree.ModelField():
+            return expression(stored(code))
+        case tree.Node():
+            word, *rest = stored(code)
+            return _call(word, rest, {}) if rest else f"<{word}>"
+        case list():
+            return _listed(code).join("[]")
+        case dict():
+            return ", ".join(f"{key!r}: {expression(value)}" for key, value in code.items()).join("{}")
         case _:
             return repr(code)
 
 
-def _listed(items: Sequence[Any]) -> str:
+def _listed(items: Sequence[walker.Code]) -> str:
     return ", ".join(map(expression, items))
 
 
-def _call(name: str, arguments: Sequence[Any], keywords: dict[str, Any]) -> str:
+def _call(name: str, arguments: Sequence[walker.Code], keywords: Mapping[str, Expression]) -> str:
     named = (f"{keyword}={expression(value)}" for keyword, value in keywords.items())
     return f"{name}({', '.join((*map(expression, arguments), *named))})"
 
 
-def _comprehension(kind: str, element: Any, clauses: Sequence[Any]) -> str:
-    parts = [": ".join(map(expression, element)) if kind == "dict" else expression(element)]
-    for target, iterable, conditions in clauses:
-        parts += [
-            f"for {expression(target)} in {expression(iterable)}",
-            *(f"if {expression(each)}" for each in conditions),
-        ]
-    return " ".join(parts).join(_BRACKETS[kind])
-
-
-def _field(value: Any, conversion: str | None, spec: Any) -> str:
-    suffix = (f"!{conversion}" if conversion else "") + ("" if spec is None else f":{expression(spec)}")
-    return f"{{{expression(value)}{suffix}}}"
+def _field(field: tree.FormatField) -> str:
+    conversion = f"!{field.conversion}" if field.conversion else ""
+    specification = "" if field.specification is None else f":{expression(field.specification)}"
+    return f"{{{expression(field.value)}{conversion}{specification}}}"

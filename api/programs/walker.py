@@ -36,6 +36,31 @@ def walk(code: Code, descend: Callable[[Node], bool] | None = None) -> Iterator[
             pending += reversed(children(node))
 
 
+def walk_values(code: Code) -> Iterator[object]:
+    """Yields every node, collection and scalar, also those in the descriptions of types.
+
+    Each comes before its parts, and later parts come first. Stored digests depend on that order.
+    """
+    pending: list[object] = [code]
+    while pending:
+        yield (part := pending.pop())
+        if isinstance(part, Node):
+            pending += part.parts()
+        elif isinstance(part, (list, tuple)):
+            pending += part
+        elif isinstance(part, dict):
+            pending += part.values()
+
+
+def scalars_in(code: Code) -> Iterator[str | int | float]:
+    """Yields the literals, names and keys that the code stores."""
+    for part in walk_values(code):
+        if isinstance(part, dict):
+            yield from part
+        elif isinstance(part, (str, int, float)):
+            yield part
+
+
 def find(code: Code, kind: type[N]) -> list[N]:
     """Returns the nodes of one class."""
     return [node for node in walk(code) if isinstance(node, kind)]

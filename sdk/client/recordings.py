@@ -2,7 +2,7 @@
 
 import json
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -34,9 +34,10 @@ from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import ThreadVarDef, WfSpec
+from konik.api.programs import tree, walker
+from konik.api.programs.serialization import parse_block
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.resources.searches import every_page
-from konik.sdk.values.narrowing import is_dict, is_list
 
 if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import ApiClient
@@ -164,7 +165,8 @@ def changed_variables(spec: WfSpec) -> set[str]:
     variables = spec.thread_specs[spec.entrypoint_thread_name].variable_defs
     indexed = {each.var_def.name for each in variables if _is_indexed_collection(each)}
     # Only the programs of NOP nodes assign. The engine may evaluate the arguments of a step more than once.
-    rebound = {name for node in nodes for name in _rebound(json.loads(node.nop.program or "[]"))}
+    programs = [parse_block(node.nop.program) for node in nodes]
+    rebound = {name for each in walker.walk(programs) for name in _rebound(each)}
     return indexed | rebound & {each.var_def.name for each in variables}
 
 
@@ -175,31 +177,13 @@ def _is_indexed_collection(variable: ThreadVarDef) -> bool:
     return (variable.searchable or bool(variable.json_indexes)) and not is_scalar
 
 
-def _rebound(code: Any) -> Iterator[str]:
-    """The names that a part of a program assigns or unbinds."""
-    if is_dict(code):  # keyword arguments
-        code = list(code.values())
-    if not is_list(code):
-        return
-    match code:
-        case ["assign" | "let" | "for" | "advance" | "delete", target, *_]:
-            yield from _names_of(target)
-        case ["try", _, [*handlers], _, _]:
-            yield from (name for _, target, _ in handlers for name in _names_of(target))
-        case ["forget", *names]:
-            yield from (each for each in names if isinstance(each, str))
+def _rebound(node: tree.Node) -> Sequence[str]:
+    """The names that this node itself assigns or unbinds."""
+    match node:
+        case tree.Assign() | tree.Let() | tree.For() | tree.Advance() | tree.Delete() | tree.ExceptClause():
+            targets = walker.walk(node.target, descend=lambda each: isinstance(each, tree.Unpack | tree.StarTarget))
+            return [each.name for each in targets if isinstance(each, tree.Var)]
+        case tree.Forget(names):
+            return names
         case _:
-            pass
-    for part in code:
-        yield from _rebound(part)
-
-
-def _names_of(target: Any) -> Iterator[str]:
-    match target:
-        case ["var", name]:
-            yield name
-        case ["unpack" | "star", *parts]:
-            for part in parts:
-                yield from _names_of(part)
-        case _:
-            pass
+            return ()

@@ -3,10 +3,10 @@
 Functions and methods map to the keywords that they accept, or to None if they accept any.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Any
 
-from konik.sdk.values.narrowing import is_dict, is_list
+from konik.api.programs import tree, walker
 
 DEPTH_MAX = 60
 """How deeply statements, expressions and targets may nest in one program or function, counted together."""
@@ -74,13 +74,17 @@ TYPES = frozenset(
     """.split()
 )
 
-_RESTORED = "an object of a class with validators"
 NAMESAKES = "an exception class that shares its name with another one"
-_VALIDATED = "building a pydantic dataclass"
-_SHARED = "the identity of an object of the module"
-_UNPACKED = "`**` in the call of a class"
-_TABLE = "a table of functions"
 _ATTRIBUTES = "an attribute of an exception"
+_FORMS: dict[type[tree.Node], str] = {
+    tree.Restore: "an object of a class with validators",
+    tree.Validate: "building a pydantic dataclass",
+    tree.SharedConstant: "the identity of an object of the module",
+    tree.Keywords: "`**` in the call of a class",
+    tree.TableEntry: "a table of functions",
+    tree.OwnAttribute: _ATTRIBUTES,
+    tree.InitializeException: _ATTRIBUTES,
+}
 EXTENSIONS = ("calendar.isleap", "calendar.monthrange", "collections.deque", "zoneinfo.ZoneInfo")
 """The functions and classes that need `Module.require_extension`."""
 _KEYS = {
@@ -98,11 +102,8 @@ SINCE = {
     "dict.fromkeys()": 3,
     ".tzname()": 3,
     **{f"{name}()": 3 for name in EXTENSIONS},
-    **dict.fromkeys((_UNPACKED, _TABLE), 3),
-    _RESTORED: 3,
-    _VALIDATED: 3,
     NAMESAKES: 3,
-    _SHARED: 3,
+    **dict.fromkeys(_FORMS.values(), 3),
     **dict.fromkeys(_KEYS.values(), 3),
 }
 """The features that need more than the first language version, as `features_of` spells them."""
@@ -111,32 +112,23 @@ IMPLIED = frozenset({".appendleft()", ".extendleft()", ".popleft()", ".rotate()"
 """The members of classes whose constructors are in SINCE. A user's class may have the same, in any version."""
 
 
-def features_of(code: Any) -> Iterator[str]:
-    """Names what the JSON of a program uses: `function()`, `.method()`, `.attribute` and `function(keyword=)`."""
-    parts: list[Any] = list(code.values()) if is_dict(code) else code if is_list(code) else []
-    match parts:
-        case ["call", str(name), _, keywords] if is_dict(keywords):
-            yield from (f"{name}()", *(f"{name}({each}=)" for each in keywords))
-        case ["method", _, str(name), _, keywords] if is_dict(keywords):
-            yield from (f".{name}()", *(f".{name}({each}=)" for each in keywords))
-        case ["attribute", _, str(name)]:
-            yield f".{name}"
-        case ["restore", str(), fields, bool()] if is_dict(fields):
-            yield _RESTORED
-        case ["validate", str(), fields, types] if is_dict(fields) and is_dict(types):
-            yield _VALIDATED
-        case ["keywords", str(), [*_], _]:
-            yield _UNPACKED
-        case ["table function", str()]:
-            yield _TABLE
-        case ["own attribute", list(), str()] | ["initialize exception", list(), list()]:
-            yield _ATTRIBUTES
-        case ["isinstance", _, [*names]]:
-            yield from (f"{name}()" for name in EXTENSIONS if name in names)
-        case ["shared", str(), [str(), *_]]:
-            yield _SHARED
-        case _:
-            pass
-    yield from (feature for keys, feature in _KEYS.items() if is_dict(code) and code.keys() >= set(keys))
-    for part in parts:
-        yield from features_of(part)
+def features_of(code: walker.Code) -> Iterator[str]:
+    """Names what the code uses: `function()`, `.method()`, `.attribute` and `function(keyword=)`."""
+    for node in walker.walk(code):
+        match node:
+            case tree.BuiltInCall(name, _, keywords):
+                yield from (f"{name}()", *(f"{name}({each}=)" for each in keywords))
+            case tree.MethodCall(_, name, _, keywords):
+                yield from (f".{name}()", *(f".{name}({each}=)" for each in keywords))
+            case tree.Attribute(_, name):
+                yield f".{name}"
+            case tree.IsInstance(_, classes):
+                yield from (f"{name}()" for name in EXTENSIONS if name in classes)
+            case _ if type(node) in _FORMS:
+                yield _FORMS[type(node)]
+
+
+def features_of_module(module: Mapping[str, Any]) -> Iterator[str]:
+    """Names the options of a module, of its classes and of their fields."""
+    entries = [entry for each in module["classes"].values() for entry in (each, *each.get("fields", ()))]
+    return (feature for entry in (module, *entries) for keys, feature in _KEYS.items() if entry.keys() >= set(keys))

@@ -22,6 +22,8 @@ from konik.api.pb.limits_pb2 import PutLimitRequest
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef
+from konik.api.programs import tree, walker
+from konik.api.programs.serialization import dump
 from konik.sdk.compiler import catalog, decimals, graph, ir, sent_values, zones
 from konik.sdk.compiler.children import Traits, compiling, descendants, is_for_parent
 from konik.sdk.compiler.constant_listing import constant_lines
@@ -299,12 +301,12 @@ def _translate_into(module: Module, source: Source, deadline: timedelta | None, 
 def _translate_once(
     source: Source, deadline: timedelta | None, omissions: Omissions, module: Module, *, has_shared_objects: bool
 ) -> Translation:
-    tree, hints = source.tree, _annotations(source, omissions)
+    syntax, hints = source.tree, _annotations(source, omissions)
     thread, body = ir.Thread(ENTRYPOINT), ir.Inlined()
     returns = hints.get("return")
     result = None if returns is NoneType else ir.Variable("%result", thread)
-    scope = new_scope(source, tree, None, thread)
-    context = Context(scope, thread, thread.body, (Activation(tree, body, result, returns),))
+    scope = new_scope(source, syntax, None, thread)
+    context = Context(scope, thread, thread.body, (Activation(syntax, body, result, returns),))
     to = Translator(source.function, context, module, omissions=omissions, has_shared_objects=has_shared_objects)
     to.threads.append(thread)
     with refusing_at_users_line(source, to.definitions.sources):
@@ -316,34 +318,34 @@ def _translate_workflow(
 ) -> dict[Variable, inspect.Parameter]:
     """Returns the inputs."""
     (thread,), (activation,), scope = to.threads, to.context.calls, to.context.scope
-    tree, body, result, returns = source.tree, activation.inlined, activation.result, activation.returns
+    syntax, body, result, returns = source.tree, activation.inlined, activation.result, activation.returns
     assert body is not None
     inputs = {scope.variable(name): each for name, each in inspect.signature(source.function).parameters.items()}
     for variable in inputs:
-        to.check_round_trip(hints[variable.name], parameter_at(tree, variable.name))
-        to.describe(hints[variable.name], parameter_at(tree, variable.name))  # adds its classes to the module
+        to.check_round_trip(hints[variable.name], parameter_at(syntax, variable.name))
+        to.describe(hints[variable.name], parameter_at(syntax, variable.name))  # adds its classes to the module
         names.declare(variable, hints[variable.name], to)
         to.definitions.annotations.append(variable.type)
         to.arrivals.append(variable.type)
-        if to.omissions.has(parameter_at(tree, variable.name), source):
+        if to.omissions.has(parameter_at(syntax, variable.name), source):
             to.omissions.unknown.add(variable)
-    with to.within(place=ir.Place(source.file, tree.lineno, "")):
+    with to.within(place=ir.Place(source.file, syntax.lineno, "")):
         to.announce()
-        with deadlines.time_limit(Known(deadline), tree, to):
+        with deadlines.time_limit(Known(deadline), syntax, to):
             thread.deadline = to.context.deadline
             with to.within(block=body.body):
-                to.statements(body_of(tree))
-                to.emit(*([["assign", result, None]] if result else []))
+                to.statements(body_of(syntax))
+                to.emit(*([tree.Assign(result, None)] if result else []))
             to.emit(body)
     exit = exit_step(to)
     if result is not None:
-        to.check_round_trip(returns, getattr(tree, "returns", tree))
-        described = to.describe(returns, getattr(tree, "returns", tree))
+        to.check_round_trip(returns, getattr(syntax, "returns", syntax))
+        described = to.describe(returns, getattr(syntax, "returns", syntax))
         is_masked = returns is not None and masks_result(returns)  # Any other result is meant to be read.
         if returns is not None and not is_masked and schema.is_masked(returns):
             if masks_whole_value(returns):
                 advice = "Make its class a @struct, or declare the result as Annotated[…, Var(masked=True)]"
-                to.warn(tree, f"every reader of the run sees the masked fields of its result. {advice}")
+                to.warn(syntax, f"every reader of the run sees the masked fields of its result. {advice}")
             else:
                 to.definitions.annotations.append(returns)  # Its StructDef says which fields are masked.
         code = ir.Sensitivity(result, True) if is_masked else result
@@ -417,7 +419,7 @@ class Assembler:
         self.needs: dict[str, int] = {}
         self.has_masks = False
         """Whether a program or the argument of a step is masked."""
-        self.programs: dict[str, ir.Block] = {}
+        self.programs: dict[str, walker.Code] = {}
         """The code of each graph node, by the names of its thread and the node."""
         self.zones: set[str] = set()
         """The keys of the time zones whose rules the programs need."""
@@ -447,10 +449,15 @@ class Assembler:
             self.needs["before_run=False"] = 4
         types = {each.name: self._to.describe(each.type, parameter_at(self._tree, each.name)) for each in self._inputs}
         module = self._to.module
-        parts = {"classes": module.classes, "functions": module.functions, "variables": types, "inputs": list(types)}
-        request.module = self._json(parts, [])
+        parts: dict[str, walker.Code] = {
+            "classes": module.classes,
+            "functions": module.functions,
+            "variables": types,
+            "inputs": list(types),
+        }
+        request.module = self._module_json(parts)
         if module.is_corrected and (context := self._decimal_context()):
-            request.module = self._json(parts | context, [])
+            request.module = self._module_json(parts | context)
         return request
 
     def _decimal_context(self) -> dict[str, Any]:
@@ -498,7 +505,7 @@ class Assembler:
     def _write_nodes(self, thread: Thread, spec: ThreadSpec) -> None:
         is_masked = self._to.masking.is_masked
         if thread.deadline is not None:
-            spec.deadline.program = self._json(["encode", thread.deadline, "datetime"], [])
+            spec.deadline.program = self._json(tree.Encode(thread.deadline, "datetime"), [])
         for name, each in graph.nodes_of(thread).items():
             node, places = each.node, [each.place] if each.place else []
             self.programs[f"{thread.name}/{name}"] = each.program or [argument.code for argument in each.arguments]
@@ -507,10 +514,10 @@ class Assembler:
             for argument in each.arguments:
                 if argument.refusal_if_masked is not None and is_masked(argument.code):
                     raise argument.refusal_if_masked
-                argument.field.program = self._json(["encode", argument.code, argument.type], places)
+                argument.field.program = self._json(tree.Encode(argument.code, argument.type), places)
                 argument.field.masked = argument.is_maskable and is_masked(argument.code)
             if each.shielded_if is not None:
-                node.shielded_if.program = self._json(["encode", each.shielded_if, "bool"], places)
+                node.shielded_if.program = self._json(tree.Encode(each.shielded_if, "bool"), places)
             if each.program is not None:
                 node.nop.program, node.nop.masked = self._json(each.program, places), is_masked(each.program)
                 node.nop.source = "\n".join(dict.fromkeys(filter(None, (place.text for place in places))))
@@ -531,27 +538,31 @@ class Assembler:
             node.places.extend(f"{PurePath(place.file).name}:{place.line}" for place in places)
             spec.nodes[name].CopyFrom(node)
 
-    def _json(self, code: object, places: list[Place]) -> str:
+    def _module_json(self, module: Mapping[str, walker.Code]) -> str:
+        self.needs |= {each: catalog.SINCE[each] for each in catalog.features_of_module(module)}
+        return self._json(module, [])
+
+    def _json(self, code: walker.Code, places: list[Place]) -> str:
         """A program names places by their index in `places`, so that its text does not change when lines move."""
 
-        def lowered(part: object) -> object:
+        def lowered(part: tree.Node) -> tree.Node | tree.Literal:
             if isinstance(part, Variable):
-                if part.thread is not None:
-                    self._used[part.thread].add(part.name)
-                return ["var" if part.thread else "local", part.name]
+                if part.thread is None:
+                    return tree.Local(part.name)
+                self._used[part.thread].add(part.name)
+                return tree.Var(part.name)
             if isinstance(part, Place):
                 places.append(part)
-                return ["at", len(places) - 1]
+                return tree.SetPlace(len(places) - 1)
             return ir.lowered(part)
 
-        text = json.dumps(code, default=lowered, separators=(",", ":"))
+        text = dump(code, lowered)
         if len(text) > catalog.LENGTH_MAX:
             message = (
                 f"this workflow's code and constants exceed {catalog.LENGTH_MAX:,} characters. Load the data in a @task"
             )
             raise self._to.refuse(self._tree, message)
-        self._has_decimals |= decimals.has_decimals(text)
-        used = catalog.features_of(document := json.loads(text))
-        self.zones.update(zones.keys_in(document))
-        self.needs |= {each: catalog.SINCE[each] for each in used if each in catalog.SINCE}
+        self._has_decimals |= decimals.has_decimals(code)
+        self.zones.update(zones.keys_in(code))
+        self.needs |= {each: catalog.SINCE[each] for each in catalog.features_of(code) if each in catalog.SINCE}
         return text

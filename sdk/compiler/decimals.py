@@ -1,8 +1,9 @@
 """The decimal context that a workflow computes in. `statemachine/programs/values/decimals.py` reads its description."""
 
 import decimal
-import re
 from typing import Any
+
+from konik.api.programs import walker
 
 PRECISION_MAX = 101
 EXPONENT_MAX = 999_999
@@ -18,8 +19,6 @@ _DEFAULT = {
 }
 """Programs can change `decimal.DefaultContext`, so it does not say what a module without a context gets."""
 
-_DECIMAL = re.compile(r'"decimal(\.Decimal)?"')
-
 
 def described(context: decimal.Context) -> dict[str, Any] | None:
     """The context as a module states it. None for Python's default."""
@@ -34,6 +33,6 @@ def described(context: decimal.Context) -> dict[str, Any] | None:
     return None if description == _DEFAULT else description
 
 
-def has_decimals(program: str) -> bool:
-    """Whether the JSON of a program can make a Decimal. Only a call of the class and the codec's type do."""
-    return _DECIMAL.search(program) is not None
+def has_decimals(code: walker.Code) -> bool:
+    """Whether the code may make a Decimal. That needs the name of the class, or of the codec's type."""
+    return not {"decimal", "decimal.Decimal"}.isdisjoint(walker.scalars_in(code))

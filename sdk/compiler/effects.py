@@ -1,10 +1,11 @@
 """Finds what a piece of IR can change, for the constructs whose order of evaluation depends on that."""
 
-from collections.abc import Iterator, Mapping
-from typing import Any, NamedTuple
+from collections.abc import Mapping
+from typing import NamedTuple
 
+from konik.api.programs import tree, walker
+from konik.api.programs.tree import Assignable, Expression
 from konik.sdk.compiler import catalog, ir
-from konik.sdk.compiler.ir import Block, Code
 
 DEQUE_MUTATORS = frozenset({"appendleft", "extendleft", "popleft", "rotate"})
 MUTATORS = DEQUE_MUTATORS.union(
@@ -15,19 +16,11 @@ MUTATORS = DEQUE_MUTATORS.union(
 )
 
 
-def nodes_of(block: Block) -> Iterator[Any]:
-    """Every statement of a block, and every expression in them, at any depth."""
-    pending = list(block)
-    while pending:
-        yield (node := pending.pop())
-        if ir.is_literal(node) or isinstance(node, list | dict | ir.Sensitivity):
-            pending += ir.parts_of(node)
-        else:
-            pending += [*ir.expressions_of(node), *(each for inner in ir.blocks_of(node) for each in inner)]
+Functions = Mapping[str, tree.FunctionDefinition]
 
 
 class Mutation(NamedTuple):
-    receiver: Code
+    receiver: Expression
     member: str
     """The method that makes the change, such as `append` or `__setitem__`, or the field that is assigned."""
 
@@ -35,43 +28,45 @@ class Mutation(NamedTuple):
 _IN_PLACE = {"+": "__iadd__", "-": "__isub__", "*": "__imul__", "|": "__ior__", "&": "__iand__", "^": "__ixor__"}
 
 
-def mutations_of(node: Any) -> list[Mutation]:
+def mutations_of(node: tree.Node) -> list[Mutation]:
     """The changes that this node itself can make to an object."""
     match node:
-        case ["method", receiver, str(name), list(), dict()] if name in MUTATORS:
+        case tree.MethodCall(receiver, name) if name in MUTATORS:
             return [Mutation(receiver, name)]
-        case ["assign" | "let" | "delete", target, *_] | ir.For(target=target):
+        case tree.Assign(target) | tree.Let(target) | tree.Delete(target) | ir.For(target=target):
             return _stores(target)
-        case ["inplace", str(symbol), receiver, other] if symbol in _IN_PLACE:
+        case tree.InPlaceOp(symbol, receiver, other) if symbol in _IN_PLACE:
             # A number on the right rules out a collection on the left, except that `*=` repeats a list in place.
             is_arithmetic = symbol != "*" and isinstance(other, int | float)
             return [] if is_arithmetic else [Mutation(receiver, _IN_PLACE[symbol])]
-        case ["call", "random.shuffle" | "next" as name, [receiver, *_], dict()]:
+        case tree.BuiltInCall("random.shuffle" | "next" as name, [receiver, *_]):
             return [Mutation(receiver, "__next__" if name == "next" else "__setitem__")]
         case _:
             return []
 
 
-def _stores(target: Code) -> list[Mutation]:
+def _stores(target: Assignable) -> list[Mutation]:
     match target:
-        case ["item", receiver, _]:
+        case tree.Item(receiver):
             return [Mutation(receiver, "__setitem__")]
-        case ["attribute", receiver, str(name)]:
+        case tree.Attribute(receiver, name):
             return [Mutation(receiver, name)]
-        case ["unpack" | "star", *targets]:
+        case tree.StarTarget(inner):
+            return _stores(inner)
+        case tree.Unpack(targets):
             return [mutation for each in targets for mutation in _stores(each)]
         case _:
             return []
 
 
-def may_mutate(block: Block, functions: Mapping[str, Mapping[str, Any]]) -> bool:
+def may_mutate(code: walker.Code, functions: Functions) -> bool:
     """Whether the code can change an object in place. `functions` are those of the module."""
-    for node in nodes_of(block):
+    for node in walker.walk(code):
         match node:
-            case ["function", str(id), list(), dict()] if id in functions:
-                if may_mutate(functions[id]["body"], functions):
+            case tree.FunctionCall(id) if id in functions:
+                if may_mutate(functions[id].body, functions):
                     return True
-            case ["method", _, str(name), list(), dict()] if name not in catalog.METHODS:
+            case tree.MethodCall(_, name) if name not in catalog.METHODS:
                 return True  # The class of the value selects the method.
             case _:
                 if mutations_of(node):
@@ -79,25 +74,25 @@ def may_mutate(block: Block, functions: Mapping[str, Mapping[str, Any]]) -> bool
     return False
 
 
-def has_effects(block: Block, functions: Mapping[str, Mapping[str, Any]]) -> bool:
+def has_effects(code: walker.Code, functions: Functions) -> bool:
     """Whether the code can change an object, or assign to a name with `:=`."""
-    for node in nodes_of(block):
+    for node in walker.walk(code):
         match node:
             # The compiler's own locals live within one expression, so no other code sees them change.
-            case ["let", ir.Variable(name=name), _] if not name.startswith("%local"):
+            case tree.Let(ir.Variable(name=name)) if not name.startswith("%local"):
                 return True
             case _:
                 pass
-    return may_mutate(block, functions)
+    return may_mutate(code, functions)
 
 
-def draws(block: Block, functions: Mapping[str, Mapping[str, Any]]) -> bool:
+def draws(code: walker.Code, functions: Functions) -> bool:
     """Whether the code can draw a random value."""
-    for node in nodes_of(block):
+    for node in walker.walk(code):
         match node:
-            case ["call", str(name), list(), dict()] if name.startswith(("random.", "uuid.uuid4")):
+            case tree.BuiltInCall(name) if name.startswith(("random.", "uuid.uuid4")):
                 return True
-            case ["function", str(id), list(), dict()] if id in functions and draws(functions[id]["body"], functions):
+            case tree.FunctionCall(id) if id in functions and draws(functions[id].body, functions):
                 return True
             case _:
                 pass

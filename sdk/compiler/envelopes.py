@@ -7,8 +7,9 @@ import ast
 import typing
 from collections.abc import Iterator, Mapping, Sequence
 from types import NoneType
-from typing import Any
 
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
 from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.operands import Computed, Operand, Scope, type_of
 from konik.sdk.compiler.types import Annotation, class_of, conflicts, element_of, item_of, unwrapped
@@ -120,15 +121,17 @@ def _opened_by_call(node: ast.expr, found: Operand) -> Iterator[ast.expr]:
     for each in node.args:
         yield from _iterated(each.generators) if isinstance(each, ast.GeneratorExp) else ()
     match found.code:
-        case ["call", str(name), *_] | ["method", _, str(name), *_] if not _is_users_method(found.code):
+        case tree.BuiltInCall(name) | tree.MethodCall(_, name) if not _is_users_method(found.code):
             yield from node.args[: _KEEPS_ARGUMENTS.get(name)]
             yield from (each.value for each in node.keywords if name not in _KEEPS_KEYWORDS)
         case _:
             pass
 
 
-def _is_users_method(code: Sequence[Any]) -> bool:
-    return code[0] == "method" and not any(hasattr(kind, code[2]) for kind in (str, bytes, list, dict, set))
+def _is_users_method(code: Expression) -> bool:
+    return isinstance(code, tree.MethodCall) and not any(
+        hasattr(kind, code.name) for kind in (str, bytes, list, dict, set)
+    )
 
 
 def _opened_by_statement(node: ast.stmt) -> Iterator[ast.expr]:

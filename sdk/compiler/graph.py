@@ -11,8 +11,10 @@ from collections import Counter
 from dataclasses import dataclass, field
 
 from konik.api.pb.wf_spec_pb2 import EntrypointNode, FailureEdge, Node, NopNode
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression, Statement
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.ir import Block, Code, Place, Variable
+from konik.sdk.compiler.ir import Block, Place, Variable
 
 STATEMENT_DEPTH_MAX = 24
 """A compound statement that is nested deeper becomes several nodes, so that a long `elif` chain fits into programs."""
@@ -37,7 +39,7 @@ class GraphNode:
     catches: tuple[_Catch, ...] = ()
     program: Block | None = None
     arguments: list[ir.Argument] = field(default_factory=list)
-    shielded_if: Code = None
+    shielded_if: Expression = None
 
 
 @dataclass
@@ -79,12 +81,12 @@ def nodes_of(thread: ir.Thread) -> dict[str, GraphNode]:
     return generator.nodes
 
 
-def _is_one_program(statement: object, in_loop: bool = False) -> bool:
+def _is_one_program(statement: Statement, in_loop: bool = False) -> bool:
     """Whether the statement can stay whole inside a program."""
     match statement:
         case ir.Step() | ir.Inlined() | ir.Return():
             return False
-        case ir.Break() | ir.Continue():
+        case tree.Break() | tree.Continue():
             return in_loop
         case ir.While() if statement.before:
             return False
@@ -117,12 +119,12 @@ class _Generator:
             if self._tails:
                 self._statement(statement)
 
-    def _statement(self, statement: object) -> None:
+    def _statement(self, statement: Statement) -> None:
         is_shallow = not ir.blocks_of(statement)
         match statement:
             case Place():
                 self._place = statement
-            case ir.Raise():
+            case tree.RaiseError():
                 self._append(statement)
                 self._tails = []
             case _ if _is_one_program(statement) and (is_shallow or ir.depth_of(statement) <= STATEMENT_DEPTH_MAX):
@@ -144,7 +146,7 @@ class _Generator:
             case ir.Return():
                 self._jump(self._functions[statement.function])
             case _:
-                self._jump(self._loops[-1][isinstance(statement, ir.Continue)])
+                self._jump(self._loops[-1][isinstance(statement, tree.Continue)])
 
     # Nodes and edges
 
@@ -165,7 +167,7 @@ class _Generator:
             if name not in sinks:
                 edges.add(sink_node_name=name, label=tail.label)
             if tail.statements is not None:
-                tail.statements.append(["exit", [*sinks, name].index(name)])
+                tail.statements.append(tree.Exit([*sinks, name].index(name)))
         self._tails = []
 
     def _step(self, step: ir.Step) -> None:
@@ -184,7 +186,7 @@ class _Generator:
         self._tails, self._program_catches[added] = [_Tail(added, added.program)], self._catches
         return name
 
-    def _append(self, statement: object) -> _Tail:
+    def _append(self, statement: Statement) -> _Tail:
         """Adds a statement to the open program, or to a new one if there is none in this scope."""
         tail = self._tails[0]
         is_open = len(self._tails) == 1 and self._program_catches.get(tail.node) == self._catches
@@ -199,14 +201,14 @@ class _Generator:
         tail.statements.append(statement)
         return tail
 
-    def _branch(self, statement: object, branch: Block, label: str = "") -> _Tail:
+    def _branch(self, statement: Statement, branch: Block, label: str = "") -> _Tail:
         """Appends a statement that may enter `branch`, and gives the tail of that. The other case continues in line."""
         tail = self._append(statement)
         return _Tail(tail.node, branch, label, tail.depth + 1, tail.place)
 
-    def _fork(self, test: Code, label: str = "") -> _Tail:
+    def _fork(self, test: Expression, label: str = "") -> _Tail:
         branch: Block = []
-        return self._branch(["if", test, branch, []], branch, label)
+        return self._branch(tree.If(test, branch), branch, label)
 
     # Control flow
 
@@ -222,7 +224,7 @@ class _Generator:
     def _loop(self, loop: ir.While | ir.For) -> None:
         place = self._place
         if isinstance(loop, ir.For):
-            self._append(["assign", loop.iterator, ir.call("iter", loop.iterable)])
+            self._append(tree.Assign(loop.iterator, ir.call("iter", loop.iterable)))
         head = self._new_program("loop")
         finished = self._loop_test(loop)
         breaks, continues = targets = _Target(len(self._finals)), _Target(len(self._finals))
@@ -239,17 +241,17 @@ class _Generator:
         """Starts a round, and gives the tails on which the loop is finished."""
         if isinstance(loop, ir.For):
             exhausted: Block = []
-            return [self._branch(["advance", loop.target, loop.iterator, exhausted], exhausted, "done")]
+            return [self._branch(tree.Advance(loop.target, loop.iterator, exhausted), exhausted, "done")]
         self.block(loop.before)
         # `while True:` ends only by a jump, so it needs no edge for a false test.
-        return [self._fork(["unary", "not", loop.test], "done")] if self._tails and loop.test is not True else []
+        return [self._fork(tree.UnaryOp("not", loop.test), "done")] if self._tails and loop.test is not True else []
 
     def _jump(self, target: _Target) -> None:
         if len(self._finals) > target.finals:
             final = self._finals[-1]
             if target not in final.targets:
                 final.targets.append(target)
-            self._append(["assign", final.reason, final.targets.index(target)])
+            self._append(tree.Assign(final.reason, final.targets.index(target)))
             final.tails += self._tails
         else:
             target.tails += self._tails
@@ -271,13 +273,13 @@ class _Generator:
         self._finals.pop()
         self._catches, self._place = outer, place
         if can_fail := self._enter(catch, "finally", statement.final.error):
-            self._append(["assign", final.reason, _FAILED])
+            self._append(tree.Assign(final.reason, _FAILED))
         self._tails += final.tails
         self.block(statement.final.body)
         if self._tails and can_fail:
-            again = ir.Raise(statement.final.error)
+            again = tree.RaiseError(statement.final.error)
             # If no jump enters the clause, only a failure can, so the reason needs no test.
-            self._statement(ir.If(["compare", "==", final.reason, _FAILED], [again]) if final.targets else again)
+            self._statement(ir.If(tree.Compare("==", final.reason, _FAILED), [again]) if final.targets else again)
         self._resume(final)
         self._tails = after.tails
 
@@ -287,7 +289,7 @@ class _Generator:
             others: list[_Tail] = []
             # A reason that matched no other target must be the last one's, so that needs no test.
             if target is not final.targets[-1]:
-                taken = self._fork(["compare", "==", final.reason, reason])
+                taken = self._fork(tree.Compare("==", final.reason, reason))
                 others, self._tails = self._tails, [taken]
             self._jump(target)
             self._tails = others
@@ -316,5 +318,5 @@ class _Generator:
         for edge in catch.edges:
             edge.sink_node_name = name
         if target is not None:
-            self._append(["assign", target, ["caught"]])
+            self._append(tree.Assign(target, tree.Caught()))
         return True

@@ -10,16 +10,17 @@ The analysis ignores the order of statements. If it errs, a run stores objects t
 import hashlib
 import json
 from collections import Counter, defaultdict
-from collections.abc import Hashable, Iterable
+from collections.abc import Hashable, Iterable, Sequence
 from typing import Any
 
+from konik.api.programs import tree, walker
+from konik.api.programs.tree import Assignable, Expression
 from konik.sdk.compiler import catalog, effects, ir
-from konik.sdk.compiler.ir import Code, Constant, Variable
+from konik.sdk.compiler.ir import Constant, Variable
 from konik.sdk.compiler.source import Source
 from konik.sdk.compiler.translator import Translator
 from konik.sdk.compiler.types import Annotation, is_immutable
 from konik.sdk.compiler.uses import COMPARISON, Operation, Reach, Use, classes_in
-from konik.sdk.values.narrowing import is_dict
 from konik.sdk.values.records import is_record, library_of, record_of
 
 Objects = set[int | str]
@@ -39,21 +40,22 @@ class Identities:
     def __init__(self, to: Translator, inputs: Iterable[Variable]) -> None:
         self._to = to
         functions = to.module.functions
-        self._nodes: dict[str | None, list[Any]] = {
-            None: [node for thread in to.threads for node in effects.nodes_of(thread.body)],
-            **{id: list(effects.nodes_of([*each["body"], each.get("defaults")])) for id, each in functions.items()},
-        }
-        self._constants = [node for nodes in self._nodes.values() for node in nodes if isinstance(node, Constant)]
+        bodies = [each.body for each in to.threads]
+        self._nodes: dict[str | None, list[tree.Node]] = {None: list(walker.walk(bodies))}
+        self._nodes.update({id: list(walker.walk(each)) for id, each in functions.items()})
+        # The stored keys of equal objects are numbered in this order.
+        self._constants = walker.find([*reversed(functions.values()), *reversed(bodies)], Constant)
+        self._constant_codes = {id(each.code) for each in self._constants}
         self._values = {id(each.value): each.value for each in self._constants}
-        self._inside = {id(each.value): self._mentioned(list(each)) for each in self._constants}
+        self._inside = {id(each.value): self._mentioned(each.code) for each in self._constants}
         self._methods = _called_through_classes(to.module.classes.values())
-        self._parameters = {name for each in functions.values() for name in each["parameters"]}
+        self._parameters = {name for each in functions.values() for name in each.parameters}
         self._held = defaultdict[Hashable, Objects](set, {each: {_ARRIVED} for each in inputs})
         """By variable, and by a tuple for a function's parameter or result."""
         self._contained: Objects = {each for inside in self._inside.values() for each in inside}
         for method in self._methods:
-            self._contained |= self._mentioned(functions[method].get("defaults"))
-            self._held.update({("parameter", name): {_CONTAINED} for name in functions[method]["parameters"]})
+            self._contained |= self._mentioned(functions[method].defaults)
+            self._held.update({("parameter", name): {_CONTAINED} for name in functions[method].parameters})
         self._inserted: Objects = set()
         """What a mutation can have put into an existing object."""
         self._placed: Objects = set()
@@ -67,62 +69,62 @@ class Identities:
     def _size(self) -> int:
         return sum(map(len, (self._contained, self._inserted, *self._held.values())))
 
-    def _mentioned(self, code: Code) -> Objects:
-        found: Objects = {id(each.value) for each in effects.nodes_of([code]) if isinstance(each, Constant)}
+    def _mentioned(self, code: walker.Code) -> Objects:
+        found: Objects = {id(each.value) for each in walker.find(code, Constant)}
         return found & self._values.keys()
 
-    def _follow(self, node: Any, function: str | None) -> None:
-        kept: list[Code] = []
+    def _follow(self, node: tree.Node, function: str | None) -> None:
+        kept: Sequence[Expression] = []
         match node:
-            case ["assign" | "let", target, value]:
+            case tree.Assign(target, value) | tree.Let(target, value):
                 self._store(target, self._objects(value))
             case ir.For(target=target, iterable=iterable):
                 self._store(target, self._parts(self._objects(iterable)))
-            case ["comprehension", str(kind), element, [*clauses]]:
-                kept = element if kind == "dict" else [element]
-                for target, iterable, _ in clauses:
-                    self._store(target, self._parts(self._objects(iterable)))
-            case ["list" | "tuple" | "set", *items] | ["exception", str(), [*items]] | ["lambda", list(), *items]:
+            case tree.Comprehension(_, element, clauses):
+                kept = [element.key, element.value] if isinstance(element, tree.Pair) else [element]
+                for clause in clauses:
+                    self._store(clause.target, self._parts(self._objects(clause.iterable)))
+            case tree.Display(items) | tree.NewException(_, items) | tree.InitializeException(_, items):
                 kept = items
-            case ["initialize exception", _, [*items]]:
-                kept = items
-            case ["dict", *entries] | ["keywords", str(), [*entries], _]:
-                kept = [part for entry in entries for part in ir.parts_of(entry)]
-            case ["new" | "restore" | "validate", str(), fields, *_] if is_dict(fields):
+            case tree.LambdaExpression(_, body):
+                kept = [body]
+            case tree.DictDisplay(pairs) | tree.Keywords(_, pairs):
+                kept = [part for pair in pairs for part in (pair.key, pair.value)]
+            case tree.New(_, fields) | tree.Restore(_, fields) | tree.Validate(_, fields):
                 kept = list(fields.values())
-            case ["call", str(name), [*arguments], keywords] if is_dict(keywords):
+            case tree.BuiltInCall(name, arguments, keywords):
                 kept = [*(arguments if name in _PICKING_FUNCTIONS else ()), *keywords.values()]
-            case ["method", receiver, str(name), [*arguments], keywords] if is_dict(keywords):
+            case tree.MethodCall(receiver, name, arguments, keywords):
                 kept = [*arguments, *keywords.values(), *([] if name in catalog.METHODS else [receiver])]
                 for each in kept if name in effects.MUTATORS else ():
                     self._inserted |= (objects := self._objects(each)) | self._parts(objects)
-            case ["function", str(), list(), keywords] if is_dict(keywords):
+            case tree.FunctionCall(_, _, keywords):
                 for name, each in keywords.items():
                     self._held["parameter", name] |= self._objects(each)
-            case ["return", value]:
+            case tree.Return(value):
                 self._held["result", function] |= self._objects(value)
                 kept = [value] if function in self._methods else []
             case _:
                 pass
         for each in kept:
             self._contained |= (objects := self._objects(each))
-            if not isinstance(node, Constant | ir.For) and node[0] not in ("call", "method"):
+            if id(node) not in self._constant_codes and not isinstance(node, tree.BuiltInCall | tree.MethodCall):
                 self._placed |= objects
 
-    def _store(self, target: Code, objects: Objects) -> None:
+    def _store(self, target: Assignable, objects: Objects) -> None:
         match target:
             case Variable():
                 self._held[target] |= objects
-            case ["unpack", *targets]:
+            case tree.Unpack(targets):
                 for each in targets:
                     self._store(each, self._parts(objects))
-            case ["star", inner]:
+            case tree.StarTarget(inner):
                 self._store(inner, {_MADE})
             case _:
                 self._contained |= objects
                 self._inserted |= objects
 
-    def _objects(self, code: Code) -> Objects:
+    def _objects(self, code: Expression) -> Objects:
         match code:
             case Constant():
                 return {id(code.value)} if id(code.value) in self._values else {_MADE}
@@ -133,26 +135,28 @@ class Identities:
                 # items.
                 is_lambdas = ".%" in code.name
                 return {_CONTAINED} if is_lambdas else set(self._held[code])
-            case ["output", _]:
+            case tree.StepOutput():
                 return {_ARRIVED}
-            case ir.Sensitivity(code=inner) | ["let", _, inner] | ["inplace", _, inner, _]:
+            case ir.Sensitivity(code=inner) | tree.Let(_, inner) | tree.InPlaceOp(_, inner):
                 return self._objects(inner)
             # This is `ir.last_of`.
-            case ["item", ["tuple", *_, last], -1]:
+            case tree.Item(tree.TupleDisplay([*_, last]), -1):
                 return self._objects(last)
-            case ["choose", _, *choices] | ["and" | "or", *choices]:
+            case tree.Choose(_, then, otherwise):
+                return self._objects(then) | self._objects(otherwise)
+            case tree.AndOp(choices) | tree.OrOp(choices):
                 return {each for choice in choices for each in self._objects(choice)}
-            case ["item", _, ["slice", *_]]:
+            case tree.Item(_, tree.SliceIndex()):
                 return {_MADE}
-            case ["item" | "attribute", owner, _]:
+            case tree.Item(owner) | tree.Attribute(owner):
                 return self._parts(self._objects(owner))
-            case ["method", owner, str(name), [*arguments], _] if name in _PICKING_METHODS:
-                return self._parts(self._objects(owner)) | self._objects(["or", *arguments[1:]])
-            case ["method", _, str(name), _, _] if name not in catalog.METHODS:
+            case tree.MethodCall(owner, name, arguments) if name in _PICKING_METHODS:
+                return self._parts(self._objects(owner)) | self._objects(tree.OrOp(arguments[1:]))
+            case tree.MethodCall(_, name) if name not in catalog.METHODS:
                 return {_CONTAINED}
-            case ["call", str(name), _, _] if name in _PICKING_FUNCTIONS:
+            case tree.BuiltInCall(name) if name in _PICKING_FUNCTIONS:
                 return {_CONTAINED}
-            case ["function", str(function), _, _]:
+            case tree.FunctionCall(function):
                 return set(self._held["result", function])
             case _:
                 return set() if ir.is_literal(code) else {_MADE}
@@ -192,7 +196,7 @@ class Identities:
         """In Python, later calls would see such a change. A refusal would also hit runs that never make it."""
         for nodes in self._nodes.values():
             file, line = source.file, source.tree.lineno
-            for node in reversed(nodes):  # In this order, a Place comes before its statement.
+            for node in nodes:
                 if isinstance(node, ir.Place):
                     file, line = node.file, node.line
                 for receiver, member in effects.mutations_of(node):
@@ -224,7 +228,7 @@ class Identities:
             kind for kind in set(map(type, self._values.values())) if is_record(kind) and not record_of(kind).has_eq
         }
 
-    def _refuse_copies(self, use: Use, constant: Code, other: Code) -> None:
+    def _refuse_copies(self, use: Use, constant: Expression, other: Expression) -> None:
         """A value that crosses a step is a copy, so whether the sender had the module's object is lost."""
         ids = {each for each in self._objects(constant) if isinstance(each, int)}
         if use.operation is Operation.IDENTITY:
@@ -247,7 +251,7 @@ class Identities:
 
     def share(self) -> None:
         """Rewrites the constants. An object that only one other holds, once, needs no name of its own."""
-        first = {id(each.value): each for each in reversed(self._constants)}
+        first = {id(each.value): each for each in self._constants}
         held = [part for each in self._constants for part in _held_by(each)]
         nested, counts = (
             set(map(id, held)),
@@ -258,14 +262,14 @@ class Identities:
         for value, constant in first.items():
             if value in named or counts[value] > 1:
                 # A run that migrates keeps the object for as long as the module has an equal one.
-                digest = hashlib.blake2b(json.dumps(constant).encode(), digest_size=8).hexdigest()
+                digest = hashlib.blake2b(json.dumps(constant, default=ir.as_json).encode(), digest_size=8).hexdigest()
                 equals[digest] += 1
                 keys[value] = f"{digest}-{equals[digest]}"
         for constant in {id(each): each for each in self._constants}.values():
-            if constant[0] == "new" and library_of(type(constant.value)) == "pydantic":
-                constant[:] = ["restore", *constant[1:], False]  # Validation would copy its lists.
+            if isinstance(new := constant.code, tree.New) and library_of(type(constant.value)) == "pydantic":
+                constant.code = tree.Restore(new.class_id, new.fields, False)  # Validation would copy its lists.
             if id(constant.value) in keys:
-                constant[:] = ["shared", keys[id(constant.value)], list(constant)]
+                constant.code = tree.SharedConstant(keys[id(constant.value)], constant.code)
 
 
 def _called_through_classes(entries: Iterable[dict[str, Any]]) -> set[str]:
@@ -278,9 +282,10 @@ def _called_through_classes(entries: Iterable[dict[str, Any]]) -> set[str]:
     return found
 
 
-def _held_by(code: Code) -> list[Constant]:
+def _held_by(constant: Constant) -> list[Constant]:
     """The constants directly inside a constant."""
-    return [each for part in ir.parts_of(code) for each in ([part] if isinstance(part, Constant) else _held_by(part))]
+    nodes = walker.walk(constant.code, descend=lambda node: not isinstance(node, Constant))
+    return [each for each in nodes if isinstance(each, Constant)]
 
 
 def _is_scalar(variable: Variable) -> bool:

@@ -1,20 +1,20 @@
 """The compiler's intermediate representation (IR).
 
-Statements are the classes below. An expression is already in the form that the state machine evaluates: nested lists
-such as `["binary", "+", a, b]`, with `Variable` objects in place of names. Expressions never contain steps.
+It is the tree of `konik.api.programs`, with the nodes below for what only the compiler knows: steps, the statements
+that can contain them, and variables whose names are not final. Expressions never contain steps.
 """
 
-from collections.abc import Callable, Container, Iterator
-from dataclasses import dataclass, field
-from typing import Any, cast
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any, Self, TypeGuard
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node
+from konik.api.programs import tree, walker
+from konik.api.programs.serialization import stored
+from konik.api.programs.tree import Assignable, Expression, Statement
 
-Code = Any
-"""An expression, or a simple statement such as `["assign", target, value]`."""
-Block = list[Any]
-"""Statements: `Code`, or instances of the classes below."""
+Block = list[Statement]
 
 
 @dataclass(eq=False)
@@ -56,7 +56,7 @@ class Thread:
 
 
 @dataclass(eq=False)
-class Variable:
+class Variable(tree.Computation, Assignable):
     """A name of the workflow, or a temporary. Temporaries that are never live together may share a name."""
 
     name: str
@@ -71,16 +71,49 @@ class Variable:
     """The variable whose object, or part of it, was last assigned to this one."""
 
 
-@dataclass(frozen=True)
-class Sensitivity:
+@dataclass
+class Wrapper(tree.Computation):
+    """An expression with a note for a later pass, which may replace `code`. Only `code` is stored."""
+
+    code: Expression
+
+    def parts(self) -> Sequence[object]:
+        return (self.code,)
+
+    def with_parts(self, parts: Sequence[Any]) -> Self:
+        return replace(self, code=parts[0])
+
+
+@dataclass
+class Sensitivity(Wrapper):
     """Marks an expression as masked data, or as an unmasked field of a record that has masked ones."""
 
-    code: Code
     is_masked: bool
 
 
+@dataclass
+class Constant(Wrapper):
+    """An expression that gives a collection or record of the user's module. `identity.py` decides if as a copy."""
+
+    value: object = field(compare=False)
+    may_change: bool = field(compare=False)
+
+
+class Output(tree.StepOutput):
+    """The expression for the output of a step, which may be computed from what the step was `given`."""
+
+    given: Sequence[Expression]
+    annotation: Any
+
+    def parts(self) -> Sequence[object]:
+        return (self.described,)
+
+    def with_parts(self, parts: Sequence[Any]) -> Self:
+        return self
+
+
 @dataclass(frozen=True)
-class Place:
+class Place(Statement):
     """The source of the statements that follow."""
 
     file: str
@@ -93,7 +126,7 @@ class Argument:
     """A field of a step's node, and the expression that fills it when the thread arrives."""
 
     field: VariableAssignment
-    code: Code
+    code: Expression
     type: Any
     """The description of the type that the value is encoded as."""
     is_maskable: bool = False
@@ -106,11 +139,18 @@ class Permit:
     """What a task or a block asks of a limit. Each option is a literal, or an expression that keeps its value."""
 
     limit: str
-    options: tuple[tuple[str, Code], ...]
+    options: tuple[tuple[str, Expression], ...]
+
+
+class Compound(Statement):
+    """A statement that `graph.py` can turn into graph nodes. Passes change it in place, and not with `rewrite`."""
+
+    def parts(self) -> Sequence[object]:
+        return *targets_of(self), *expressions_of(self), *blocks_of(self)
 
 
 @dataclass
-class Step:
+class Step(Compound):
     """A node that is not a program: a task, a wait, a child workflow, a group of threads or the exit."""
 
     name: str
@@ -118,21 +158,21 @@ class Step:
     refuse: Callable[[str], Exception] = AssertionError
     """Makes an error at the step's line. The steps that the compiler adds have none."""
     arguments: list[Argument] = field(default_factory=list)
-    shielded_if: Code = None
+    shielded_if: Expression = None
     """The condition under which the step is clean-up. It is no argument, because no data flows from it to the step."""
     is_asyncio_sleep: bool = False
 
 
 @dataclass
-class If:
-    test: Code
+class If(Compound):
+    test: Expression
     then: Block
     otherwise: Block = field(default_factory=list)
 
 
 @dataclass
-class While:
-    test: Code
+class While(Compound):
+    test: Expression
     body: Block
     otherwise: Block = field(default_factory=list)
     before: Block = field(default_factory=list)
@@ -140,9 +180,9 @@ class While:
 
 
 @dataclass
-class For:
-    target: Code
-    iterable: Code
+class For(Compound):
+    target: Assignable
+    iterable: Expression
     iterator: Variable
     """Keeps the position while the body waits at a step."""
     body: Block
@@ -169,7 +209,7 @@ class Finally:
 
 
 @dataclass
-class Try:
+class Try(Compound):
     body: Block
     handlers: list[Handler]
     otherwise: Block = field(default_factory=list)
@@ -178,118 +218,91 @@ class Try:
     """Whether its handlers are reached by failure edges even if it has no step."""
 
 
-@dataclass
-class Raise:
-    error: Code
-    cause: list[Code] = field(default_factory=list)
-    """Empty without `from`; `from None` is a cause too."""
-
-
 @dataclass(eq=False)
-class Inlined:
+class Inlined(Compound):
     """The body of the workflow or of an inlined helper function. `Return` leaves it."""
 
     body: Block = field(default_factory=list)
 
 
 @dataclass
-class Return:
+class Return(Statement):
     function: Inlined
 
 
-class Break:
-    """Leaves the innermost loop."""
-
-
-class Continue:
-    """Starts the next round of the innermost loop."""
-
-
-def call(name: str, *arguments: Code) -> Code:
+def call(name: str, *arguments: Expression) -> Expression:
     """A call of a built-in function."""
-    return ["call", name, list(arguments), {}]
+    return tree.BuiltInCall(name, arguments)
 
 
-def method(receiver: Code, name: str, *arguments: Code) -> Code:
-    return ["method", receiver, name, list(arguments), {}]
+def method(receiver: Expression, name: str, *arguments: Expression) -> Expression:
+    return tree.MethodCall(receiver, name, arguments)
+
+
+DISPLAYS: dict[str, type[tree.Display]] = {"list": tree.ListDisplay, "tuple": tree.TupleDisplay, "set": tree.SetDisplay}
 
 
 CANCELLATIONS = ("Aborted", "DeadlineReached")
 
 
-def is_cancellation(*errors: Variable) -> Code:
+def is_cancellation(*errors: Variable) -> Expression:
     """Whether one of the exceptions is an abort or a deadline."""
-    tests = [["isinstance", each, [f"exception:{name}" for name in CANCELLATIONS]] for each in errors]
-    return tests[0] if len(tests) == 1 else ["or", *tests]
+    tests = [tree.IsInstance(each, [f"exception:{name}" for name in CANCELLATIONS]) for each in errors]
+    return tests[0] if len(tests) == 1 else tree.OrOp(tests)
 
 
-def last_of(*expressions: Code) -> Code:
+def last_of(*expressions: Expression) -> Expression:
     """Evaluates the expressions in order and gives the last one."""
-    return expressions[0] if len(expressions) == 1 else ["item", ["tuple", *expressions], -1]
+    return expressions[0] if len(expressions) == 1 else tree.Item(tree.TupleDisplay(expressions), -1)
 
 
-def is_literal(code: Code) -> bool:
+def is_literal(code: walker.Code) -> TypeGuard[tree.Literal]:
     return code is None or isinstance(code, bool | int | float | str)
 
 
-def is_lazy(code: Code) -> bool:
+def is_lazy(code: Expression) -> bool:
     """Whether the expression gives an iterator that runs code of the workflow, and so cannot be stored."""
     match code:
-        case ["comprehension", "generator", *_] | ["call", "map" | "filter", *_]:
+        case tree.Comprehension("generator") | tree.BuiltInCall("map" | "filter"):
             return True
-        case ["call", "enumerate" | "zip" | "iter", [*arguments], _]:
+        case tree.BuiltInCall("enumerate" | "zip" | "iter", arguments):
             return any(map(is_lazy, arguments))
         case _:
             return False
 
 
-def is_lambda(code: Code) -> bool:
-    return isinstance(code, list) and code[:1] == ["lambda"]
+def is_lambda(code: Expression) -> bool:
+    return isinstance(code, tree.LambdaExpression)
 
 
-class Constant(list[Any]):
-    """An expression that gives a collection or record of the user's module. `identity.py` decides if as a copy."""
-
-    def __init__(self, code: Code, value: object, may_change: bool) -> None:
-        super().__init__(code)
-        self.value, self.may_change = value, may_change
+def built(code: walker.C) -> walker.C | Expression:
+    """The expression that builds the value, whether or not that is a constant."""
+    return code.code if isinstance(code, Constant) else code
 
 
-def fresh(code: Code, kept: Container[int] = ()) -> Code:
+def fresh(code: Expression, kept: Container[int] = ()) -> Expression:
     """A constant's code for an object that is made again each time. `kept` has the `id` of parts that are not."""
-    if isinstance(code, dict):
-        return {name: fresh(part, kept) for name, part in cast("dict[str, Code]", code).items()}
-    if not isinstance(code, list) or (isinstance(code, Constant) and id(code.value) in kept):
-        return cast(Code, code)
-    return [fresh(part, kept) for part in parts_of(code)]
-
-
-class Output(list[Any]):
-    """The expression for the output of a step, which may be computed from what the step was `given`."""
-
-    def __init__(self, type: Any, given: list[Code], annotation: Any) -> None:
-        super().__init__(["output", type])
-        self.given, self.annotation = given, annotation
+    return walker.rewrite(code, lambda x: x.code if isinstance(x, Constant) and id(x.value) not in kept else x)
 
 
 MODULE = Variable("module", None)
 """Stands for the user's module, as the variable that holds every `Constant`."""
 
 
-def root_of(code: Code) -> Variable | None:
+def root_of(code: walker.Code) -> Variable | None:
     """The variable that a chain of attributes and items starts from."""
     match code:
         case Variable():
             return code
         case Constant():
             return MODULE
-        case Sensitivity(inner) | ["attribute" | "item", inner, _]:
+        case Sensitivity(inner) | tree.Attribute(inner) | tree.Item(inner):
             return root_of(inner)
         case _:
             return None
 
 
-def blocks_of(statement: object) -> list[Block]:
+def blocks_of(statement: Statement) -> list[Block]:
     """The blocks that are directly nested in a statement."""
     match statement:
         case If():
@@ -307,82 +320,75 @@ def blocks_of(statement: object) -> list[Block]:
             return []
 
 
-def expressions_of(statement: object) -> list[Code]:
-    """The expressions of a statement, without those of its nested blocks."""
+def targets_of(statement: Statement) -> list[Assignable]:
+    """The targets of a `for` loop, or of the `except` clauses of a `try`."""
+    if isinstance(statement, Try):
+        return [each.target for each in statement.handlers if each.target is not None]
+    return [statement.target] if isinstance(statement, For) else []
+
+
+def expressions_of(statement: Statement) -> list[Expression | Statement]:
+    """The expressions of a statement, without those of its nested blocks. A simple statement stands for its own."""
     match statement:
         case If(test=test) | While(test=test):
             return [test]
         case For():
             return [statement.iterable]
-        case Raise():
+        case tree.RaiseError():
             return [statement.error]
         case Step():
             return [each.code for each in statement.arguments]
+        case Compound() | Place() | Return() | tree.Break() | tree.Continue():
+            return []
         case _:
-            return [statement] if isinstance(statement, list) else []
+            return [statement]
 
 
-def reads(block: Block, variable: Variable) -> bool:
-    """Whether the variable occurs in the block, at any depth."""
-    is_direct = any(leaf is variable for each in block for code in expressions_of(each) for leaf in leaves_of(code))
-    return is_direct or any(reads(inner, variable) for each in block for inner in blocks_of(each))
+def statements_in(code: walker.Code) -> Iterator[Statement]:
+    """The statements of blocks, at any depth."""
+    nodes = walker.walk(code, descend=lambda node: isinstance(node, Compound))
+    return (each for each in nodes if isinstance(each, Statement))
 
 
-def lowered(statement: object) -> Code:
-    """A step-free statement in the form of a program. Nested statements are left for the caller to lower."""
-    match statement:
+def lowered(node: tree.Node) -> tree.Node | tree.Literal:
+    """A step-free node of the compiler as a program has it. Its children are left for the caller to lower."""
+    match node:
+        case Wrapper():
+            return node.code
         case If():
-            return ["if", statement.test, statement.then, statement.otherwise]
+            return tree.If(node.test, node.then, node.otherwise)
         case While():
-            return ["while", statement.test, statement.body, statement.otherwise]
+            return tree.While(node.test, node.body, node.otherwise)
         case For():
-            return ["for", statement.target, statement.iterable, statement.body, statement.otherwise]
+            return tree.For(node.target, node.iterable, node.body, node.otherwise)
         case Try():
-            handlers = [[each.classes, each.target, each.body] for each in statement.handlers]
-            return [
-                "try",
-                statement.body,
-                handlers,
-                statement.otherwise,
-                statement.final.body if statement.final else [],
-            ]
-        case Raise():
-            return ["raise", statement.error, *statement.cause]
-        case Break():
-            return ["break"]
-        case Continue():
-            return ["continue"]
-        case Sensitivity():
-            return statement.code
+            handlers = [tree.ExceptClause(each.classes, each.target, each.body) for each in node.handlers]
+            return tree.Try(node.body, handlers, node.otherwise, node.final.body if node.final else [])
         case _:
-            raise AssertionError(f"{statement!r} is not part of a program")
+            raise AssertionError(f"{node!r} is not part of a program")
 
 
-def parts_of(code: Code) -> list[Code]:
-    """The direct parts of an expression or of a step-free statement."""
-    if is_literal(code) or isinstance(code, Variable | Place):
+def as_json(node: tree.Node) -> tree.Json:
+    """Like `stored`, for any node that `lowered` accepts too."""
+    return stored(node) if isinstance(node, tree.Form) else lowered(node)
+
+
+def anonymous_json(node: tree.Node) -> tree.Json:
+    """Like `as_json`, without names and places. Stored graphs and digests depend on this shape."""
+    if isinstance(node, Variable | Place):
         return []
-    if isinstance(code, dict):
-        return list(cast("dict[str, Code]", code).values())
-    if isinstance(code, Sensitivity):
-        return [code.code]
-    return cast("list[Code]", code if isinstance(code, list) else lowered(code))
+    return [node.code] if isinstance(node, Sensitivity) else as_json(node)
 
 
-def leaves_of(code: Code) -> Iterator[Variable | Sensitivity]:
-    """The variables and the marked expressions in an expression or a step-free statement."""
-    pending = [code]
-    while pending:
-        each = pending.pop()
-        if isinstance(each, Variable | Sensitivity):
-            yield each
-        else:
-            pending += parts_of(each)
-
-
-def depth_of(code: Code) -> int:
-    """How deeply the lists of its program form are nested."""
+def depth_of(code: walker.Code) -> int:
+    """How deeply the lists of its JSON are nested."""
     level, depth = [code], 0
     while level:
-        level, depth = [part for each in level for part in parts_of(each)], depth + 1
+        level, depth = [part for each in level for part in _elements(each)], depth + 1
     return depth
+
+
+def _elements(code: walker.Code) -> Iterable[walker.Code]:
+    while isinstance(code, tree.Node):
+        code = anonymous_json(code)
+    return code.values() if isinstance(code, dict) else code if isinstance(code, (list, tuple)) else ()

@@ -8,8 +8,8 @@ from collections.abc import Iterable, Mapping
 from hashlib import blake2b
 from typing import Any, get_args
 
+from konik.api.programs import tree, walker
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.effects import nodes_of
 from konik.sdk.compiler.masking import Masking, holds_mask, is_masked_whole
 from konik.sdk.compiler.translator import Translator
 from konik.sdk.compiler.types import Annotation, class_of
@@ -17,7 +17,7 @@ from konik.sdk.values import schema
 from konik.sdk.values.records import is_record, record_of
 
 
-def mask_table(to: Translator, inputs: Iterable[ir.Variable], programs: Mapping[str, ir.Block]) -> dict[str, Any]:
+def mask_table(to: Translator, inputs: Iterable[ir.Variable], programs: Mapping[str, walker.Code]) -> dict[str, Any]:
     """`statemachine/plan/mask_tables.py` describes the result. `programs` has the code of each graph node."""
     masking, classes = to.masking, to.module.class_ids
     declared = {
@@ -33,15 +33,15 @@ def mask_table(to: Translator, inputs: Iterable[ir.Variable], programs: Mapping[
     }
 
 
-def _is_origin(value: ir.Code, masking: Masking) -> bool:
+def _is_origin(value: walker.Code, masking: Masking) -> bool:
     """Whether only the declaration of its variable masks the value. An output has its own entry."""
     return not (ir.is_literal(value) or isinstance(value, ir.Output) or masking.is_masked(value))
 
 
-def _of_output(program: ir.Block, masking: Masking) -> dict[str, bool]:
-    for node in nodes_of(program):
+def _of_output(program: walker.Code, masking: Masking) -> dict[str, bool]:
+    for node in walker.walk_values(program):
         match node:
-            case ["assign", ir.Variable() as target, ir.Output()] if target in masking.names:
+            case tree.Assign(ir.Variable() as target, ir.Output()) if target in masking.names:
                 return {"": True}
             case ir.Output():
                 return {"": True} if masking.is_masked(node) else _fields(node.annotation)
@@ -62,11 +62,11 @@ def _fields(annotation: Annotation, path: str = "", enclosing: tuple[object, ...
     return dict(sorted(found)) if any(is_masked for _, is_masked in found) else {path: True}
 
 
-def _shape(code: ir.Code) -> str:
+def _shape(code: walker.Code) -> str:
     """A digest of the expression that ignores the names of variables. That of a function is its last `return`."""
     match code:
-        case [*_, ["return", value]]:
+        case [*_, tree.Return(value)]:
             return _shape(value)
         case _:
-            text = json.dumps(code, default=ir.parts_of)
+            text = json.dumps(code, default=ir.anonymous_json)
             return blake2b(text.encode(), digest_size=8).hexdigest()

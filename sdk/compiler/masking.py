@@ -11,10 +11,12 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import chain
-from typing import Any, NamedTuple, get_args
+from typing import NamedTuple, get_args
 
+from konik.api.programs import tree, walker
+from konik.api.programs.tree import Expression, Statement
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.ir import Block, Code, Output, Sensitivity, Thread, Variable, leaves_of, root_of
+from konik.sdk.compiler.ir import Block, Output, Sensitivity, Thread, Variable, root_of
 from konik.sdk.compiler.module import Module, content_type
 from konik.sdk.compiler.types import Annotation, class_of, is_immutable
 from konik.sdk.errors import TaskSignatureError
@@ -30,7 +32,7 @@ class _Flow(NamedTuple):
     """The variable, or the object that it refers to, may keep something of the value."""
 
     variable: Variable
-    value: Code
+    value: walker.Code
     is_deep: bool = False
     """Whether a mutation may change an object inside the variable's object."""
 
@@ -41,7 +43,7 @@ class Masking:
     """Variables whose annotation is masked, or has a masked field."""
     names: dict[Variable, str] = field(default_factory=dict)
     """The declared variables whose mask is not a record field's, each with its name in a migration's report."""
-    arguments: list[tuple[str, Code]] = field(default_factory=list)
+    arguments: list[tuple[str, Expression]] = field(default_factory=list)
     """What the masked parameters of tasks and child workflows are given, each with its parameter's description."""
     _assignments: list[_Flow] = field(default_factory=list)
     _mutations: list[_Flow] = field(default_factory=list)
@@ -52,19 +54,19 @@ class Masking:
     _members: dict[str, list[str]] = field(default_factory=lambda: defaultdict(list))
     """The functions of the methods and properties with each name."""
 
-    def on_assignment(self, variable: Variable, value: Code) -> None:
+    def on_assignment(self, variable: Variable, value: walker.Code) -> None:
         self._assignments.append(_Flow(variable, value))
 
-    def on_mutation(self, receiver: Code, value: Code) -> None:
+    def on_mutation(self, receiver: Expression, value: walker.Code) -> None:
         """The object of `receiver` may keep something of `value`."""
         root, is_deep = root_of(receiver), not isinstance(receiver, Variable)
         self._mutations += [_Flow(each, value, is_deep) for each in ([root] if root else _mutable_in(receiver))]
 
-    def on_argument(self, parameter: str, annotation: Annotation, value: Code) -> None:
+    def on_argument(self, parameter: str, annotation: Annotation, value: Expression) -> None:
         if is_masked_whole(annotation):
             self.arguments.append((parameter, value))
 
-    def values_of(self, variable: Variable) -> list[Code]:
+    def values_of(self, variable: Variable) -> list[walker.Code]:
         """The expressions that are assigned to the variable, or stored in its object."""
         return [each.value for each in chain(self._assignments, self._mutations) if each.variable is variable]
 
@@ -78,8 +80,8 @@ class Masking:
         `fails_masked` says whether a step can fail with masked data although it was given none.
         """
         self._read_module(module)
-        blocks = [*(each.body for each in threads), *(each["body"] for each in module.functions.values())]
-        parts = [part for block in blocks for code in _codes(block) for part in _parts(code)]
+        blocks = [*(each.body for each in threads), *(each.body for each in module.functions.values())]
+        parts = walker.find(blocks, tree.Form)
         self._add_callbacks(parts)
         self._add_missing_keys(parts)
         self._add_calls(parts, module)
@@ -93,11 +95,10 @@ class Masking:
         # A failure that is raised again keeps its own mask. Only a name for it can reveal its text.
         self._derived -= caught
 
-    def is_masked(self, code: Code) -> bool:
+    def is_masked(self, code: walker.Code) -> bool:
         """Whether an expression or a step-free statement touches masked data."""
-        pending = [code]
-        while pending:
-            match each := pending.pop():
+        for each in walker.walk(code, descend=_is_unmarked):
+            match each:
                 case Variable():
                     if each in self.declared or each in self._derived:
                         return True
@@ -109,34 +110,35 @@ class Masking:
                     owner = _owner_of(each)
                     if owner in self._derived if isinstance(owner, Variable) else self._was_given_mask(owner):
                         return True
-                    pending += [owner] if isinstance(owner, ir.Constant) and ir.MODULE in self._derived else []
+                    if isinstance(owner, ir.Constant) and ir.MODULE in self._derived and self.is_masked(owner):
+                        return True
                 case _ if self._was_given_mask(each) or self._makes_mask(each):
                     return True
                 case _:
-                    pending += ir.parts_of(each)
+                    pass
         return False
 
-    def _was_given_mask(self, code: Code) -> bool:
+    def _was_given_mask(self, code: walker.Code) -> bool:
         return isinstance(code, Output) and self.is_masked(code.given)
 
-    def _makes_mask(self, code: Code) -> bool:
+    def _makes_mask(self, code: tree.Node) -> bool:
         match code:
-            case ["new" | "model" | "restore" | "validate" | "exception", str(id), _, *_]:
+            case tree.New(id) | tree.NewModel(id) | tree.Restore(id) | tree.Validate(id) | tree.NewException(id):
                 return id in self._classes
             case _:
                 return any(self.is_masked(self.result_of(each)) for each in self.called(code))
 
-    def called(self, code: Code) -> list[str]:
+    def called(self, code: tree.Node) -> list[str]:
         """The functions of the module that an expression itself may call."""
         match code:
-            case ["function", str(id), list(), dict()]:
+            case tree.FunctionCall(id):
                 return [id]
-            case ["method", _, str(name), list(), dict()] | ["attribute", _, str(name)]:
+            case tree.MethodCall(_, name) | tree.Attribute(_, name):
                 return self._members.get(name, [])
             case _:
                 return []
 
-    def changed_by(self, receiver: Code) -> Iterable[Variable]:
+    def changed_by(self, receiver: Expression) -> Iterable[Variable]:
         """The variables through which a change of the object of `receiver` may be seen, or their origins."""
         return self._changed(_Flow(each, None, receiver is not each) for each in _mutable_in(receiver))
 
@@ -169,25 +171,25 @@ class Masking:
     def _read_module(self, module: Module) -> None:
         self._classes = {id for kind, id in module.class_ids.items() if holds_mask(kind)}
         for id, function in module.functions.items():
-            self.on_assignment(self.result_of(id), list(_codes(function["body"])))
+            self.on_assignment(self.result_of(id), list(_codes(function.body)))
         for entry in module.classes.values():
             for name, id in (entry.get("methods", {}) | entry.get("properties", {})).items():
                 self._members[name].append(id)
 
-    def _add_callbacks(self, parts: list[Code]) -> None:
+    def _add_callbacks(self, parts: list[tree.Form]) -> None:
         """The parameters of a `key=` or of the function of `map` receive parts of the other arguments."""
         for arguments in filter(None, map(_arguments, parts)):
             data = [each for each in arguments if not ir.is_lambda(each)]
-            for _, names, body in (each for each in arguments if ir.is_lambda(each) and len(each) == 3):
-                for variable in _named(names, body):
+            for callback in (each for each in arguments if isinstance(each, tree.LambdaExpression)):
+                for variable in _named(callback.parameters, callback.body):
                     self.on_assignment(variable, data)
 
-    def _add_missing_keys(self, parts: list[Code]) -> None:
+    def _add_missing_keys(self, parts: list[tree.Form]) -> None:
         """Reading a missing key of a defaultdict stores that key."""
-        makes_one = any(each[:2] == ["call", "collections.defaultdict"] for each in parts)
+        makes_one = any(isinstance(each, tree.BuiltInCall) and each.name == "collections.defaultdict" for each in parts)
         for each in parts:
             match each:
-                case ["item", owner, key] if (root := root_of(owner)) is not None:
+                case tree.Item(owner, key) if (root := root_of(owner)) is not None:
                     kind = class_of(root.type)
                     # `root.type` says nothing about a container inside the variable, and a plain `dict` annotation fits
                     # a defaultdict too.
@@ -197,14 +199,14 @@ class Masking:
                 case _:
                     pass
 
-    def _add_calls(self, parts: list[Code], module: Module) -> None:
+    def _add_calls(self, parts: list[tree.Form], module: Module) -> None:
         """A function that changes the object of a parameter may store any of its arguments there."""
-        pending: list[tuple[Variable, Code, list[Code]]] = []
-        for call in filter(_arguments, map(_as_call, parts)):
+        pending: list[tuple[Variable, Expression, list[Expression]]] = []
+        for call in filter(None, map(_as_call, parts)):
             for function in (module.functions[id] for id in self.called(call) if id in module.functions):
-                positional = [call[1], *call[3]] if call[0] == "method" else call[2]
-                given = dict(zip(function["parameters"], positional, strict=False)) | call[-1]
-                for parameter in _named(given, list(_codes(function["body"]))):
+                positional = [call.receiver, *call.arguments] if isinstance(call, tree.MethodCall) else call.arguments
+                given = dict(zip(function.parameters, positional, strict=False)) | dict(call.keywords)
+                for parameter in _named(given, function.body):
                     pending.append((parameter, given[parameter.name], _arguments(call)))
         found: set[tuple[int, bool]] = set()
         size = -1
@@ -217,12 +219,12 @@ class Masking:
                     self._mutations += [_Flow(each, arguments, is_deep) for each in _mutable_in(argument)]
 
     def _add_exceptions(
-        self, blocks: list[Block], threads: Sequence[Thread], fails_masked: Callable[[ir.Step], bool]
+        self, blocks: list[tree.Block], threads: Sequence[Thread], fails_masked: Callable[[ir.Step], bool]
     ) -> set[Variable]:
         """A caught exception may quote anything that its `try` has touched. Returns the variables that catch."""
         by_name = {each.name: each for each in threads}
 
-        def touched(block: Block) -> Iterator[Code]:
+        def touched(block: Block) -> Iterator[walker.Code]:
             yield from _codes(block)
             for step in _steps(block):
                 group = step.node.start_multiple_threads
@@ -231,7 +233,7 @@ class Masking:
                 yield from [_SECRET] if fails_masked(step) else ()
 
         found = set[Variable]()
-        for each in (each for block in blocks for each in _statements(block) if isinstance(each, ir.Try)):
+        for each in (each for each in ir.statements_in(blocks) if isinstance(each, ir.Try)):
             if targets := [handler.target for handler in each.handlers if handler.target is not None]:
                 # The exception of an interrupt handler is raised at any step.
                 handlers = [thread.body for thread in threads if thread.is_handler and any(_steps(each.body))]
@@ -256,71 +258,58 @@ def holds_mask(kind: type) -> bool:
         return False
 
 
-def _statements(block: Block) -> Iterator[Any]:
-    for statement in block:
-        yield statement
-        for inner in ir.blocks_of(statement):
-            yield from _statements(inner)
-
-
 def _steps(block: Block) -> Iterator[ir.Step]:
-    return (each for each in _statements(block) if isinstance(each, ir.Step))
+    return (each for each in ir.statements_in(block) if isinstance(each, ir.Step))
 
 
-def _codes(block: Block) -> Iterator[Code]:
+def _codes(block: tree.Block) -> Iterator[Expression | Statement]:
     """The expressions and simple statements of a block, at any depth."""
-    for statement in _statements(block):
+    for statement in ir.statements_in(block):
         yield from ir.expressions_of(statement)
-        yield from statement.cause if isinstance(statement, ir.Raise) else ()
+        yield from statement.cause if isinstance(statement, tree.RaiseError) else ()
 
 
-def _parts(code: Code) -> Iterator[list[Code]]:
-    """The compound expressions in an expression, including itself."""
-    pending = [code]
-    while pending:
-        if isinstance(each := pending.pop(), list):
-            yield each
-        pending += ir.parts_of(each)
-
-
-def _arguments(code: Code) -> list[Code]:
+def _arguments(code: tree.Node) -> list[Expression]:
     """The receiver and the arguments of a call. Empty for another expression."""
     match code:
-        case ["call" | "function", str(), [*positional], {**keywords}]:
+        case tree.BuiltInCall(_, positional, keywords) | tree.FunctionCall(_, positional, keywords):
             return [*positional, *keywords.values()]
-        case ["method", receiver, str(), [*positional], {**keywords}]:
+        case tree.MethodCall(receiver, _, positional, keywords):
             return [receiver, *positional, *keywords.values()]
         case _:
             return []
 
 
-def _as_call(code: Code) -> Code:
+def _as_call(code: tree.Node) -> tree.MethodCall | tree.FunctionCall | None:
     """Reading an attribute may call a property."""
-    match code:
-        case ["attribute", owner, str(name)]:
-            return ["method", owner, name, [], {}]
-        case _:
-            return code
+    if isinstance(code, tree.Attribute):
+        return tree.MethodCall(code.owner, code.name)
+    return code if isinstance(code, tree.MethodCall | tree.FunctionCall) else None
 
 
-def _owner_of(code: Code) -> Code:
+def _owner_of(code: Expression) -> Expression:
     """The expression that a chain of fields starts from."""
     match code:
-        case Sensitivity(inner) | ["attribute" | "item", inner, _]:
+        case Sensitivity(inner) | tree.Attribute(inner) | tree.Item(inner):
             return _owner_of(inner)
         case _:
             return code
 
 
-def _variables_in(code: Code) -> list[Variable]:
-    return [each for each in map(root_of, leaves_of(code)) if each is not None]
+def _is_unmarked(node: tree.Node) -> bool:
+    return not isinstance(node, Sensitivity)
 
 
-def _named(names: Iterable[str], code: Code) -> set[Variable]:
+def _variables_in(code: walker.Code) -> list[Variable]:
+    leaves = (each for each in walker.walk(code, descend=_is_unmarked) if isinstance(each, Variable | Sensitivity))
+    return [each for each in map(root_of, leaves) if each is not None]
+
+
+def _named(names: Iterable[str], code: walker.Code) -> set[Variable]:
     return {each for each in _variables_in(code) if each.name in names}
 
 
-def _mutable_in(code: Code) -> list[Variable]:
+def _mutable_in(code: walker.Code) -> list[Variable]:
     """`ir.MODULE` stands for all objects of the module that the run may change."""
-    is_shared = any(isinstance(each, ir.Constant) and each.may_change for each in _parts(code))
+    is_shared = any(each.may_change for each in walker.find(code, ir.Constant))
     return [each for each in _variables_in(code) if not is_immutable(each.type)] + [ir.MODULE] * is_shared

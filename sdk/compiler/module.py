@@ -2,6 +2,7 @@
 
 import enum
 import inspect
+import json
 import math
 from collections import Counter, defaultdict
 from collections.abc import Callable, Container, Hashable, Iterator
@@ -12,8 +13,10 @@ from typing import Any, TypeGuard, cast
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
 from konik.sdk.compiler import catalog
-from konik.sdk.compiler.ir import Code, Constant, call
+from konik.sdk.compiler.ir import DISPLAYS, Constant, as_json, call
 from konik.sdk.compiler.types import IMMUTABLE, Annotation
 from konik.sdk.errors import TaskSignatureError, ValueConversionError, WorkflowError
 from konik.sdk.language.class_paths import RAISED_BY_CLUSTER, STANDARD, class_path
@@ -78,7 +81,7 @@ class Module:
         self.classes: dict[str, dict[str, Any]] = {}
         self.function_ids: dict[Hashable, str | None] = {}
         """By function and compile-time arguments. None for a function that has steps, and is therefore inlined."""
-        self.functions: dict[str, dict[str, Any]] = {}
+        self.functions: dict[str, tree.FunctionDefinition] = {}
         self.mutated: dict[str, set[str]] = {}
         """For each function, the parameters whose objects it changes."""
         self.function_names: dict[int, tuple[str, object]] = {}
@@ -155,27 +158,29 @@ class Module:
             "content": self.describe(content_type(kind)) if is_failure else None,
         }
 
-    def constant(self, value: Any) -> Code:
+    def constant(self, value: Any) -> Expression:
         """An expression that gives an equal value. Raises NotData."""
         code = self._built(value)
         return code if isinstance(value, IMMUTABLE) else Constant(code, value, id(value) in self.changing)
 
-    def _built(self, value: Any) -> Code:
+    def _built(self, value: Any) -> Expression:
         kind = type(cast(object, value))
         if kind is int and value.bit_length() >= catalog.INT_BITS_MAX:
             raise NotData(f"an integer of more than {catalog.INT_BITS_MAX - 1} bits")
         if value is None or kind in (bool, int, str):
-            return value
+            return cast(tree.Literal, value)
         # JSON has no literal for infinity or NaN.
         if kind is float:
-            return value if math.isfinite(value) else ["float", repr(value)]
+            return value if math.isfinite(value) else tree.Float(repr(value))
         if kind in (list, tuple):
-            return [kind.__name__, *map(self.constant, value)]
+            return DISPLAYS[kind.__name__](list(map(self.constant, value)))
         if kind in (set, frozenset):
-            items = sorted(map(self.constant, value), key=repr)  # a set's own order changes with the hash seed
-            return call(kind.__name__, ["list", *items])
+            items = sorted(map(self.constant, value), key=_item_order)
+            return call(kind.__name__, tree.ListDisplay(items))
         if kind in (dict, MappingProxyType, Counter):
-            entries = ["dict", *([self.constant(key), self.constant(item)] for key, item in value.items())]
+            entries = tree.DictDisplay(
+                [tree.Pair(self.constant(key), self.constant(item)) for key, item in value.items()]
+            )
             return call("collections.Counter", entries) if kind is Counter else entries
         if kind is defaultdict:
             raise NotData("a defaultdict of the module")
@@ -188,27 +193,27 @@ class Module:
         except (TaskSignatureError, NotData) as error:
             return self._encoded(value, str(error))
 
-    def _encoded(self, value: object, problem: str) -> Code:
+    def _encoded(self, value: object, problem: str) -> Expression:
         """A value that programs cannot build, such as one of a `convert` class, is stored as it would travel."""
         try:
             if schema.round_trip_problem(type(value)) is not None:
                 raise NotData(problem)
             with transfers.defining():
                 encoded = to_value(value).SerializeToString(deterministic=True)
-            return ["constant", encoded.hex(), self.describe(type(value))]
+            return tree.EncodedConstant(encoded.hex(), self.describe(type(value)))
         except (TaskSignatureError, ValueConversionError):
             raise NotData(problem) from None
 
-    def _instance(self, value: object) -> Code:
+    def _instance(self, value: object) -> Expression:
         kind = type(value)
         if isinstance(value, enum.Flag):
-            return ["lookup", self.class_id(kind), value.value]
+            return tree.MemberByValue(self.class_id(kind), value.value)
         if isinstance(value, enum.Enum):
-            return ["member", self.class_id(kind), value.name]
+            return tree.MemberByName(self.class_id(kind), value.name)
         if is_record(kind):
             return self._record(value)
         if type(value) is bytes:
-            return ["bytes", value.hex()]
+            return tree.Bytes(value.hex())
         if type(value) is ZoneInfo and value.key in time_zones.names():
             self.wants_extension = True
             if self.is_extended:
@@ -216,18 +221,15 @@ class Module:
         zone = value.tzinfo if isinstance(value, datetime | time) else None
         keywords = {"fold": 1} if isinstance(value, datetime | time) and value.fold else {}
         if type(value) is time and isinstance(zone, ZoneInfo) and zone.key in time_zones.names() and self.is_corrected:
-            return [
-                "call",
-                "datetime.time",
-                [*_clock_fields(value)[:-1], call("zoneinfo.ZoneInfo", zone.key)],
-                keywords,
-            ]
+            return tree.BuiltInCall(
+                "datetime.time", [*_clock_fields(value)[:-1], call("zoneinfo.ZoneInfo", zone.key)], keywords
+            )
         if kind not in _CONSTRUCTORS or isinstance(zone, ZoneInfo):  # It is stored as it travels, with its fold.
             raise NotData(f"this {kind.__name__}")
         name = kind.__name__ if kind is range else f"{kind.__module__}.{kind.__name__}"
-        return ["call", name, list(map(self.constant, _CONSTRUCTORS[kind](value))), keywords]
+        return tree.BuiltInCall(name, list(map(self.constant, _CONSTRUCTORS[kind](value))), keywords)
 
-    def _record(self, value: object) -> Code:
+    def _record(self, value: object) -> Expression:
         """Its constructor has run, and neither a run nor a worker may change it by running that again."""
         kind = type(value)
         record, shape = record_of(kind), shape_of(kind, Dialect.JSON)
@@ -243,8 +245,8 @@ class Module:
         is_final = record.validator is not None and has_place_for_mark and shape.would_change(value)
         # `new` validates a model, which could change or refuse the fields that this object already has.
         if is_final or (is_model and (record.validator is not None or (self.is_corrected and not _is_valid(value)))):
-            return ["restore", id, fields, is_final]
-        return ["new", id, fields]
+            return tree.Restore(id, fields, is_final)
+        return tree.New(id, fields)
 
     def is_data(self, value: object) -> bool:
         """Whether a run can hold the value."""
@@ -253,6 +255,11 @@ class Module:
         except NotData:
             return False
         return True
+
+
+def _item_order(item: Expression) -> str:
+    """A set's own order changes with the hash seed. Fingerprints depend on this one."""
+    return repr(json.loads(json.dumps(item, default=as_json)))
 
 
 def _is_valid(model: Any) -> bool:

@@ -9,8 +9,8 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from konik.sdk.compiler import ir
-from konik.sdk.compiler.ir import Code, Variable
+from konik.api.programs import walker
+from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.operands import Scope
 from konik.sdk.compiler.source import Source
 from konik.sdk.errors import WorkflowError, WorkflowSyntaxError
@@ -81,10 +81,10 @@ class Omissions:
             case _:
                 return False
 
-    def is_unknown(self, code: Code) -> bool:
-        return bool(self) and any(ir.root_of(each) in self.unknown for each in ir.leaves_of(code))
+    def is_unknown(self, code: walker.Code) -> bool:
+        return bool(self) and not self.unknown.isdisjoint(walker.find(code, Variable))
 
-    def on_store(self, variable: Variable | None, value: Code) -> None:
+    def on_store(self, variable: Variable | None, value: walker.Code) -> None:
         if variable is not None and self.is_unknown(value):
             self.unknown.add(variable)
 

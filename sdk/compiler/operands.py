@@ -5,7 +5,8 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
-from konik.sdk.compiler.ir import Code, Thread, Variable
+from konik.api.programs.tree import Expression
+from konik.sdk.compiler.ir import Thread, Variable
 from konik.sdk.compiler.source import Source
 from konik.sdk.compiler.types import Annotation
 from konik.sdk.source_files import Definition
@@ -22,7 +23,7 @@ class Known:
 class Computed:
     """A value that only a run has."""
 
-    code: Code
+    code: Expression
     type: Annotation = None
     """None if the compiler does not know it."""
     make: Callable[[], object] | None = field(default=None, compare=False)

@@ -6,15 +6,17 @@ Each covers a backward slice of the IR, without the names of local variables and
 
 import json
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from hashlib import blake2b
 from typing import Any
 
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
+from konik.api.programs import tree, walker
+from konik.api.programs.tree import Assignable, Statement
 from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.constructs.deadlines import DEADLINE_REACHED
-from konik.sdk.compiler.ir import Code, Variable
+from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.translator import Translator
 
 _CLOCK = "the clock"
@@ -25,10 +27,11 @@ _CLOCK = "the clock"
 class _Line:
     """A statement without its blocks."""
 
-    code: Code
+    code: walker.Code
+    """A simple statement, or the `_head` of another one."""
     parents: dict["_Line", int]
     """The enclosing statements, the outermost first, each with the number of its block."""
-    statement: object = None
+    statement: Statement | None = None
     reads: set[object] = field(default_factory=set)
     writes: set[object] = field(default_factory=set)
     """Variables, names of events, and the lines whose course this one decides."""
@@ -49,10 +52,12 @@ def restart_digests(to: Translator, inputs: Iterable[Variable], request: PutWfSp
     return found if found == of_body else found | {"%body": of_body}
 
 
-def _digests(to: Translator, slicer: "_Slicer", defaults: Mapping[Variable, bytes], context: Code) -> dict[str, object]:
+def _digests(
+    to: Translator, slicer: "_Slicer", defaults: Mapping[Variable, bytes], context: walker.Code
+) -> dict[str, object]:
     found: dict[str, object] = {}
     for variable, default in defaults.items():
-        given = [each.inputs.get(variable.name, ["default"]) for each in to.restarts]
+        given = [each.inputs.get(variable.name) for each in to.restarts]
         if all(slicer.is_copy(each, variable) for each in given):
             found[variable.name] = "=" + _digest(default.hex(), {})
         else:
@@ -63,18 +68,18 @@ def _digests(to: Translator, slicer: "_Slicer", defaults: Mapping[Variable, byte
     return found | {"": _digest(slicer.slice(_CLOCK)[0], dict.fromkeys(defaults, b""))}
 
 
-def _digest(code: Code, defaults: Mapping[Variable, bytes]) -> str:
+def _digest(code: walker.Code, defaults: Mapping[Variable, bytes]) -> str:
     names: dict[Variable, object] = {each: [each.name, default.hex()] for each, default in defaults.items()}
 
-    def lowered(part: Any) -> object:
+    def lowered(part: tree.Node) -> object:
         if isinstance(part, Variable):
             return {"variable": names.setdefault(part, len(names) - len(defaults))}
-        return None if isinstance(part, ir.Place) else ir.lowered(part)
+        return None if isinstance(part, ir.Place) else ir.as_json(part)
 
     return blake2b(json.dumps(code, default=lowered).encode(), digest_size=16).hexdigest()
 
 
-def _task_defaults(lines: list[_Line]) -> Iterator[tuple[str, Code]]:
+def _task_defaults(lines: list[_Line]) -> Iterator[tuple[str, walker.Code]]:
     for step in (each.statement for each in lines if isinstance(each.statement, ir.Step)):
         task = step.node.task
         for index in range(len(task.variables) - step.node.defaults, len(task.variables)):
@@ -91,12 +96,12 @@ class _Slicer:
         exits = [ir.Return(each.left) for each in to.restarts]
         self._restarts = [each for each in self._lines if each.statement in exits]
         # Of the code after the last restart, only an enclosing loop or `finally` can run before it.
-        late = {each for line in self._restarts for each in line.parents if each.code[0] in ("For", "While", "finally")}
+        late = {each for line in self._restarts for each in line.parents if _runs_late(each.statement)}
         while self._lines and self._lines[-1] not in self._restarts and late.isdisjoint(self._lines[-1].parents):
             self._lines.pop()
         for thread in handlers:
             triggers = [each for each in to.interrupts if each.handler_spec_name == thread.name]
-            head = [[each.external_event_def_id.name, each.concurrent, each.replies] for each in triggers]
+            head: walker.Code = [[each.external_event_def_id.name, each.concurrent, each.replies] for each in triggers]
             self._lines.append(handler := _Line(["handler", head], {}, reads={_CLOCK}))
             self._step = handler
             self._add_block(thread.body, {handler: 0})
@@ -110,33 +115,35 @@ class _Slicer:
         uses.update(self._reads([each.inputs for each in self._to.restarts]))
         for line in self._lines[:]:
             match line.code:
-                case ["assign", Variable(name=name) as saved, value] if saved in options and name.startswith("%kept-"):
+                case tree.Assign(Variable(name=name) as saved, value) if saved in options and name.startswith("%kept-"):
                     # The assignment itself is one use.
                     if uses[saved] == 1 and not any(self._writes(value)):
                         self._lines.remove(line)
                 case _:
                     pass
 
-    def is_copy(self, code: Code, variable: Variable) -> bool:
+    def is_copy(self, code: walker.Code, variable: Variable) -> bool:
         """Whether the expression always gives the unchanged input."""
-        match [each.code for each in self._lines if code in each.writes] if isinstance(code, Variable) else None:
+        if not isinstance(code, Variable):
+            return False
+        match [each.code for each in self._lines if code in each.writes]:
             case []:
                 return code is variable
             # Only the compiler's temporaries are followed. A `.` marks a name of the user's inside a helper or a
             # comprehension.
-            case [["assign", Variable(), value]] if code.name.startswith("%") and "." not in code.name:
+            case [tree.Assign(Variable(), value)] if code.name.startswith("%") and "." not in code.name:
                 return self.is_copy(value, variable)
             case _:
                 return False
 
-    def slice(self, subject: Variable | str) -> tuple[Code, list[_Line]]:
+    def slice(self, subject: Variable | str) -> tuple[walker.Code, list[_Line]]:
         """An input that the slice reads has the value of the previous restart, so its arguments count too."""
         needed: set[object] = {subject, *self._restarts}
         if subject is _CLOCK:
             steps = (each for each in self._lines if isinstance(each.statement, ir.Step))
             needed.update(it for each in steps for it in each.parents if isinstance(it.statement, ir.For | ir.While))
-        needed.update(each for each in self._lines if isinstance(each.statement, ir.Raise))
-        size, given = 0, list[Code]()
+        needed.update(each for each in self._lines if isinstance(each.statement, tree.RaiseError))
+        size, given = 0, list[walker.Code]()
         while size != (size := len(needed)):
             names = {each.name for each in self._to.threads[0].variables if each in needed}
             given = [{name: it.inputs[name] for name in sorted(names & it.inputs.keys())} for it in self._to.restarts]
@@ -148,10 +155,10 @@ class _Slicer:
         code = [given, *([list(each.parents.values()), self._without_defaults(each.code, kept)] for each in kept)]
         return [code, self._definitions(code)], kept
 
-    def _without_defaults(self, code: Code, kept: list[_Line]) -> Code:
+    def _without_defaults(self, code: walker.Code, kept: list[_Line]) -> walker.Code:
         """A new field with a default changes nothing for code that reads other fields, or passes the record on."""
         match code:
-            case ["assign", Variable() as record, ["new", str(id), fields]]:
+            case tree.Assign(Variable() as record, tree.New(id, fields) | ir.Constant(tree.New(id, fields))):
                 passed = [each for restart in self._to.restarts for each in restart.inputs.values()]
                 read = {name for line in kept for name in _fields_read(line.code, record, passed)}
                 entries: list[Any] = self._to.module.classes[id]["fields"] if read <= set(fields) else []
@@ -163,28 +170,29 @@ class _Slicer:
     def _add_block(self, block: ir.Block, parents: dict[_Line, int]) -> None:
         for statement in block:
             match statement:
-                case ["log", _, ["call", "str", [str()], *_]]:
+                case tree.WriteLog(_, tree.BuiltInCall("str", [str()])):
                     pass
-                case ["log", *_] if any(_catches(*each) for each in parents.items()):
+                case tree.WriteLog() if any(_catches(*each) for each in parents.items()):
                     self._add(statement, parents)  # Computing its message can raise.
-                case ir.Place() | ["forget" | "log", *_] if not effects.has_effects(
+                case ir.Place() | tree.Forget() | tree.WriteLog() if not effects.has_effects(
                     [statement], self._to.module.functions
                 ):
                     pass
-                case ["do", ["method", Variable(name=name) as stack, "append", [["tuple", key, *given]], _]] if (
-                    name.startswith("%undo-")
-                ):
+                case tree.Do(
+                    tree.MethodCall(Variable(name=name) as stack, "append", [tree.TupleDisplay([key, *given])])
+                ) if name.startswith("%undo-"):
                     # Only computing a compensation's arguments can affect the run, so a new default does not.
-                    entry = ["tuple", key, *(each for each in given if not ir.is_literal(each))]
-                    self._add(["do", ir.method(stack, "append", entry)], parents)
+                    entry = tree.TupleDisplay([key, *(each for each in given if not ir.is_literal(each))])
+                    self._add(tree.Do(ir.method(stack, "append", entry)), parents)
                 case ir.Try(handlers=[only]) if only.only_if or only.classes == [DEADLINE_REACHED]:
                     self._add_block(statement.body, parents)  # The compiler's own clause raises again.
                 case _:
                     self._add(statement, parents)
 
-    def _add(self, statement: Any, parents: dict[_Line, int]) -> None:
+    def _add(self, statement: Statement, parents: dict[_Line, int]) -> None:
         self._lines.append(line := _Line(code := _head(statement, parents), parents, statement, self._reads(code)))
         line.writes.update(self._writes(code), (each for each in parents if _decides(line, each)))
+        line.writes.update(*map(_bound_by, ir.targets_of(statement)))
         line.reads.update(self._limits[each] for each in parents if each in self._limits)
         blocks = ir.blocks_of(statement)
         if isinstance(statement, ir.Step):
@@ -201,32 +209,31 @@ class _Slicer:
                 line.writes.add(_CLOCK)
                 # A wait decides the order in which branches update their shared variables.
                 line.writes.update(each for each in parents if isinstance(each.statement, ir.Step))
-        if any(_is_output(each) for each in effects.nodes_of([code])) or code[0] == "wait_for_child_wf":
+        awaits_child = isinstance(statement, ir.Step) and statement.node.HasField("wait_for_child_wf")
+        if awaits_child or walker.contains(code, tree.StepOutput):
             line.reads.add(self._step)
         for number, block in enumerate(blocks):
             self._add_block(block, parents | {line: number})
         self._step = line if isinstance(statement, ir.Step) else self._step
 
-    def _reads(self, code: Code) -> set[object]:
+    def _reads(self, code: walker.Code) -> set[object]:
         found = set[object]()
-        for node in effects.nodes_of([code, self._definitions(code)]):
+        for node in walker.walk([code, self._definitions(code)]):
             match node:
                 case Variable() | ir.Constant() if isinstance(node, Variable) or node.may_change:
                     found.add(ir.root_of(node))
-                case ["call", "datetime.datetime.now" | "time.time", *_]:
+                case tree.BuiltInCall("datetime.datetime.now" | "time.time"):
                     found.add(_CLOCK)
                 case _:
                     pass
         return found
 
-    def _writes(self, code: Code) -> Iterator[object]:
-        for node in effects.nodes_of([code]):
+    def _writes(self, code: walker.Code) -> Iterator[object]:
+        for node in walker.walk(code):
             match node:
-                case ["assign" | "let" | "delete" | "For", target, *_] if (
-                    not ir.root_of(target) or type(target) is Variable
-                ):
-                    yield from (each for each in effects.nodes_of([target]) if isinstance(each, Variable))
-                case ["function" | "method" | "attribute", *_] if effects.may_mutate(
+                case tree.Assign(target) | tree.Let(target) | tree.Delete(target):
+                    yield from _bound_by(target)
+                case tree.FunctionCall() | tree.MethodCall() | tree.Attribute() if effects.may_mutate(
                     self._called(node), self._to.module.functions
                 ):
                     yield from (ir.MODULE, *self._to.masking.changed_by(node))
@@ -235,45 +242,58 @@ class _Slicer:
             for mutation in effects.mutations_of(node):
                 yield from self._to.masking.changed_by(mutation.receiver)
 
-    def _called(self, node: Code) -> list[Code]:
+    def _called(self, node: tree.Node) -> list[walker.Code]:
         functions = self._to.module.functions
         return [functions[id] for id in self._to.masking.called(node) if id in functions]
 
-    def _definitions(self, code: Code) -> list[Code]:
+    def _definitions(self, code: walker.Code) -> list[walker.Code]:
         """The functions that the code may call, the classes that supply values, and the options of records."""
         module = self._to.module
         found = [code, *(each for id, each in module.functions.items() if id.endswith("__"))]
         for part in found:
-            for node in effects.nodes_of([part]):
+            for node in walker.walk_values(part):
                 match node:
-                    case ["model" | "validate" | "keywords" | "member" | "lookup" | "exception", str(id), *_]:
-                        used: list[Code] = [module.classes.get(id)]
-                    case ["new" | "record", str(id), *_] if id in module.classes:
+                    case (
+                        tree.NewModel(id)
+                        | tree.Validate(id)
+                        | tree.Keywords(id)
+                        | tree.MemberByName(id)
+                        | tree.MemberByValue(id)
+                        | tree.NewException(id)
+                    ):
+                        used: list[walker.Code] = [module.classes.get(id)]
+                    case tree.New(id) | ["record", str(id), *_] if id in module.classes:
                         used = [[id, {key: it for key, it in module.classes[id].items() if isinstance(it, bool)}]]
                     case {"factory": str(id)}:
                         used = [module.functions.get(id)]
                     case _:
-                        used = self._called(node)
+                        used = self._called(node) if isinstance(node, tree.Node) else []
                 found.extend(each for each in used if each not in found)
         return found[1:]
 
 
-def _fields_read(code: Code, record: Variable, passed: list[Code]) -> list[str]:
+def _fields_read(code: walker.Code, record: Variable, passed: Sequence[walker.Code]) -> list[str]:
     """An empty name stands for any use of the whole record, except passing it to a task or to `restart`."""
+    parts: Sequence[walker.Code]
     match code:
-        case ["attribute", owner, str(name)] if owner is record:
+        case tree.Attribute(owner, name) if owner is record:
             return [name]
-        case ["assign", Variable() as target, value]:
+        case tree.Assign(Variable() as target, value):
             parts = [] if value is record and target in passed else [value]
         case ["task", _, _, [*arguments]]:
             parts = [each for each in arguments if each is not record]
         case _:
-            parts = ir.parts_of(code)
+            parts = walker.children(code)
     return [""] if code is record else [name for each in parts for name in _fields_read(each, record, passed)]
 
 
-def _is_output(code: Code) -> bool:
-    return isinstance(code, list) and code[:1] == ["output"]
+def _bound_by(target: Assignable) -> list[Variable]:
+    """The variables that an assignment binds. One to an item or an attribute of a variable is a mutation instead."""
+    return walker.find(target, Variable) if isinstance(target, Variable) or not ir.root_of(target) else []
+
+
+def _runs_late(statement: Statement | None) -> bool:
+    return isinstance(statement, ir.For | ir.While) or (isinstance(statement, ir.Try) and statement.final is not None)
 
 
 def _catches(parent: _Line, block: int) -> bool:
@@ -286,7 +306,7 @@ def _decides(line: _Line, parent: _Line) -> bool:
     match line.statement, parent.statement:
         case ir.Return(function), ir.Inlined():
             return function is parent.statement
-        case ir.Break() | ir.Continue(), ir.For() | ir.While():
+        case tree.Break() | tree.Continue(), ir.For() | ir.While():
             return True
         case _, ir.Try():
             return _catches(parent, line.parents[parent])
@@ -296,7 +316,8 @@ def _decides(line: _Line, parent: _Line) -> bool:
             return False
 
 
-def _head(statement: Any, parents: Mapping[_Line, int]) -> Code:
+def _head(statement: Statement, parents: Mapping[_Line, int]) -> walker.Code:
+    """What the digest covers of a statement. The lists are no programs, and stored digests depend on their shapes."""
     match statement:
         case ir.Step(node=node):
             child, kind = node.run_child_wf, node.WhichOneof("node")
@@ -317,7 +338,9 @@ def _head(statement: Any, parents: Mapping[_Line, int]) -> Code:
             ]
         case ir.Return():
             return ["Return", [each.statement is statement.function for each in parents]]
-        case list():
-            return ir.parts_of(statement)
-        case _:
+        case tree.RaiseError():
+            return ["Raise", statement.error]
+        case ir.Compound() | tree.Break() | tree.Continue():
             return [type(statement).__name__, *ir.expressions_of(statement)]
+        case _:
+            return statement

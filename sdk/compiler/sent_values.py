@@ -7,9 +7,11 @@ from collections import defaultdict
 from collections.abc import Container, Iterator, Mapping
 from typing import Any
 
-from konik.sdk.compiler import effects, ir
+from konik.api.programs import tree, walker
+from konik.api.programs.tree import Expression
+from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.names import hints_of
-from konik.sdk.compiler.ir import Code, Variable
+from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.masking import is_masked_whole
 from konik.sdk.compiler.source import Source
 from konik.sdk.compiler.translator import Translator
@@ -57,20 +59,20 @@ class _Values:
         self._to, self._inputs = to, inputs
         self.types = ModuleTypes(to.module.classes)
         self.steps: list[ir.Step] = []
-        self._assigned = defaultdict[Variable, list[Code]](list)
-        self._assigned_fields = defaultdict[Variable, dict[str, Code]](dict)
-        for node in (node for thread in to.threads for node in effects.nodes_of(thread.body)):
+        self._assigned = defaultdict[Variable, list[Expression]](list)
+        self._assigned_fields = defaultdict[Variable, dict[str, Expression]](dict)
+        for node in (node for thread in to.threads for node in walker.walk_values(thread.body)):
             match node:
                 case ir.Step():
                     self.steps.append(node)
-                case ["assign" | "let", Variable() as variable, value]:
+                case tree.Assign(Variable() as variable, value) | tree.Let(Variable() as variable, value):
                     self._assigned[variable].append(value)
-                case ["assign", ["attribute", Variable() as variable, field], value]:
+                case tree.Assign(tree.Attribute(Variable() as variable, field), value):
                     self._assigned_fields[variable][field] = value
                 case _:
                     pass
 
-    def _origins(self, code: Code, role: object, seen: set[tuple[int, str]]) -> Iterator[Code]:
+    def _origins(self, code: walker.Code, role: object, seen: set[tuple[int, str]]) -> Iterator[walker.Code]:
         """The expression, and those that it takes its value from. Each is visited once in a role."""
         pending, name = [code], repr(role)
         while pending:
@@ -78,45 +80,51 @@ class _Values:
                 continue
             seen.add(key)
             yield each
-            match each:
-                case Variable() if each not in self._inputs and len(self._assigned[each]) == 1:
-                    pending += self._assigned[each]
-                case ir.Sensitivity(inner) | ["let" | "shared", _, inner] | ["item", ["tuple", *_, inner], -1]:
+            match ir.built(each):
+                case Variable() as variable if variable not in self._inputs and len(self._assigned[variable]) == 1:
+                    pending += self._assigned[variable]
+                case (
+                    ir.Sensitivity(inner)
+                    | tree.Let(_, inner)
+                    | tree.SharedConstant(_, inner)
+                    | tree.Item(tree.TupleDisplay([*_, inner]), -1)
+                ):
                     pending.append(inner)
-                case ["choose", _, *choices] | ["or", *choices]:
+                case tree.Choose(_, then, otherwise):
+                    pending += then, otherwise
+                case tree.OrOp(choices):
                     pending += choices
                 case _:
                     pass
 
-    def _type_of(self, code: Code) -> Annotation:
+    def _type_of(self, code: walker.Code) -> Annotation:
         if isinstance(code, Variable):
             return code.type
         return narrowing.class_of(code) if ir.is_literal(code) else self._to.types.get(id(code), (None, None))[1]
 
     def losses(
-        self, code: Code, wanted: Type, seen: set[tuple[int, str]], kept: tuple[type, ...] = ()
+        self, code: walker.Code, wanted: Type, seen: set[tuple[int, str]], kept: tuple[type, ...] = ()
     ) -> Iterator[str]:
         """`wanted` is the declared type. A scalar other than `Any` loses nothing."""
         key, item = _parts(wanted := without_none(wanted))
         for each in self._origins(code, wanted, seen) if wanted == "any" or not isinstance(wanted, str) else ():
             if class_of(self._type_of(each)) not in kept:
                 yield from _losses_of_type(self._type_of(each), wanted)
-            parts: list[tuple[Code, Type]] = []
-            match each, wanted:
-                case ir.Constant() as constant, "any":
-                    yield from losses_in(constant.value, Any)
-                case ir.Constant() as constant, ArrayOf("list", "any") | DictOf("any" | "str", "any"):
-                    yield from losses_in(constant.value, list if key == UNKNOWN else dict)
-                case ["dict", *_] | ["comprehension", "dict", _, _], _:
-                    for entry in each[1:] if each[0] == "dict" else [each[2]]:
-                        if len(entry) == 2:
-                            yield from _lost_key(self._type_of(entry[0]), key)
-                            parts.append((entry[1], item))
-                case ["list" | "tuple" | "set", *elements], _:
+            parts: list[tuple[walker.Code, Type]] = []
+            match ir.built(each), wanted:
+                case _, "any" if isinstance(each, ir.Constant):
+                    yield from losses_in(each.value, Any)
+                case _, ArrayOf("list", "any") | DictOf("any" | "str", "any") if isinstance(each, ir.Constant):
+                    yield from losses_in(each.value, list if key == UNKNOWN else dict)
+                case tree.DictDisplay() | tree.Comprehension("dict") as display, _:
+                    for pair in (x for x in walker.children(display) if isinstance(x, tree.Pair)):
+                        yield from _lost_key(self._type_of(pair.key), key)
+                        parts.append((pair.value, item))
+                case tree.Display(elements), _:
                     parts = [(element, item) for element in elements]
-                case ["call", "dict", _, keywords], _:
+                case tree.BuiltInCall("dict", _, keywords), _:
                     parts = [(element, item) for element in keywords.values()]
-                case ["comprehension", _, element, _], _:
+                case tree.Comprehension(_, element), _:
                     parts = [(element, item)]
                 case _, RecordRef(id) if wanted == RecordRef(id):  # It has no type arguments and no subclasses.
                     given, fields = _fields_set_by(each), self.types.classes[id].fields
@@ -126,7 +134,7 @@ class _Values:
             for part, declared in parts:
                 yield from self.losses(part, declared, seen)
 
-    def readable_sources(self, code: Code, seen: set[tuple[int, str]]) -> Iterator[str]:
+    def readable_sources(self, code: walker.Code, seen: set[tuple[int, str]]) -> Iterator[str]:
         """Describes where the value has entered the run without a mask, and how to add one."""
         for each in () if self._to.masking.is_masked(code) else self._origins(code, None, seen):
             match each:
@@ -136,12 +144,12 @@ class _Values:
                     yield "the compiled code. Read a secret in a @task"
                 case ir.Output():
                     yield "the step or the event that it comes from. Mask that task's result or that event's type"
-                case ["attribute" | "item", owner, _]:
+                case tree.Attribute(owner) | tree.Item(owner):
                     yield from self.readable_sources(owner, seen)
                 case _:
                     pass
 
-    def exposed_fields(self, code: Code, annotation: Annotation, seen: set[tuple[int, str]]) -> Iterator[str]:
+    def exposed_fields(self, code: walker.Code, annotation: Annotation, seen: set[tuple[int, str]]) -> Iterator[str]:
         """A child workflow trusts the unmasked fields of a record that has masked ones."""
         if is_masked_whole(annotation) or not is_record(kind := class_of(annotation)):
             return
@@ -157,14 +165,21 @@ class _Values:
                     yield f"{kind.__name__}.{name}"
 
 
-def _fields_set_by(code: Code) -> Mapping[str, Code]:
-    match code:
-        case ["new" | "restore" | "validate", _, fields, *_] | ["method", _, "_replace", _, fields]:
+def _fields_set_by(code: walker.Code) -> Mapping[str, Expression]:
+    match ir.built(code):
+        case (
+            tree.New(_, fields)
+            | tree.Restore(_, fields)
+            | tree.Validate(_, fields)
+            | tree.MethodCall(_, "_replace", _, fields)
+        ):
             return dict(fields)
-        case ["call", "dataclasses.replace" | "attrs.evolve" | "msgspec.structs.replace", _, fields]:
+        case tree.BuiltInCall("dataclasses.replace" | "attrs.evolve" | "msgspec.structs.replace", _, fields):
             return dict(fields)
-        case ["method", _, "model_copy", _, {"update": ["dict", *entries]}]:
-            return {each[0]: each[-1] for each in entries if isinstance(each[0], str)}
+        case tree.MethodCall(
+            _, "model_copy", _, {"update": tree.DictDisplay(pairs) | ir.Constant(tree.DictDisplay(pairs))}
+        ):
+            return {each.key: each.value for each in pairs if isinstance(each.key, str)}
         case _:
             return {}
 

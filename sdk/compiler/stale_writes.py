@@ -9,10 +9,13 @@ import inspect
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
+from konik.api.programs import tree, walker
+from konik.api.programs.serialization import stored
+from konik.api.programs.tree import Expression, Statement
 from konik.sdk.compiler import effects, ir
-from konik.sdk.compiler.ir import Block, Code, Thread, Variable
+from konik.sdk.compiler.ir import Block, Thread, Variable
 from konik.sdk.compiler.translator import Translator
 from konik.sdk.source_files import is_stub, syntax_of
 
@@ -21,8 +24,8 @@ _PATHS_MAX = 32
 """The most aliases that one value keeps. Each `node = node.next` under a condition would double them."""
 
 
-def _as_json(variable: Variable) -> list[str]:
-    return ["var", variable.name]
+def _as_json(node: tree.Node) -> tree.Json:
+    return stored(tree.Var(node.name) if isinstance(node, Variable) else node)
 
 
 _ENCODER = json.JSONEncoder(default=_as_json)
@@ -34,7 +37,10 @@ class Part:
 
     kind: str
     text: str
-    code: Code = field(compare=False)
+    code: Expression = field(compare=False)
+
+    def of(self, owner: Expression) -> Expression:
+        return tree.Item(owner, self.code) if self.kind == "item" else tree.Attribute(owner, str(self.code))
 
 
 Path = tuple[Part, ...]
@@ -46,7 +52,7 @@ class Site:
     """A statement of a thread. Code in a function of the module counts as the statement that calls it."""
 
     number: int
-    statement: Any = field(compare=False)
+    statement: Statement = field(compare=False)
     block: Block = field(compare=False)
     thread: Thread = field(compare=False)
 
@@ -92,15 +98,15 @@ class _Value(NamedTuple):
 _Values = dict[tuple[str, Thread | None], _Value]
 
 
-def code_of(path: Path) -> Code:
-    return path[0].code if len(path) == 1 else [path[-1].kind, code_of(path[:-1]), path[-1].code]
+def code_of(path: Path) -> Expression:
+    return path[0].code if len(path) == 1 else path[-1].of(code_of(path[:-1]))
 
 
-def _part(kind: str, code: Code) -> Part:
+def _part(kind: str, code: Expression) -> Part:
     return Part(kind, _ENCODER.encode(code), code)
 
 
-WHOLE = _part("item", ["slice", None, None, None])
+WHOLE = _part("item", tree.SliceIndex(None, None, None))
 
 
 class Flow:
@@ -138,7 +144,7 @@ class Flow:
                     self._site = self._sites.setdefault(id(statement), Site(len(self._sites), statement, block, thread))
                 self._statement(statement, thread)
 
-    def _statement(self, statement: object, thread: Thread) -> None:
+    def _statement(self, statement: Statement, thread: Thread) -> None:
         match statement:
             case ir.Step():
                 self._step(statement, thread)
@@ -199,7 +205,7 @@ class Flow:
         """What a branch has read before a step counts as read by its parent, at the start of the branches."""
 
         def is_outside(path: Path) -> bool:
-            return not any(isinstance(x, Variable) and x.thread in branches for x in effects.nodes_of([code_of(path)]))
+            return not any(each.thread in branches for each in walker.find(code_of(path), Variable))
 
         reads = set(value.reads)
         for read in (each for each in value.reads if each.is_stale and each.site.thread in branches):
@@ -210,7 +216,7 @@ class Flow:
 
     # Expressions
 
-    def _computed(self, codes: Iterable[Code]) -> _Value:
+    def _computed(self, codes: Iterable[walker.Code]) -> _Value:
         return _Value(reads=frozenset(read for code in codes for read in self._used(self._value(code))))
 
     def _used(self, value: _Value) -> frozenset[Read]:
@@ -218,7 +224,7 @@ class Flow:
             value.reads | {Read(self._site, value.path, value.aliases)} if value.path and value.aliases else value.reads
         )
 
-    def _value(self, code: Code) -> _Value:
+    def _value(self, code: walker.Code) -> _Value:
         match code:
             case str() | int() | None | ir.Constant():
                 return _Value()
@@ -229,39 +235,43 @@ class Flow:
                 return _Value(path, found.aliases | {path}, found.reads) if code.thread else found
             case ir.Sensitivity():
                 return self._value(code.code)
-            case ["output", _]:
+            case tree.StepOutput():
                 return self._output
-            case ["assign" | "let", target, given]:
+            case tree.Assign(target, given) | tree.Let(target, given):
                 self._assign(target, value := self._value(given), is_new=_is_new(given))
                 return value
-            case ["delete", target]:
+            case tree.Delete(target):
                 self._assign(target, _Value())
                 return _Value()
-            case ["return", given] if self._results:
+            case tree.Return(given) if self._results:
                 next(reversed(self._results.values())).append(self._value(given))
                 return _Value()
-            case ["function", str(id), list(), dict()] if id in self._to.module.functions:
-                return self._call(id, [], code[3])
-            case ["item", owner, ["slice", *_] as bounds]:
+            case tree.FunctionCall(id, _, keywords) if id in self._to.module.functions:
+                return self._call(id, [], keywords)
+            case tree.Item(owner, tree.SliceIndex() as bounds):
                 return self._computed([owner, bounds])
-            case ["item", owner, key]:
+            case tree.Item(owner, key):
                 return self._read(self._located(owner), "item", key)
-            case ["attribute", owner, str(name)]:
+            case tree.Attribute(owner, name):
                 return self._member(owner, "properties", name, [], {})
-            case ["method", Variable(thread=Thread() as thread) as stack, _, given, _] if stack is thread.undo_stack:
+            case tree.MethodCall(Variable(thread=Thread() as thread) as stack, _, arguments) if (
+                stack is thread.undo_stack
+            ):
                 # No code of the user reads it, and a guard would hide these statements from the engine.
-                return self._computed(given)
-            case ["method", owner, str(name), list(), dict()]:
-                return self._member(owner, "methods", name, code[3], code[4])
-            case ["inplace", str(symbol), owner, given] if effects.mutations_of(code):
+                return self._computed(arguments)
+            case tree.MethodCall(owner, name, arguments, keywords):
+                return self._member(owner, "methods", name, arguments, keywords)
+            case tree.InPlaceOp(symbol, owner, given) if effects.mutations_of(code):
                 self.changes.setdefault(self._site, set()).add(None)
                 if symbol == "|":
                     self._update(self._value(owner), [given], {})
                 return self._computed([owner, given])
             case _:
-                return self._computed(ir.parts_of(code))
+                return self._computed(walker.children(code))
 
-    def _member(self, receiver: Code, table: str, name: str, given: list[Code], named: dict[str, Code]) -> _Value:
+    def _member(
+        self, receiver: Expression, table: str, name: str, given: Sequence[Expression], named: Mapping[str, Expression]
+    ) -> _Value:
         """The class of the value is not known, so each member of that name counts."""
         owner, classes = self._located(receiver), self._to.module.classes.values()
         ids = dict.fromkeys(each[table][name] for each in classes if name in each.get(table, ()))
@@ -286,20 +296,20 @@ class Flow:
             found = result._replace(reads=result.reads | found.reads)
         return found
 
-    def _call(self, id: str, given: list[_Value], named: Mapping[str, Code]) -> _Value:
+    def _call(self, id: str, given: list[_Value], named: Mapping[str, Expression]) -> _Value:
         if id in self._results:  # A method can call another class's method of the same name.
             return _Value()
         function = self._to.module.functions[id]
-        bound = [*zip(function["parameters"], given, strict=False), *((x, self._located(named[x])) for x in named)]
+        bound = [*zip(function.parameters, given, strict=False), *((x, self._located(named[x])) for x in named)]
         parameters: _Values = {(name, None): each for name, each in bound}
         outer, self._values, self._results[id] = self._values, parameters, []
-        self._run(function["body"], self._site.thread)
+        self._run(list(function.body), self._site.thread)
         self._values, (found, *others) = outer, self._results.pop(id) or [_Value()]
         for each in others:
             found = found.joined(each)
         return found
 
-    def _located(self, code: Code) -> _Value:
+    def _located(self, code: Expression) -> _Value:
         """Like `_value`, but a literal or a computed value has a path too, if it can be evaluated again."""
         found = self._value(code)
         try:
@@ -307,7 +317,7 @@ class Flow:
         except _NotRepeatable:
             return found
 
-    def _inside(self, owner: _Value, kind: str, key: Code) -> _Value:
+    def _inside(self, owner: _Value, kind: str, key: Expression) -> _Value:
         try:
             part = _part(kind, self._repeatable(key))
         except _NotRepeatable:
@@ -315,38 +325,33 @@ class Flow:
         aliases = frozenset((*each, part) for each in owner.aliases if len(each) < _PATH_LENGTH_MAX)
         return _Value((*owner.path, part) if owner.path else (), aliases, owner.reads)
 
-    def _read(self, owner: _Value, kind: str, key: Code) -> _Value:
+    def _read(self, owner: _Value, kind: str, key: Expression) -> _Value:
         self._value(key)
         found = self._inside(owner, kind, key)
         self._aliases[found.path] = found.aliases
         return found._replace(reads=found.reads | {Read(self._site, found.path)}) if found.path else found
 
-    def _repeatable(self, code: Code) -> Code:
+    def _repeatable(self, code: Expression) -> Expression:
         """The expression in terms of the thread's variables. Raises unless it gives the same value each time."""
-        match code:
-            case Variable(thread=None) if path := self._value(code).path:
+        if effects.has_effects(code, self._to.module.functions) or effects.draws(code, self._to.module.functions):
+            raise _NotRepeatable
+        return walker.rewrite(code, self._resolved)
+
+    def _resolved(self, node: tree.Node) -> tree.Node | tree.Literal:
+        match node:
+            case Variable(thread=None) if path := self._value(node).path:
                 return code_of(path)
-            case ir.Sensitivity():
-                return self._repeatable(code.code)
-            case Variable(thread=None) | ["output", _] | ["index"]:
+            case Variable(thread=None) | tree.StepOutput() | tree.BranchIndex():
                 raise _NotRepeatable
-            case [*parts]:
-                if effects.has_effects([code], self._to.module.functions) or effects.draws(
-                    [code], self._to.module.functions
-                ):
-                    raise _NotRepeatable
-                return [self._repeatable(each) for each in parts]
-            case {**named}:
-                return {name: self._repeatable(each) for name, each in named.items()}
             case _:
-                return code
+                return node.code if isinstance(node, ir.Wrapper) else node
 
     # Writes
 
-    def _assign(self, target: Code, value: _Value, *, is_new: bool = False) -> None:
+    def _assign(self, target: tree.Node, value: _Value, *, is_new: bool = False) -> None:
         self._expose(value)
         match target:
-            case ["item", results, ["index"]]:  # The result of a branch has a place of its own.
+            case tree.Item(results, tree.BranchIndex()):  # The result of a branch has a place of its own.
                 self._keep(results, value.reads)
             case Variable():
                 path = (_part("root", target),)
@@ -357,12 +362,13 @@ class Flow:
                     # Its next reader gets the present value, whatever this one was computed from.
                     value = value._replace(reads=frozenset(each for each in value.reads if each.path != path))
                 self._values[target.name, target.thread] = value
-            case ["attribute" | "item" as kind, owner, key]:
+            case tree.Attribute(owner, key) | tree.Item(owner, key):
+                kind = "item" if isinstance(target, tree.Item) else "attribute"
                 self._write(found := self._located(owner), kind, key, value.reads)
                 if self._is_unaliased(found):
                     self._keep(owner, frozenset(each for each in value.reads if each.path[:1] != found.path))
-            case ["unpack" | "star", *parts]:
-                for each in parts:
+            case tree.Unpack() | tree.StarTarget():
+                for each in walker.children(target):
                     self._assign(each, _Value(reads=self._used(value)))
             case _:
                 pass
@@ -374,16 +380,16 @@ class Flow:
         """The value is kept, and may hold any object that it was computed from."""
         self._exposed.update(value.aliases, *(each.aliases for each in value.reads if not each.is_stale))
 
-    def _update(self, owner: _Value, given: list[Code], named: dict[str, Code]) -> None:
+    def _update(self, owner: _Value, given: Sequence[Expression], named: Mapping[str, Expression]) -> None:
         """`update`, or `extend` after `clear`. An argument computed from the whole receiver may replace any item."""
-        computed = self._computed(each for each in given if ir.parts_of(each)[:1] != ["dict"])
+        computed = self._computed(each for each in given if not isinstance(each, tree.DictDisplay))
         if reads := frozenset(each for each in computed.reads if each.aliases & owner.aliases):
             self._write(owner, WHOLE.kind, WHOLE.code, reads)
-        entries = [entry for each in given if ir.parts_of(each)[:1] == ["dict"] for entry in each[1:]]
-        for key, value in (*named.items(), *(each for each in entries if len(each) == 2)):
+        pairs = [pair for each in map(ir.built, given) if isinstance(each, tree.DictDisplay) for pair in each.pairs]
+        for key, value in (*named.items(), *((each.key, each.value) for each in pairs)):
             self._write(owner, "item", key, self._value(value).reads)
 
-    def _write(self, owner: _Value, kind: str, key: Code, reads: frozenset[Read]) -> None:
+    def _write(self, owner: _Value, kind: str, key: Expression, reads: frozenset[Read]) -> None:
         part = _part(kind, key) if kind == "attribute" else None
         if (written := self._inside(owner, kind, key)).path:
             if self._is_unaliased(owner):
@@ -392,18 +398,16 @@ class Flow:
             part = written.path[-1]
         self.changes.setdefault(self._site, set()).add(part)
 
-    def _keep(self, owner: Code, reads: frozenset[Read]) -> None:
+    def _keep(self, owner: Expression, reads: frozenset[Read]) -> None:
         """A collection that is built bit by bit carries the reads of its items."""
         if isinstance(owner, Variable):
             self._join([{(owner.name, owner.thread): self._value(owner)._replace(reads=reads)}])
 
 
-def _is_new(code: Code) -> bool:
-    match code:
-        case ["dict" | "list" | "comprehension" | "new" | "output", *_] | ["call", "collections.defaultdict", *_]:
-            return not isinstance(code, ir.Constant)
-        case _:
-            return False
+def _is_new(code: Expression) -> bool:
+    if isinstance(code, tree.BuiltInCall):
+        return code.name == "collections.defaultdict"
+    return isinstance(code, tree.DictDisplay | tree.ListDisplay | tree.Comprehension | tree.New | tree.StepOutput)
 
 
 class _NotRepeatable(Exception):

@@ -23,9 +23,11 @@ from konik.api.pb.expressions_pb2 import PermitRequest, VariableAssignment
 from konik.api.pb.limits_pb2 import PutLimitRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import InterruptDef, Node
+from konik.api.programs import tree, walker
+from konik.api.programs.tree import Expression, Statement
 from konik.sdk.compiler import catalog, effects, ir
 from konik.sdk.compiler.envelopes import Envelopes, check_use, mismatch
-from konik.sdk.compiler.ir import Block, Code, Thread, Variable
+from konik.sdk.compiler.ir import Block, Thread, Variable
 from konik.sdk.compiler.masking import Masking
 from konik.sdk.compiler.module import Module, NotData, has_private_class
 from konik.sdk.compiler.omissions import Omissions
@@ -180,8 +182,8 @@ class Restart(NamedTuple):
     """One call of `restart`. It returns from `left`, which gets the workflow's body once that is translated."""
 
     step: ir.Step
-    inputs: dict[str, Code]
-    expressions: dict[str, Code]
+    inputs: dict[str, Expression]
+    expressions: dict[str, Expression]
     """The expressions that have computed the `inputs`."""
     read: set[Variable]
     """The variables that the arguments name."""
@@ -218,7 +220,7 @@ class Translator:
     """Whether concurrent branches can change each other's objects. Such a workflow is translated again, knowing it."""
     warnings: set[tuple[str, int, str]] = field(default_factory=set)
     """Each with its file and line. A workflow is translated several times, so they are issued afterwards."""
-    types: dict[int, tuple[Code, Annotation]] = field(default_factory=dict)
+    types: dict[int, tuple[Expression, Annotation]] = field(default_factory=dict)
     """Each expression with its type, by its `id`."""
     steps: int = 0
     numbers: "count[int]" = field(default_factory=lambda: count(1))
@@ -260,7 +262,11 @@ class Translator:
 
     # Statements
 
-    def emit(self, *statements: object) -> None:
+    def bodies(self) -> list[tree.Block]:
+        """The statements of each thread, and of each function of the module."""
+        return [*(each.body for each in self.threads), *(each.body for each in self.module.functions.values())]
+
+    def emit(self, *statements: Statement) -> None:
         self.context.block.extend(statements)
 
     @contextmanager
@@ -305,7 +311,7 @@ class Translator:
 
     def announce(self) -> None:
         """Names the current statement as the source of what is emitted next. Functions of the module have no places."""
-        if self.context.thread is not None:
+        if self.context.thread is not None and self.context.place is not None:
             self.emit(self.context.place)
 
     def _check_depth(self, node: ast.stmt, emitted: Block) -> None:
@@ -315,7 +321,7 @@ class Translator:
 
     # Expressions
 
-    def code(self, operand: Operand, node: ast.AST) -> Code:
+    def code(self, operand: Operand, node: ast.AST) -> Expression:
         """The expression that gives the operand in a run."""
         try:
             code = operand.code if isinstance(operand, Computed) else self.module.constant(operand.value)
@@ -339,7 +345,7 @@ class Translator:
         operation: Operation,
         node: ast.AST,
         *types: Annotation,
-        operands: Sequence[Code] = (),
+        operands: Sequence[Expression] = (),
         keywords: Sequence[str] = (),
         is_logged: bool = False,
     ) -> None:
@@ -348,10 +354,10 @@ class Translator:
         self.uses.append(Use(operation, types, node, source, tuple(operands), tuple(keywords), is_logged))
         check_use(self.uses[-1])
 
-    def may_mutate(self, block: Block) -> bool:
+    def may_mutate(self, block: walker.Code) -> bool:
         """Whether an object can change while these statements run. A handler or a branch can run at any step."""
         has_others = bool(self.interrupts) or self.has_shared_objects
-        is_interrupted = has_others and any(isinstance(each, ir.Step) for each in effects.nodes_of(block))
+        is_interrupted = has_others and walker.contains(block, ir.Step)
         return is_interrupted or effects.may_mutate(block, self.module.functions)
 
     def has_effects(self, *operands: Operand) -> bool:
@@ -359,7 +365,7 @@ class Translator:
         codes = [each.code for each in operands if isinstance(each, Computed)]
         return effects.has_effects(codes, self.module.functions)
 
-    def value(self, node: ast.expr) -> Code:
+    def value(self, node: ast.expr) -> Expression:
         return self.code(expression(node, self), node)
 
     def constant_at(self, node: ast.expr) -> Known | None:
@@ -395,12 +401,12 @@ class Translator:
     def discard(self, operand: Operand) -> None:
         """Evaluates an expression for its effects. The unused output of a step is not even decoded."""
         match operand:
-            case Known() | Computed(code=["output", _] | ir.Sensitivity(code=["output", _])):
+            case Known() | Computed(code=tree.StepOutput() | ir.Sensitivity(code=tree.StepOutput())):
                 pass
             case Computed(code=Variable(name=name)) if name.startswith("%"):
                 pass
             case Computed():
-                self.emit(["do", operand.code])
+                self.emit(tree.Do(operand.code))
 
     def operands(
         self,
@@ -432,7 +438,7 @@ class Translator:
             found.append(operand)
         return found
 
-    def pure(self, node: ast.AST, translate: Callable[[], Code], message: str) -> Code:
+    def pure(self, node: ast.AST, translate: Callable[[], walker.C], message: str) -> walker.C:
         """The result of `translate`, where only an expression can stand. `message` refuses steps."""
         with self.collecting(is_conditional=True) as steps:
             code = translate()
@@ -472,14 +478,14 @@ class Translator:
         self.assign(temporary, operand.code)
         return Computed(temporary, operand.type, is_unvalidated=operand.is_unvalidated)
 
-    def assign(self, variable: Variable, code: Code) -> None:
-        self.emit(["assign", self.bind(variable, code), code])
+    def assign(self, variable: Variable, code: Expression) -> None:
+        self.emit(tree.Assign(self.bind(variable, code), code))
 
-    def let(self, variable: Variable, code: Code) -> Code:
+    def let(self, variable: Variable, code: Expression) -> Expression:
         """An assignment as an expression."""
-        return ["let", self.bind(variable, code), code]
+        return tree.Let(self.bind(variable, code), code)
 
-    def bind(self, variable: Variable, code: Code) -> Variable:
+    def bind(self, variable: Variable, code: Expression) -> Variable:
         """Records that the variable receives the value of `code`, or a part of it."""
         self.masking.on_assignment(variable, code)
         self.omissions.on_store(variable, code)
@@ -489,7 +495,7 @@ class Translator:
     def access(self, variable: Variable, node: ast.AST, is_change: bool = False) -> None:
         self.accesses.append(Access(variable, node, self.context.scope.source, is_change))
 
-    def mutate(self, receiver: Code, given: Code, node: ast.AST) -> None:
+    def mutate(self, receiver: Expression, given: walker.Code, node: ast.AST) -> None:
         """Records that the object of `receiver` is changed in place, and may keep something of `given`."""
         self.masking.on_mutation(receiver, given)
         self.omissions.on_store(ir.root_of(receiver), given)
@@ -572,7 +578,7 @@ class Translator:
             for name, code in permit.options:
                 self.option(step, getattr(request, name), code, "str" if name in ("key", "share") else "int")
 
-    def option(self, step: ir.Step, field: VariableAssignment, code: Code, type: str) -> None:
+    def option(self, step: ir.Step, field: VariableAssignment, code: Expression, type: str) -> None:
         """Like `argument`, for a `str` or an `int`. A literal needs no program."""
         if ir.is_literal(code) and code is not None:
             setattr(field.literal_value, type, code)
@@ -583,7 +589,7 @@ class Translator:
         self,
         step: ir.Step,
         field: VariableAssignment,
-        code: Code,
+        code: Expression,
         type: Any,
         maskable: bool = False,
         unless_masked: str = "",
@@ -598,15 +604,15 @@ class Translator:
 
 
 def _has_certain_type(operand: Operand) -> bool:
-    match operand:
-        case Computed(code=Variable(is_annotated=is_annotated)):
+    if isinstance(operand, Known):
+        return True
+    match ir.built(operand.code):
+        case Variable(is_annotated=is_annotated):
             return is_annotated
-        case Known() | Computed(code=ir.Sensitivity()):
+        case ir.Sensitivity() | tree.StepOutput() | tree.FString() | tree.ListDisplay() | tree.DictDisplay():
             return True
-        case Computed(code=["output" | "fstring" | "list" | "dict" | "new" | "restore" | "validate", *_]):
-            return True
-        case _:
-            return False
+        case code:
+            return isinstance(code, tree.New | tree.Restore | tree.Validate)
 
 
 _LAZY_BEFORE_STEP = (

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import Annotated, Any, Literal, NamedTuple
 
-from konik.sdk.compiler.ir import Code
+from konik.api.programs.tree import Expression
 from konik.sdk.compiler.module import own_members
 from konik.sdk.compiler.source import Source
 from konik.sdk.compiler.types import IMMUTABLE, Annotation
@@ -56,7 +56,7 @@ class Use(NamedTuple):
     """The types of the values that the operation is applied to."""
     node: ast.AST
     source: Source
-    operands: tuple[Code, ...] = ()
+    operands: tuple[Expression, ...] = ()
     """For a comparison or a lookup, the two values that meet."""
     keywords: tuple[str, ...] = ()
     is_logged: bool = False

@@ -12,9 +12,11 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from konik.sdk.compiler import effects, ir
+from konik.api.programs import tree, walker
+from konik.api.programs.tree import Expression, Statement
+from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.task_groups import Unsupported
-from konik.sdk.compiler.ir import Block, Code, Thread, Variable
+from konik.sdk.compiler.ir import Block, Thread, Variable
 from konik.sdk.compiler.stale_writes import WHOLE, Flow, Part, Path, Read, Site, Write, code_of
 from konik.sdk.compiler.translator import Translator
 
@@ -70,7 +72,7 @@ def add_guards(to: Translator) -> None:
     if watches:
         _add_functions(to)
     for source, watch in watches.items():
-        source.site.thread.body.insert(0, ["assign", watch.owner, None])
+        source.site.thread.body.insert(0, tree.Assign(watch.owner, None))
 
 
 # Which writes need a guard
@@ -131,8 +133,10 @@ def _is_contested(source: _Source, flow: Flow, *, counts_coroutines: bool = True
 def _augend(site: Site, source: _Source) -> Variable | None:
     """The temporary with the old value, if the statement only adds something else to that."""
     match site.statement, source.site.statement:
-        case ["assign", _, ["inplace" | "binary", "+" | "-", Variable() as old, added]], ["assign", saved, read]:
-            is_plain = not source.is_indirect and _is_plain_read(read) and old not in effects.nodes_of([added])
+        case tree.Assign(
+            _, tree.InPlaceOp("+" | "-", Variable() as old, added) | tree.BinaryOp("+" | "-", Variable() as old, added)
+        ), tree.Assign(saved, read):
+            is_plain = not source.is_indirect and _is_plain_read(read) and old not in walker.walk(added)
             # Only the compiler's own temporary may be overwritten. A `.` marks a user's variable in an inlined
             # function.
             is_temporary = old.name.startswith("%") and "." not in old.name
@@ -141,11 +145,11 @@ def _augend(site: Site, source: _Source) -> Variable | None:
             return None
 
 
-def _is_plain_read(code: Code) -> bool:
+def _is_plain_read(code: Expression) -> bool:
     match code:
         case Variable():
             return True
-        case ir.Sensitivity(code=["attribute", _, _]) | ["attribute" | "item", _, _] | ["method", _, "get", _, _]:
+        case ir.Sensitivity(code=tree.Attribute()) | tree.Attribute() | tree.Item() | tree.MethodCall(_, "get"):
             return True
         case _:
             return False
@@ -154,7 +158,7 @@ def _is_plain_read(code: Code) -> bool:
 # The code of a guard
 
 
-def _quietly(*statements: object) -> ir.Try:
+def _quietly(*statements: Statement) -> ir.Try:
     """A guard evaluates paths that the workflow itself may never reach, and a switch drops its variables."""
     return ir.Try(list(statements), [ir.Handler(["Exception"], None, [])])
 
@@ -162,23 +166,28 @@ def _quietly(*statements: object) -> ir.Try:
 def _add_functions(to: Translator) -> None:
     one, other = Variable("one", None), Variable("other", None)
     # Lists compare their items by identity first. NaN is unequal to itself.
-    is_nan = [["and", ["isinstance", each, _NUMBERS], ["compare", "!=", each, each]] for each in (one, other)]
-    differs = ["and", ["unary", "not", ["and", *is_nan]], ["compare", "!=", ["list", one], ["list", other]]]
+    is_nan = [tree.AndOp([tree.IsInstance(each, _NUMBERS), tree.Compare("!=", each, each)]) for each in (one, other)]
+    differs = tree.AndOp(
+        [
+            tree.UnaryOp("not", tree.AndOp(is_nan)),
+            tree.Compare("!=", tree.ListDisplay([one]), tree.ListDisplay([other])),
+        ]
+    )
     # Indexing a defaultdict would add the key.
-    item = ["choose", ["isinstance", one, ["dict"]], ir.method(one, "get", other), ["item", one, other]]
+    item = tree.Choose(tree.IsInstance(one, ["dict"]), ir.method(one, "get", other), tree.Item(one, other))
     for id, result in (("%differs", differs), ("%item", item)):
-        to.module.functions[id] = {"parameters": ["one", "other"], "body": [["return", result]]}
+        to.module.functions[id] = tree.FunctionDefinition(["one", "other"], [tree.Return(result)])
 
 
-def _differs(one: Code, other: Code) -> Code:
-    return ["function", "%differs", [], {"one": one, "other": other}]
+def _differs(one: Expression, other: Expression) -> Expression:
+    return tree.FunctionCall("%differs", [], {"one": one, "other": other})
 
 
-def _item(owner: Code, key: Code) -> Code:
-    return ["function", "%item", [], {"one": owner, "other": key}]
+def _item(owner: Expression, key: Expression) -> Expression:
+    return tree.FunctionCall("%item", [], {"one": owner, "other": key})
 
 
-def _owner(path: Path) -> Code:
+def _owner(path: Path) -> Expression:
     """The object that has the place. True stands for the owner of a variable."""
     return code_of(path[:-1]) if len(path) > 1 else True
 
@@ -194,78 +203,80 @@ class _Watch:
             for each in ("owner", "key", "seen", "changed")
         )
         self._has_key = self._last.kind == "item" and self._last != WHOLE
-        self._is_active = ["compare", "is not", self.owner, None]
+        self._is_active = tree.Compare("is not", self.owner, None)
 
-    def value(self) -> Code:
+    def value(self) -> Expression:
         if self._last.kind == "root":
             return self._last.code
         if self._last == WHOLE:
             return ir.call("copy.copy", self.owner)
-        return _item(self.owner, self.key) if self._has_key else [self._last.kind, self.owner, self._last.code]
+        return _item(self.owner, self.key) if self._has_key else self._last.of(self.owner)
 
-    def _note(self) -> Code:
+    def _note(self) -> Statement:
         value = self.owner if self.source.is_any_key else self.value()
-        copied = ["choose", ["isinstance", value, _COLLECTIONS], ir.call("copy.copy", value), value]
-        return ["assign", self.seen, copied if self.source.is_copied or self.source.is_any_key else value]
+        copied = tree.Choose(tree.IsInstance(value, _COLLECTIONS), ir.call("copy.copy", value), value)
+        return tree.Assign(self.seen, copied if self.source.is_copied or self.source.is_any_key else value)
 
     def start(self) -> Block:
         key = self._last.code if self._has_key and not self.source.is_any_key else None
         owner = _owner(self.source.path)
-        noted = [["assign", self.owner, owner], ["assign", self.key, key], ["assign", self.is_changed, False]]
-        return [ir.Try([*noted, self._note()], [ir.Handler(["Exception"], None, [["assign", self.owner, None]])])]
+        noted = [tree.Assign(self.owner, owner), tree.Assign(self.key, key), tree.Assign(self.is_changed, False)]
+        return [ir.Try([*noted, self._note()], [ir.Handler(["Exception"], None, [tree.Assign(self.owner, None)])])]
 
-    def has_changed(self) -> Code:
+    def has_changed(self) -> Expression:
         seen = _item(self.seen, self.key) if self.source.is_any_key else self.seen
         # Merely reading a missing key of a defaultdict stores an empty value.
-        is_real = ["or", ["compare", "is not", seen, None], self.value()] if self._has_key else True
-        return ["or", self.is_changed, ["and", _differs(seen, self.value()), is_real]]
+        is_real = tree.OrOp([tree.Compare("is not", seen, None), self.value()]) if self._has_key else True
+        return tree.OrOp([self.is_changed, tree.AndOp([_differs(seen, self.value()), is_real])])
 
     def check(self) -> Block:
         """Runs before a change by the thread itself, and `refresh` after it."""
-        changed = ir.If(["and", self._is_active, self.has_changed()], [["assign", self.is_changed, True]])
+        changed = ir.If(tree.AndOp([self._is_active, self.has_changed()]), [tree.Assign(self.is_changed, True)])
         return [] if self.source.is_any_key else [_quietly(changed)]
 
     def refresh(self) -> Block:
         return [_quietly(ir.If(self._is_active, [self._note()]))]
 
-    def is_at(self, path: Path) -> Code:
-        is_owner = ["and", self._is_active, ["compare", "is", self.owner, _owner(path)]]
+    def is_at(self, path: Path) -> Expression:
+        is_owner = tree.AndOp([self._is_active, tree.Compare("is", self.owner, _owner(path))])
         if not self._has_key or path[-1] == WHOLE:
             return is_owner
-        key = ["let", self.key, path[-1].code] if self.source.is_any_key else self.key
-        return ["and", is_owner, ["compare", "==", key, path[-1].code]]
+        key = tree.Let(self.key, path[-1].code) if self.source.is_any_key else self.key
+        return tree.AndOp([is_owner, tree.Compare("==", key, path[-1].code)])
 
 
 def _guard(site: Site, path: Path, watch: _Watch, edits: "_Edits", to: Translator) -> None:
     name = f"%write-{next(to.numbers)}"
     is_lost, present = (to.bind(Variable(f"{name}-{each}", site.thread), watch.seen) for each in ("lost", "present"))
-    found: Block = [["assign", present, watch.value()], ["assign", is_lost, True]]
+    found: Block = [tree.Assign(present, watch.value()), tree.Assign(is_lost, True)]
     before: Block = [
-        ["assign", is_lost, False],
-        _quietly(ir.If(["and", watch.is_at(path), watch.has_changed()], found)),
+        tree.Assign(is_lost, False),
+        _quietly(ir.If(tree.AndOp([watch.is_at(path), watch.has_changed()]), found)),
     ]
     if (augend := _augend(site, watch.source)) is not None:
-        is_as_read = ["or", ["compare", "is", watch.seen, None], ["compare", "==", augend, watch.seen]]
-        is_untouched = ["and", ["unary", "not", watch.is_changed], is_as_read]
-        is_number = ["isinstance", present, _NUMBERS]
+        is_as_read = tree.OrOp([tree.Compare("is", watch.seen, None), tree.Compare("==", augend, watch.seen)])
+        is_untouched = tree.AndOp([tree.UnaryOp("not", watch.is_changed), is_as_read])
+        is_number = tree.IsInstance(present, _NUMBERS)
         # Inside the `try`, the engine would take this for the augend's first assignment, and a move would drop it.
-        rebased: Block = [["assign", augend, present], ["assign", is_lost, False]]
-        before.append(ir.If(["and", is_lost, is_number, is_untouched], rebased))
+        rebased: Block = [tree.Assign(augend, present), tree.Assign(is_lost, False)]
+        before.append(ir.If(tree.AndOp([is_lost, is_number, is_untouched]), rebased))
     # Two branches that write the same text or flag lose nothing. Two equal sums or lists do.
-    accumulates = ["and", ["isinstance", present, [*_NUMBERS, *_COLLECTIONS]], ["unary", "not", _is_flag(present)]]
-    matters = ["or", accumulates, _differs(present, watch.value())] if watch.source.is_indirect else True
-    edits.insert(site, before, [ir.If(["and", is_lost, matters], [_report(path[-1], to)])])
+    accumulates = tree.AndOp(
+        [tree.IsInstance(present, [*_NUMBERS, *_COLLECTIONS]), tree.UnaryOp("not", _is_flag(present))]
+    )
+    matters = tree.OrOp([accumulates, _differs(present, watch.value())]) if watch.source.is_indirect else True
+    edits.insert(site, before, [ir.If(tree.AndOp([is_lost, matters]), [_report(path[-1], to)])])
 
 
-def _report(written: Part, to: Translator) -> object:
-    if written.kind == "root":
-        return ["log", logging.WARNING, _LOST.format(repr(written.code.name))]
+def _report(written: Part, to: Translator) -> Statement:
+    if written.kind == "root" and isinstance(written.code, Variable):
+        return tree.WriteLog(logging.WARNING, _LOST.format(repr(written.code.name)))
     place = f".{written.code}" if written.kind == "attribute" else "this item"
-    return ir.Raise(["exception", to.module.class_id(Unsupported), [_LOST.format(place)]])
+    return tree.RaiseError(tree.NewException(to.module.class_id(Unsupported), [_LOST.format(place)]))
 
 
-def _is_flag(code: Code) -> Code:
-    return ["isinstance", code, ["bool"]]
+def _is_flag(code: Expression) -> Expression:
+    return tree.IsInstance(code, ["bool"])
 
 
 class _Edits:
@@ -291,11 +302,11 @@ def _followed(site: Site, after: Block) -> Block:
     match statement:
         case ir.If():
             test, statement.test = statement.test, result
-            return [["assign", result, ir.call("bool", test)], *after, statement]
+            return [tree.Assign(result, ir.call("bool", test)), *after, statement]
         case ir.While() | ir.For():
             statement.body[:0] = after
             return [statement]
-        case ir.Step() | ir.Raise():
+        case ir.Step() | tree.RaiseError():
             return [*after, statement]
         case _:
             return [statement, *after]

@@ -7,16 +7,16 @@ which of two programs has the later rules.
 import json
 import re
 import struct
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterator
 from datetime import date
 from functools import cache
 from importlib import import_module, resources
 from itertools import pairwise
 from typing import Any
 
+from konik.api.programs import tree, walker
 from konik.sdk.registration.zone_rules import Zones
 from konik.sdk.resources import time_zones
-from konik.sdk.values.narrowing import is_dict, is_list
 
 FUNCTION = "zoneinfo.ZoneInfo"
 
@@ -30,26 +30,14 @@ Period = tuple[int, str]
 """An offset in seconds, and its abbreviation."""
 
 
-def keys_in(code: Any) -> Iterator[str]:
-    """Yields the zones that the JSON of a program can make. One that computes a key can make all."""
-    pending = [code]
-    while pending:
-        if is_dict(node := pending.pop()):
-            pending += node.values()
-        elif is_list(node):
-            pending += node
-            yield from _own_keys(node) if node[:1] in (["call"], ["constant"]) else ()
-
-
-def _own_keys(node: list[Any]) -> Iterable[str]:
-    match node:
-        case ["call", str(name), [*arguments], keywords] if name == FUNCTION and is_dict(keywords):
-            given = [*arguments, *keywords.values()]
-            return given if all(isinstance(each, str) for each in given) else time_zones.names()
-        case ["constant", str(digits), _] if re.fullmatch("([0-9a-f]{2})+", digits):
-            return [each.decode() for each in _KEY_OF_DATETIME.findall(bytes.fromhex(digits))]
-        case _:
-            return ()
+def keys_in(code: walker.Code) -> Iterator[str]:
+    """Yields the zones that the code can make. Code that computes a key can make all."""
+    for node in walker.walk(code):
+        if isinstance(node, tree.BuiltInCall) and node.name == FUNCTION:
+            for key in (*node.arguments, *node.keywords.values()):
+                yield from [key] if isinstance(key, str) else time_zones.names()
+        elif isinstance(node, tree.EncodedConstant):
+            yield from (each.decode() for each in _KEY_OF_DATETIME.findall(bytes.fromhex(node.digits)))
 
 
 def with_zones(module: str, keys: Collection[str]) -> str:

@@ -9,18 +9,17 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, Self
 
-from google.protobuf.message import Message
-
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.external_event_pb2 import ExternalEventDef
 from konik.api.pb.wf_spec_pb2 import Node, ThreadSpec
+from konik.api.programs import tree, walker
+from konik.api.programs.serialization import parse_argument
 from konik.sdk.registration.descriptions import DetailedDescriber
 from konik.sdk.registration.program_types import ProgramTypes
 from konik.sdk.registration.signatures import Signature
-from konik.sdk.registration.specs import Spec, task_calls
+from konik.sdk.registration.specs import Spec, programs_of, task_calls
 from konik.sdk.values.codec.shape import TypeJson
-from konik.sdk.values.narrowing import is_dict, is_list
 from konik.sdk.values.type_json import ModuleTypes, classes_json, parse_classes, parse_type, type_json
 from konik.sdk.values.type_tree import UNKNOWN, Described, Field
 
@@ -147,7 +146,7 @@ def _returned(thread: ThreadSpec) -> TypeJson:
 
 
 def _encoded(assignment: VariableAssignment) -> TypeJson:
-    return json.loads(assignment.program)[2] if assignment.program else UNKNOWN
+    return parse_argument(assignment.program).described if assignment.program else UNKNOWN
 
 
 def _output(step: Node, thread: ThreadSpec) -> TypeJson:
@@ -155,33 +154,8 @@ def _output(step: Node, thread: ThreadSpec) -> TypeJson:
     pending = [edge.sink_node_name for edge in step.outgoing_edges]
     for name in pending:
         node = thread.nodes[name]
-        for found in _outputs([json.loads(each) for each in _programs(node)]):
-            return found
+        for found in walker.find(programs_of(node), tree.StepOutput):
+            return found.described
         if node.HasField("nop"):
             pending += [edge.sink_node_name for edge in node.outgoing_edges if edge.sink_node_name not in pending]
     return UNKNOWN
-
-
-def _programs(message: Message) -> Iterator[str]:
-    for field, value in message.ListFields():
-        if field.name == "program":
-            yield value
-        elif field.message_type is not None:
-            is_map = field.message_type.GetOptions().map_entry
-            for part in [value] if isinstance(value, Message) else value.values() if is_map else value:
-                yield from _programs(part) if isinstance(part, Message) else ()
-
-
-def _outputs(code: Any) -> Iterator[TypeJson]:
-    match code:
-        case ["output", described]:
-            yield described
-        case ["dict", *entries]:  # An entry is a pair, whose key may be the string "output".
-            yield from _outputs([part for entry in entries if is_list(entry) for part in entry[::-1]])
-        case _ if is_dict(code):
-            yield from _outputs(list(code.values()))
-        case [*parts]:
-            for part in parts:
-                yield from _outputs(part)
-        case _:
-            pass

@@ -8,20 +8,30 @@ import json
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import Any, Final, Protocol, cast
-
-from google.protobuf.message import Message
+from typing import Any, Final, Protocol
 
 from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.limits_pb2 import PutLimitRequest
 from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.api.programs import tree, walker
+from konik.api.programs.serialization import dump, parse_functions, stored
 from konik.sdk.errors import NotFound, PermissionDenied
 from konik.sdk.language.tasks import Task
 from konik.sdk.registration import declarations
 from konik.sdk.registration.contracts import Contract
 from konik.sdk.registration.signatures import Signature
-from konik.sdk.registration.specs import Spec, latest_version, nodes_of, pinned_children, readable, task_calls, versions
+from konik.sdk.registration.specs import (
+    Spec,
+    latest_version,
+    nodes_of,
+    pinned_children,
+    programs_of,
+    readable,
+    scalar_fields,
+    task_calls,
+    versions,
+)
 from konik.sdk.registration.tasks import is_stub
 from konik.sdk.resources.limits import summaries
 from konik.sdk.resources.machine_version import PROGRAMS, language_of, with_language
@@ -124,58 +134,55 @@ def _is_extended(classes: Iterable[str]) -> bool:
 def _defaults(spec: Spec) -> set[tuple[str, object]]:
     """The cluster adds the version of a record's StructDef."""
     variables = (each.var_def for each in spec.thread_specs[spec.entrypoint_thread_name].variable_defs)
-    return {x for each in variables for x in _fields(each.default_value, frozenset(("version", "masked")), each.name)}
+    return {
+        x for each in variables for x in scalar_fields(each.default_value, frozenset(("version", "masked")), each.name)
+    }
 
 
 def _steps(spec: Spec) -> Iterator[frozenset[tuple[str, object]]]:
     """Yields the options of each step. A compensation has got the locks around its `undo` since release 0.4.0."""
     for node in (each for each in nodes_of(spec) if not each.HasField("nop")):
         ignored = _DERIVED | {"program", *(("blocks", "permits") if node.compensates else ())}
-        yield frozenset(x for x in _fields(node, ignored) if (x[0].rpartition("/")[2], x[1]) != _DEFAULT_TIMEOUT)
-
-
-def _fields(message: Message, ignored: frozenset[str], path: str = "") -> Iterator[tuple[str, Any]]:
-    """Yields the scalars of a message and of those inside it, with their paths."""
-    for field, value in cast(list[tuple[Any, Any]], message.ListFields()):
-        if field.name in ignored:
-            continue
-        parts: Any = [value] if isinstance(value, Message | str | bytes | int | float) else value
-        for key, part in parts.items() if hasattr(parts, "items") else enumerate(parts):
-            inner = f"{path}/{key}/{field.name}"
-            yield from _fields(part, ignored, inner) if isinstance(part, Message) else [(inner, part)]
+        yield frozenset(x for x in scalar_fields(node, ignored) if (x[0].rpartition("/")[2], x[1]) != _DEFAULT_TIMEOUT)
 
 
 def _literals(spec: Spec) -> Counter[str]:
     """Counts the expressions of the programs that use no name, such as `3`, a date or a whole table."""
-    fields = (each for node in nodes_of(spec) for each in _fields(node, _DERIVED))
     found, seen = Counter[str](), set[str]()
 
-    def is_literal(code: Any) -> bool:
+    def is_literal(code: walker.Code) -> bool:
+        parts: Sequence[walker.Code]
         match code:
-            case ["var" | "local" | "at" | "exit" | "forget" | "output" | "caught" | "index", *_]:
+            case tree.Var() | tree.Local() | tree.StepOutput() | tree.Caught() | tree.BranchIndex():
+                return False
+            case tree.SetPlace() | tree.Exit() | tree.Forget():
                 return False
             case [kind, id, *_] if [kind, id] == type_json(RecordRef(_EXTENDED_CLASS)):
                 return False
             case [str(name), *_] if name.startswith("%"):  # The temporaries of a comprehension.
                 return False
-            case ["encode", value, str()]:
+            case tree.Encode(value, str()):
                 parts = [value]
+            case tree.BuiltInCall(_, arguments, keywords):
+                parts = [arguments, keywords]
+            case tree.Node():
+                return is_literal(stored(code))
             case dict():
-                parts = list(cast(dict[str, Any], code).values())
-            case ["call", _, *parts] | [str(), *parts] | [*parts]:
+                parts = list(code.values())
+            case [str(), *parts] | [*parts]:
                 pass
             case _:
                 return True
         literals = [each for each in parts if is_literal(each)]
         # An earlier compiler repeated the arguments of a call for each function of a table.
-        if literals and len(literals) < len(parts) and (text := json.dumps(code)) not in seen:
+        if literals and len(literals) < len(parts) and (text := dump(code)) not in seen:
             seen.add(text)
-            found.update(json.dumps(each) for each in literals if each not in (None, [], {}))
+            found.update(dump(each) for each in literals if each not in (None, [], {}))
         return len(literals) == len(parts)
 
-    programs = [json.loads(text) for path, text in fields if path.endswith("/program")]
-    programs += (each["body"] for each in json.loads(with_language(spec.module, PROGRAMS))["functions"].values())
-    found.update([json.dumps(each) for each in programs if is_literal(each)])
+    programs = [each for node in nodes_of(spec) for each in programs_of(node, _DERIVED)]
+    programs += (each.body for each in parse_functions(json.loads(with_language(spec.module, PROGRAMS))).values())
+    found.update([dump(each) for each in programs if is_literal(each)])
     return found
 
 

@@ -3,7 +3,9 @@
 from collections.abc import Collection, Generator, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from typing import Final
+from typing import Any, Final, cast
+
+from google.protobuf.message import Message
 
 from konik.api.pb.enums_pb2 import ERROR, HALTED, RUNNING, LHStatus
 from konik.api.pb.expressions_pb2 import TaskNode
@@ -12,6 +14,8 @@ from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest, PutWfSpec
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, SearchWfSpecRequest, WfRunIdList, WfSpecIdList
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.wf_spec_pb2 import Node, Restart, WfSpec
+from konik.api.programs import tree
+from konik.api.programs.serialization import parse_argument, parse_block
 from konik.sdk.errors import NotFound, PermissionDenied
 from konik.sdk.logs import logger
 from konik.sdk.resources.schedules import list_schedules
@@ -198,6 +202,24 @@ def restarts_of(spec: Spec) -> list[Restart]:
 def nodes_of(spec: Spec) -> Iterator[Node]:
     for _, thread in sorted(spec.thread_specs.items()):
         yield from (node for _, node in sorted(thread.nodes.items()))
+
+
+def scalar_fields(message: Message, ignored: frozenset[str] = frozenset(), path: str = "") -> Iterator[tuple[str, Any]]:
+    """Yields the scalars of a message and of those inside it, with their paths."""
+    for field, value in cast(list[tuple[Any, Any]], message.ListFields()):
+        if field.name in ignored:
+            continue
+        parts: Any = [value] if isinstance(value, Message | str | bytes | int | float) else value
+        for key, part in parts.items() if hasattr(parts, "items") else enumerate(parts):
+            inner = f"{path}/{key}/{field.name}"
+            yield from scalar_fields(part, ignored, inner) if isinstance(part, Message) else [(inner, part)]
+
+
+def programs_of(node: Node, ignored: frozenset[str] = frozenset()) -> list[tree.Block | tree.Encode]:
+    """Returns the program of a program node, or those of a step's arguments, apart from the `ignored` fields."""
+    if node.nop.program:
+        return [parse_block(node.nop.program)]
+    return [parse_argument(text) for path, text in scalar_fields(node, ignored) if path.endswith("/program")]
 
 
 def task_calls(node: Node) -> list[TaskNode]:

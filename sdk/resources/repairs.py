@@ -1,6 +1,6 @@
 """Sets the variables of a live run, rewinds it, and reads its variables at an earlier step."""
 
-import re
+import json
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
 from types import NoneType
@@ -13,6 +13,7 @@ from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, RepairWfRunRequ
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import ThreadSpec, WfSpec
+from konik.api.programs import walker
 from konik.sdk.errors import FailedPrecondition, InvalidArgument, ValueConversionError, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.forms import form_name
@@ -39,7 +40,7 @@ Step: TypeAlias = "Task[Any] | Event[Any] | Callee | type | str | int"
 
 _POSITION_MAX: Final = 2**31 - 1
 _PAGE: Final = 1_000
-_SEALED_KEY: Final = re.compile(r'"\$(stored\+)?sealed"')
+_SEALED_KEYS: Final = frozenset({"$sealed", "$stored+sealed"})
 _TOO_LATE: Final = "`%s` is set, but run %s has passed the code that reads it. Rewind the run to repeat that code."
 
 log = logger(__name__)
@@ -106,7 +107,7 @@ def _problems(spec: WfSpec, values: Mapping[str, object], types: Mapping[str, An
     names = sorted(each.var_def.name for each in variables)
     for name, value in values.items():
         # It may be a misspelt sealed one, and a command that the cluster refuses stays in its log.
-        if name not in names and _SEALED_KEY.search(spec.module):
+        if name not in names and _SEALED_KEYS.intersection(walker.scalars_in(json.loads(spec.module or "{}"))):
             yield f"the workflow has no variable {abridged(name)}; it has {', '.join(names) or 'none'}"
         declared = types.get(name, object)
         if holds_envelope(declared):  # A client has only its own type for the content of an envelope.

@@ -5,7 +5,9 @@ import json
 
 import pytest
 
-from konik.sdk.compiler import catalog, effects, translator
+from konik.api.programs import tree, walker
+from konik.api.programs.serialization import parse_block, parse_functions
+from konik.sdk.compiler import catalog, translator
 from konik.sdk.compiler.constructs import blocks, calls, operators
 from konik.sdk.resources.machine_version import LANGUAGE
 from konik.statemachine.programs.library.attributes import TYPES
@@ -46,10 +48,10 @@ def test_every_form_and_operation_of_the_evaluator_is_compiled(texts):
     for module in map(module_of, texts):
         request = (getattr(module, "flow", None) or module.listed).compile()
         programs = (node.nop.program for thread in request.thread_specs.values() for node in thread.nodes.values())
-        code += map(json.loads, filter(None, (request.module, *programs)))
+        code += [parse_functions(json.loads(request.module)), *map(parse_block, programs)]
     wanted = {f"{each}()" for each in LIBRARY.functions} | {f".{each}()" for each in LIBRARY.methods}
     assert (wanted | {f".{each}" for each in LIBRARY.attributes}) - set(catalog.features_of(code)) == set()
-    nodes = [each for each in effects.nodes_of(code) if isinstance(each, list) and each and isinstance(each[0], str)]
+    tags = {each.__struct_config__.tag for each in walker.walk(code)}
     tables = (linking.EXPRESSIONS, linking.TARGETS, linking.STATEMENTS)
-    assert {form for each in tables for form in each.linkers[LANGUAGE]} - {each[0] for each in nodes} == set()
-    assert TYPES.keys() - {name for each in nodes if each[0] == "isinstance" for name in each[2]} == set()
+    assert {form for each in tables for form in each.linkers[LANGUAGE]} - tags == set()
+    assert TYPES.keys() - {name for each in walker.find(code, tree.IsInstance) for name in each.classes} == set()

@@ -5,8 +5,9 @@ import inspect
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.operands import Computed, Known, Operand
 from konik.sdk.compiler.translator import Translator
 
@@ -68,10 +69,10 @@ def bind(signature: inspect.Signature, arguments: Arguments, node: ast.AST, to: 
     for name in sorted(signature.parameters, key=lambda name: order.get(name, 0) if name in bound else len(order) + 1):
         parameter = signature.parameters[name]
         if parameter.kind is parameter.VAR_POSITIONAL:
-            found[name] = Computed(["tuple", *(to.code(each, node) for each in bound.get(name, ()))], tuple)
+            found[name] = Computed(tree.TupleDisplay([to.code(each, node) for each in bound.get(name, ())]), tuple)
         elif parameter.kind is parameter.VAR_KEYWORD:
-            entries = ([key, to.code(each, node)] for key, each in bound.get(name, {}).items())
-            found[name] = Computed(["dict", *entries], dict)
+            entries = [tree.Pair(key, to.code(each, node)) for key, each in bound.get(name, {}).items()]
+            found[name] = Computed(tree.DictDisplay(entries), dict)
         else:
             default = parameter.default
             found[name] = bound.get(name, default if isinstance(default, Known | Computed) else Known(default))
@@ -119,9 +120,9 @@ def for_step(arguments: Arguments, to: Translator, is_lasting: bool = False) -> 
     return Arguments(operands[:positional], dict(zip(arguments.keywords, operands[positional:], strict=True)))
 
 
-def _is_path(code: Code) -> bool:
+def _is_path(code: Expression) -> bool:
     match code:
-        case ir.Sensitivity(code=["attribute", owner, _]):
+        case ir.Sensitivity(code=tree.Attribute(owner)):
             return _is_path(owner)
         case _:
             return isinstance(code, ir.Variable) or ir.is_literal(code)

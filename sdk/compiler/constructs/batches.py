@@ -9,11 +9,13 @@ import inspect
 from datetime import timedelta
 from typing import Any
 
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import waits
 from konik.sdk.compiler.constructs.arguments import arguments_of, bind, saved
 from konik.sdk.compiler.constructs.deadlines import due
-from konik.sdk.compiler.ir import Code, Variable
+from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.operands import Computed, Known, Operand, is_none
 from konik.sdk.compiler.translator import Translator
 from konik.sdk.compiler.types import generic
@@ -34,17 +36,17 @@ def collect(event: Event[Any], node: ast.Call, to: Translator) -> Operand:
     to.check_type(given["up_to"], int, node, "up_to")
     if isinstance(size := given["up_to"], Known) and isinstance(size.value, int) and size.value < 1:
         raise to.refuse(node, UP_TO_ERROR)
-    up_to, error = to.code(given["up_to"], node), ["exception", to.class_id(ValueError, node), [UP_TO_ERROR]]
-    to.emit(ir.If(["compare", "<", up_to, 1], [ir.Raise(error)]))
+    up_to, error = to.code(given["up_to"], node), tree.NewException(to.class_id(ValueError, node), [UP_TO_ERROR])
+    to.emit(ir.If(tree.Compare("<", up_to, 1), [tree.RaiseError(error)]))
     key, batch = to.save(Computed(ir.call("str", to.code(given["key"], node)), str)), to.temporary()
-    to.assign(batch, ["list", to.code(waits.take_event(event, key, given["timeout"], node, to)[1], node)])
+    to.assign(batch, tree.ListDisplay([to.code(waits.take_event(event, key, given["timeout"], node, to)[1], node)]))
     end, until = to.temporary(), to.temporary()
     to.assign(end, _due(given["within"], node, to))
     # Without `quiet` and `within`, collect() takes only the events that are queued already. Only a run may know that
     # both are None.
     if not any(isinstance(given[each], Known) and not is_none(given[each]) for each in ("quiet", "within")):
-        is_poll = ["and", ["compare", "is", end, None], ["compare", "is", to.code(given["quiet"], node), None]]
-        to.emit(ir.If(is_poll, [["assign", to.bind(end, now := due(Known(timedelta()), node, to)), now]]))
+        is_poll = tree.AndOp([tree.Compare("is", end, None), tree.Compare("is", to.code(given["quiet"], node), None)])
+        to.emit(ir.If(is_poll, [tree.Assign(to.bind(end, now := due(Known(timedelta()), node, to)), now)]))
     _shorten(end, to.context.deadline, to)
     with to.collecting(is_conditional=True, deadline=None) as body:
         to.assign(until, _due(given["quiet"], node, to))
@@ -53,18 +55,18 @@ def collect(event: Event[Any], node: ast.Call, to: Translator) -> Operand:
             step, content = waits.take_event(event, key, Computed(until), node, to)
             step.node.external_event.gives_way = True
             to.masking.on_mutation(batch, code := to.code(content, node))
-            to.emit(["do", ir.method(batch, "append", code)])
-        to.emit(ir.Try(attempt, [ir.Handler([to.exception_name(NotInTime, node)], None, [ir.Break()])]))
-    to.emit(ir.While(["compare", "<", ir.call("len", batch), up_to], body))
+            to.emit(tree.Do(ir.method(batch, "append", code)))
+        to.emit(ir.Try(attempt, [ir.Handler([to.exception_name(NotInTime, node)], None, [tree.Break()])]))
+    to.emit(ir.While(tree.Compare("<", ir.call("len", batch), up_to), body))
     return Computed(batch, generic(list, event.content))
 
 
-def _due(time: Operand, node: ast.AST, to: Translator) -> Code:
+def _due(time: Operand, node: ast.AST, to: Translator) -> Expression:
     return None if is_none(time) else due(time, node, to)
 
 
 def _shorten(time: Variable, other: Variable | None, to: Translator) -> None:
     """Sets `time` to the earlier of the two. Either may hold None."""
     if other is not None:
-        is_later = ["or", ["compare", "is", time, None], ["and", other, ["compare", ">", time, other]]]
-        to.emit(ir.If(is_later, [["assign", to.bind(time, other), other]]))
+        is_later = tree.OrOp([tree.Compare("is", time, None), tree.AndOp([other, tree.Compare(">", time, other)])])
+        to.emit(ir.If(is_later, [tree.Assign(to.bind(time, other), other)]))

@@ -10,6 +10,7 @@ from types import NoneType
 from typing import Any, TypeGuard, cast
 
 from konik.api.pb.wf_spec_pb2 import InterruptDef
+from konik.api.programs import tree
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import (
     concurrency,
@@ -164,7 +165,7 @@ def _interrupt(
         calls = (*context.calls, Activation(node, body, result, reply if result else None))
         with to.within(scope=scope, block=body.body, calls=calls, can_return=True, is_conditional=False):
             to.statements(body_of(node))
-            to.emit(*([["assign", result, None]] if result else []))
+            to.emit(*([tree.Assign(result, None)] if result else []))
         to.emit(body)
     for access in sharing.accesses_since(start, thread, to):
         if access.is_change:

@@ -9,11 +9,12 @@ import asyncio
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
 from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.constructs import fuel, names, tables, tasks
 from konik.sdk.compiler.constructs.arguments import keywords_of
 from konik.sdk.compiler.fixed_names import is_fixed
-from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.operands import Computed, Operand, Scope, type_of
 from konik.sdk.compiler.source import bindings_of, parameters_of
 from konik.sdk.compiler.translator import Translator, expression
@@ -59,7 +60,7 @@ class Binder:
     def values(self) -> list[Computed]:
         return [value for _, value in self._values]
 
-    def restore(self, codes: Sequence[Code]) -> None:
+    def restore(self, codes: Sequence[Expression]) -> None:
         """Takes the `values` from these expressions, in the branch.
 
         Masks flow past the expressions, so that one masked argument does not mask all others.
@@ -68,7 +69,7 @@ class Binder:
         for (name, value), code in zip(self._values, codes, strict=True):
             variable = to.context.scope.variable(name.id) if name.id in self.own else to.temporary()
             variable.type = value.type
-            to.emit(["assign", to.bind(variable, value.code), code])
+            to.emit(tree.Assign(to.bind(variable, value.code), code))
             variable.origin = None  # Only the run can tell whether two branches have got the same object.
             name.operand = replace(value, code=variable)
 
@@ -83,7 +84,7 @@ class Binder:
         with to.within(task_arguments=given if self._is_task(function) else ()):
             bound = {each: self.call(each) if each in inner else self._argument(each) for each in given}
         if isinstance(function, Name) and (table := tables.functions_of(type_of(function.operand))):
-            to.emit(["do", ["which", to.code(function.operand, node), list(table)]])  # It raises for None.
+            to.emit(tree.Do(tree.Which(to.code(function.operand, node), list(table))))  # It raises for None.
         named = [ast.copy_location(ast.keyword(name, bound[each]), each) for name, each in keywords.items()]
         return ast.copy_location(ast.Call(function, [bound[each] for each in node.args], named), node)
 
@@ -97,8 +98,8 @@ class Binder:
             case ast.Attribute() if self.to.constant_at(node) is None:
                 owner = self._value(node.value)
                 if isinstance(found := owner.operand, Computed):
-                    missing = ["do", ["require_method", found.code, node.attr]]
-                    self.to.emit(ir.If(["compare", "is", found.code, None], [missing]))
+                    missing = tree.Do(tree.RequireMethod(found.code, node.attr))
+                    self.to.emit(ir.If(tree.Compare("is", found.code, None), [missing]))
                 return ast.copy_location(ast.Attribute(owner, node.attr, ast.Load()), node)
             case _:
                 return self._value(node)
@@ -160,17 +161,17 @@ class Binder:
         is_changing |= effects.has_effects([*body, items if ir.is_lazy(items) else None], to.module.functions)
         columns = {to.temporary(): each.code for each in calls.binder.values}
         for column, code in (columns | ({rows: index} if calls.has_gaps else {})).items():
-            to.emit(["assign", column, ["list"]])
-            is_new = ["compare", "==", ir.call("len", column), index]
-            body.insert(0, ir.If(is_new, [["do", ir.method(column, "append", None)]]))
-            kept.append(["assign", ["item", column, index], code])
-        body.append(["assign", index, ["binary", "+", index, 1]])
+            to.emit(tree.Assign(column, tree.ListDisplay([])))
+            is_new = tree.Compare("==", ir.call("len", column), index)
+            body.insert(0, ir.If(is_new, [tree.Do(ir.method(column, "append", None))]))
+            kept.append(tree.Assign(tree.Item(column, index), code))
+        body.append(tree.Assign(index, tree.BinaryOp("+", index, 1)))
         lambdas = [each for each in ast.walk(node.elt) if isinstance(each, ast.Lambda)]
         late = {x: scope.variable(x) for x in bindings if any(late_name(each, frozenset([x])) for each in lambdas)}
-        to.emit(["assign", index, 0], *(["assign", each, None] for each in late.values()))
+        to.emit(tree.Assign(index, 0), *(tree.Assign(each, None) for each in late.values()))
         _emit_loop(ir.For(target, items, to.temporary(), body), index, to, has_steps=has_steps, is_changing=is_changing)
         if not calls.has_gaps:
-            to.emit(["assign", rows, ir.call("range", index)])
+            to.emit(tree.Assign(rows, ir.call("range", index)))
         calls.rows, *calls.columns = (self._stand_in(Computed(each), node) for each in (rows, *columns))
         calls.scope = scope
         calls.last_values = {name: self._stand_in(Computed(each, each.type), node) for name, each in late.items()}
@@ -186,8 +187,8 @@ def _emit_loop(loop: ir.For, index: ir.Variable, to: Translator, *, has_steps: b
         to.emit(loop if is_lazy else replace(loop, body=[*loop.body, fuel.renewal(to)]))
     else:
         to.assign(listed := loop.iterator, ir.call("list", loop.iterable))
-        body = [["assign", loop.target, ["item", listed, index]], *loop.body]
-        to.emit(*fuel.resumed([ir.While(["compare", "<", index, ir.call("len", listed)], body)], index, to))
+        body = [tree.Assign(loop.target, tree.Item(listed, index)), *loop.body]
+        to.emit(*fuel.resumed([ir.While(tree.Compare("<", index, ir.call("len", listed)), body)], index, to))
 
 
 ONE_FOR = "a concurrent comprehension has one `for`. Build the list of items first"

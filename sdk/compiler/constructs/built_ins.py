@@ -11,13 +11,14 @@ from functools import cache
 from typing import Any
 from uuid import UUID
 
-from konik.sdk.compiler import catalog, effects, ir, zones
+from konik.api.programs import tree, walker
+from konik.api.programs.tree import Expression
+from konik.sdk.compiler import catalog, ir, zones
 from konik.sdk.compiler.constructs import comprehensions, tables
 from konik.sdk.compiler.constructs.arguments import arguments_of, keywords_of, saved
 from konik.sdk.compiler.constructs.names import iterable_code
 from konik.sdk.compiler.constructs.operators import unpacking
 from konik.sdk.compiler.effects import DEQUE_MUTATORS, MUTATORS
-from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.module import own_members
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, Scope, is_none, maker_of, type_of
 from konik.sdk.compiler.source import bindings_of
@@ -29,9 +30,9 @@ from konik.sdk.resources import time_zones
 
 _CONVERSIONS = frozenset({"decimal.Decimal", "float", "int", "len", "str"})
 _STAYS_LAZY = frozenset({"enumerate", "filter", "iter", "map", "zip"})
-_STOPS_AT: dict[str, Callable[[Code], Code] | None] = {
+_STOPS_AT: dict[str, Callable[[Expression], Expression] | None] = {
     "any": lambda item: item,
-    "all": lambda item: ["unary", "not", item],
+    "all": lambda item: tree.UnaryOp("not", item),
     "next": None,
 }
 _RESULTS: dict[str, Annotation] = {
@@ -73,7 +74,7 @@ def call_built_in(name: str, function: Any, node: ast.Call, to: Translator) -> O
     _use_function(name, operands, positional, named, node, to)
     is_plain = name in _CONVERSIONS and not named and not any(isinstance(each, ast.Starred) for each in node.args)
     make = maker_of(operands, lambda given: function(*given)) if is_plain else None
-    return Computed(["call", name, positional, named], _result_type(name, function, operands), make)
+    return Computed(tree.BuiltInCall(name, positional, named), _result_type(name, function, operands), make)
 
 
 def _require_zone(key: str, node: ast.Call, to: Translator) -> None:
@@ -92,7 +93,7 @@ def call_method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Op
     if steps:
         # Python looks the method up before it evaluates the arguments. A saved receiver is the first statement.
         is_saved = isinstance(owner, Computed) and receiver is not owner.code
-        steps.insert(int(is_saved), ["do", ["require_method", receiver, name]])
+        steps.insert(int(is_saved), tree.Do(tree.RequireMethod(receiver, name)))
         to.emit(*steps)
     if name == "astimezone" and not (positional or named):
         raise to.refuse(node, "astimezone() depends on the machine's time zone. Write astimezone(UTC)")
@@ -110,7 +111,7 @@ def call_method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Op
                 return NONE
     elif is_users or name not in catalog.METHODS:  # a method of the user's may keep its arguments
         to.masking.on_mutation(receiver, [positional, named])
-    return Computed(["method", receiver, name, positional, named], _method_type(type_of(owner), name))
+    return Computed(tree.MethodCall(receiver, name, positional, named), _method_type(type_of(owner), name))
 
 
 def _has_method(name: str, to: Translator) -> bool:
@@ -149,7 +150,12 @@ _TAKES_KEYS = frozenset(
 
 
 def _use_function(
-    name: str, operands: list[Operand], positional: list[Code], named: dict[str, Code], node: ast.Call, to: Translator
+    name: str,
+    operands: list[Operand],
+    positional: list[Expression],
+    named: dict[str, Expression],
+    node: ast.Call,
+    to: Translator,
 ) -> None:
     types = [
         None if isinstance(at, ast.Starred) else type_of(each) for at, each in zip(node.args, operands, strict=False)
@@ -167,8 +173,8 @@ def _use_method(
     name: str,
     owner: Computed,
     operands: list[Operand],
-    positional: list[Code],
-    named: dict[str, Code],
+    positional: list[Expression],
+    named: dict[str, Expression],
     node: ast.Call,
     to: Translator,
 ) -> None:
@@ -199,13 +205,13 @@ def _use_method(
         to.use(Operation.DEEP_COPY, node, owner.type)
 
 
-def _use_order(items: list[Annotation], named: dict[str, Code], node: ast.Call, to: Translator) -> None:
+def _use_order(items: list[Annotation], named: dict[str, Expression], node: ast.Call, to: Translator) -> None:
     to.use(Operation.ORDER, node, *(items if named.get("key") is None else [None]))
 
 
 def _arguments(
     name: str, node: ast.Call, before: list[Operand], to: Translator
-) -> tuple[list[Code], list[Operand], list[Code], dict[str, Code]]:
+) -> tuple[list[Expression], list[Operand], list[Expression], dict[str, Expression]]:
     """The code of the operands `before`, the arguments, and the code of the positional ones and of the keywords."""
     keywords = keywords_of(node, to)
     nodes = [each.value if isinstance(each, ast.Starred) else each for each in node.args]
@@ -232,7 +238,7 @@ def _arguments(
     codes = [iterable_code(each, place, to) for each, place in zip(found, at, strict=True)]
     given = codes[len(before) :]
     positional = [
-        ["star", code] if isinstance(each, ast.Starred) else code for each, code in zip(node.args, given, strict=False)
+        tree.Star(code) if isinstance(each, ast.Starred) else code for each, code in zip(node.args, given, strict=False)
     ]
     return codes[: len(before)], found[len(before) :], positional, dict(zip(keywords, given[len(nodes) :], strict=True))
 
@@ -254,7 +260,7 @@ def _callback(function: ast.expr, arity: int, to: Translator) -> Operand:
     with to.within(scope=scope):
         body = to.pure(function, lambda: to.value(called), message)
     match body:
-        case ["method", receiver, *_] if isinstance(function, ast.Attribute) and to.has_effects(Computed(receiver)):
+        case tree.MethodCall(receiver) if isinstance(function, ast.Attribute) and to.has_effects(Computed(receiver)):
             raise to.refuse(
                 function,
                 "a run would evaluate this expression again for each item. Assign the object to a variable first, "
@@ -262,7 +268,7 @@ def _callback(function: ast.expr, arity: int, to: Translator) -> Operand:
             )
         case _:
             pass
-    return Computed(["lambda", [scope.variable(each).name for each in names], body])
+    return Computed(tree.LambdaExpression([scope.variable(each).name for each in names], body))
 
 
 def _result_type(name: str, function: Any, arguments: list[Operand]) -> Annotation:
@@ -316,8 +322,7 @@ def log_level_of(called: Any) -> int | None:
 
 def _looks_up_or_computes(operand: Operand) -> bool:
     """Whether the operand has a subscript or an operator, which raise for ordinary data."""
-    nodes = effects.nodes_of([operand.code]) if isinstance(operand, Computed) else ()
-    return any(isinstance(each, list) and each[:1] in (["item"], ["binary"]) for each in nodes)
+    return isinstance(operand, Computed) and walker.contains(operand.code, tree.Item, tree.BinaryOp)
 
 
 def log(level: int, node: ast.Call, to: Translator) -> Operand:
@@ -339,14 +344,15 @@ def log(level: int, node: ast.Call, to: Translator) -> Operand:
         raise to.refuse(node, "logging needs a message")
     message, *values = (to.code(each, node) for each in arguments.positional)
     if not values:
-        to.emit(["log", level, ir.call("str", message)])
+        to.emit(tree.WriteLog(level, ir.call("str", message)))
         return NONE
     # As in Python, a message that does not fit its arguments does not fail the caller.
     parts = to.temporary()
-    to.assign(parts, ["tuple", ir.call("str", message), *values])
-    template, only, rest = ["item", parts, 0], ["item", parts, 1], ["item", parts, ["slice", 1, None, None]]
+    to.assign(parts, tree.TupleDisplay([ir.call("str", message), *values]))
+    template, only = tree.Item(parts, 0), tree.Item(parts, 1)
+    rest: Expression = tree.Item(parts, tree.SliceIndex(1, None, None))
     if len(values) == 1:  # a single dict fills `%(name)s`
-        rest = ["choose", ["and", ["isinstance", only, ["dict"]], only], only, rest]
-    fallback = ir.Handler(["Exception"], None, [["log", level, template]])
-    to.emit(ir.Try([["log", level, ["binary", "%", template, rest]]], [fallback]))
+        rest = tree.Choose(tree.AndOp([tree.IsInstance(only, ["dict"]), only]), only, rest)
+    fallback = ir.Handler(["Exception"], None, [tree.WriteLog(level, template)])
+    to.emit(ir.Try([tree.WriteLog(level, tree.BinaryOp("%", template, rest))], [fallback]))
     return NONE

@@ -14,6 +14,8 @@ from decimal import Decimal
 from typing import Any
 from uuid import UUID
 
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
 from konik.sdk.compiler import catalog, ir
 from konik.sdk.compiler.constructs import (
     batches,
@@ -209,9 +211,9 @@ def _inlined_method(owner: Computed, method: types.FunctionType, node: ast.Call,
     message = f"{ast.unparse(node.func)}() was compiled for {kind.__name__}, and the value has another class"
     error = exceptions.construct(TypeError, Arguments([Known(message)], {}), node, to).code
     code, name = to.code(instance, node), typing.cast(ast.Attribute, node.func).attr
-    missing_on_none = ir.If(["compare", "is", code, None], [["do", ["require_method", code, name]]])
+    missing_on_none = ir.If(tree.Compare("is", code, None), [tree.Do(tree.RequireMethod(code, name))])
     is_expected = classes.is_instance(code, [kind], node, to).code
-    to.emit(ir.If(["unary", "not", is_expected], [missing_on_none, ir.Raise(error)]))
+    to.emit(ir.If(tree.UnaryOp("not", is_expected), [missing_on_none, tree.RaiseError(error)]))
     return functions.call_function(method, arguments_of(node, to, before=[instance]), node, to)
 
 
@@ -268,8 +270,8 @@ def _folded(called: Any, node: ast.Call, to: Translator) -> Known | None:
 
 def _getter(getter: Any, node: ast.Call, to: Translator) -> Operand:
     (item,) = _exactly(1, node, to)
-    found: list[ir.Code] = []
-    keys, first = getter.__reduce__()[1], list[ir.Code]()
+    found: list[Expression] = []
+    keys, first = getter.__reduce__()[1], list[Expression]()
     # A getter with several keys reads its argument several times, and Python evaluates it once.
     if len(keys) > 1 and isinstance(item, Computed) and not isinstance(item.code, ir.Variable):
         first.append(to.let(once := to.local(item.type), item.code))
@@ -277,11 +279,11 @@ def _getter(getter: Any, node: ast.Call, to: Translator) -> Operand:
     for key in keys:
         part: Operand = item
         if isinstance(getter, operator.itemgetter):
-            part = Computed(["item", to.code(item, node), to.code(Known(key), node)])
+            part = Computed(tree.Item(to.code(item, node), to.code(Known(key), node)))
         for name in key.split(".") if isinstance(getter, operator.attrgetter) else ():
             part = names.attribute(part, name, node, to)
         found.append(to.code(part, node))
-    return Computed(ir.last_of(*first, found[0] if len(found) == 1 else ["tuple", *found]))
+    return Computed(ir.last_of(*first, found[0] if len(found) == 1 else tree.TupleDisplay(found)))
 
 
 def _isinstance(node: ast.Call, to: Translator) -> Operand:

@@ -7,23 +7,25 @@ import types
 import typing
 from functools import cache
 
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
 from konik.sdk.compiler import catalog
 from konik.sdk.compiler.constructs.names import refuse_metaclass
-from konik.sdk.compiler.ir import Code, call
+from konik.sdk.compiler.ir import call
 from konik.sdk.compiler.operands import Computed, Known, Operand
 from konik.sdk.compiler.translator import Translator
 from konik.sdk.values.records import is_record
 from konik.sdk.values.schema import is_own_class
 
-_SAMPLES: dict[type, Code] = {
+_SAMPLES: dict[type, Expression] = {
     int: 0,
     float: 0.0,
     str: "",
     bool: False,
-    list: ["list"],
-    dict: ["dict"],
-    tuple: ["tuple"],
-    set: ["set"],
+    list: tree.ListDisplay([]),
+    dict: tree.DictDisplay([]),
+    tuple: tree.TupleDisplay([]),
+    set: tree.SetDisplay([]),
     types.NoneType: None,
 }
 
@@ -41,11 +43,11 @@ def is_users_class(kind: object) -> typing.TypeGuard[type]:
     return isinstance(kind, type) and kind is not enum.Enum and (is_record(kind) or issubclass(kind, enum.Enum))
 
 
-def class_code(operand: Operand, node: ast.AST, to: Translator) -> Code:
+def class_code(operand: Operand, node: ast.AST, to: Translator) -> Expression:
     """Like `Translator.code`, where the operand may also be a class."""
     if isinstance(operand, Known) and isinstance(kind := operand.value, type):
         if is_users_class(kind) or issubclass(kind, BaseException):
-            return ["class", to.class_id(kind, node)]
+            return tree.ClassObject(to.class_id(kind, node))
         if kind in _SAMPLES:
             return call("type", _SAMPLES[kind])
     return to.code(operand, node)
@@ -65,8 +67,8 @@ def classes_in(operand: Operand, node: ast.AST, to: Translator) -> list[type]:
     return found
 
 
-def is_instance(code: Code, classes: list[type], node: ast.AST, to: Translator) -> Computed:
-    return Computed(["isinstance", code, [_class_name(each, node, to) for each in classes]], bool)
+def is_instance(code: Expression, classes: list[type], node: ast.AST, to: Translator) -> Computed:
+    return Computed(tree.IsInstance(code, [_class_name(each, node, to) for each in classes]), bool)
 
 
 def _class_name(kind: type[object], node: ast.AST, to: Translator) -> str:

@@ -16,9 +16,11 @@ from itertools import chain, count, repeat
 
 from konik.api.pb.expressions_pb2 import TaskNode
 from konik.api.pb.wf_spec_pb2 import Node
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import tasks
-from konik.sdk.compiler.ir import Code, Thread, Variable
+from konik.sdk.compiler.ir import Thread, Variable
 from konik.sdk.compiler.module import unique
 from konik.sdk.compiler.operands import NONE, Known, Operand
 from konik.sdk.compiler.translator import Translator
@@ -42,29 +44,30 @@ class _Compensation:
         """Calls of the same shape share a node."""
         configured, task = self.call.configured, self.call.configured.task
         timing = task.retry_policy, task.timeout, configured.retries is None, configured.timeout is None
-        blank = _with_options(configured, repeat(()))
-        locks = [_with_codes(each, repeat(())) for each in self.locks]
+        computed = repeat(tree.Local("computed"))  # It equals no literal option.
+        blank = _with_options(configured, computed)
+        locks = [_with_codes(each, computed) for each in self.locks]
         return task.name, timing, task.queue, task.permits, blank.queue, blank.permits, locks
 
 
-def _computed_options(configured: tasks.Configured, locks: _Blocks) -> list[Code]:
+def _computed_options(configured: tasks.Configured, locks: _Blocks) -> list[Expression]:
     """Returns the queue and the options of permits, as far as they are not literals."""
     asked = [*configured.permits, *(each for block in locks for each in block)]
     codes = [configured.queue, *(code for each in asked for _, code in each.options)]
     return [code for code in codes if not ir.is_literal(code)]
 
 
-def _with_options(configured: tasks.Configured, codes: Iterator[Code]) -> tasks.Configured:
+def _with_options(configured: tasks.Configured, codes: Iterator[Expression]) -> tasks.Configured:
     """Replaces the call's own `_computed_options`."""
     queue = _replaced(configured.queue, codes)
     return replace(configured, queue=queue, permits=_with_codes(configured.permits, codes))
 
 
-def _with_codes(asked: Iterable[ir.Permit], codes: Iterator[Code]) -> tuple[ir.Permit, ...]:
+def _with_codes(asked: Iterable[ir.Permit], codes: Iterator[Expression]) -> tuple[ir.Permit, ...]:
     return tuple(ir.Permit(x.limit, tuple((name, _replaced(code, codes)) for name, code in x.options)) for x in asked)
 
 
-def _replaced(code: Code, codes: Iterator[Code]) -> Code:
+def _replaced(code: Expression, codes: Iterator[Expression]) -> Expression:
     return code if ir.is_literal(code) else next(codes)
 
 
@@ -82,16 +85,11 @@ def undo(node: ast.Call, to: Translator) -> Operand:
         raise to.refuse(node.args[0], f"{configured.task.name} is async. Write `async def` for the workflow")
     configured, locks = _under_locks(configured, node, to)
     key = _register(_Compensation(replace(call, configured=configured), node, to.context.place, locks), thread)
-    entry = [
-        "tuple",
-        key,
-        configured.retries,
-        configured.timeout,
-        *call.arguments,
-        *_computed_options(configured, locks),
-    ]
+    entry = tree.TupleDisplay(
+        [key, configured.retries, configured.timeout, *call.arguments, *_computed_options(configured, locks)]
+    )
     to.masking.on_assignment(_stack(thread), entry)
-    to.emit(["do", ir.method(_stack(thread), "append", entry)])
+    to.emit(tree.Do(ir.method(_stack(thread), "append", entry)))
     return NONE
 
 
@@ -162,10 +160,10 @@ def guard(thread: Thread, exit: ir.Step, to: Translator) -> None:
     if thread.parent is not None:
         above = _stack(_owner(thread.parent))
         to.masking.on_assignment(above, stack)
-        body += [["do", ir.method(above, "extend", stack)], ["do", ir.method(stack, "clear")]]
+        body += [tree.Do(ir.method(above, "extend", stack)), tree.Do(ir.method(stack, "clear"))]
     # With an empty stack the edge is not taken. The thread then fails at the step itself, where it can be rescued.
-    handler = ir.Handler([], error, [_unwinding(thread, stack, to), ir.Raise(error)], only_if=stack)
-    thread.body = [["assign", stack, ["list"]], ir.Try([*body, exit], [handler])]
+    handler = ir.Handler([], error, [_unwinding(thread, stack, to), tree.RaiseError(error)], only_if=stack)
+    thread.body = [tree.Assign(stack, tree.ListDisplay([])), ir.Try([*body, exit], [handler])]
 
 
 def _unwinding(thread: Thread, stack: Variable, to: Translator) -> ir.While:
@@ -177,18 +175,18 @@ def _unwinding(thread: Thread, stack: Variable, to: Translator) -> ir.While:
     for key, each in thread.compensations.items():
         given = each.call.configured
         retries, timeout = (
-            None if code is None else ["item", entry, at] for at, code in ((1, given.retries), (2, given.timeout))
+            None if code is None else tree.Item(entry, at) for at, code in ((1, given.retries), (2, given.timeout))
         )
-        items = (["item", entry, at] for at in count(_FIRST_ARGUMENT))
-        arguments = [next(items) for _ in each.call.arguments]
+        items = (tree.Item(entry, at) for at in count(_FIRST_ARGUMENT))
+        arguments: list[Expression] = [next(items) for _ in each.call.arguments]
         call = tasks.TaskCall(_with_options(replace(given, retries=retries, timeout=timeout), items), arguments)
         locks = tuple(_with_codes(block, items) for block in each.locks)[inherited:]
         with to.collecting(thread=thread, is_shielded=True, deadline=None, blocks=locks) as block:
             step = to.step(given.task.name, Node(task=TaskNode(), compensates=True), each.node)
             tasks.fill(step, step.node.task, call, each.node, to)
             step.node.defaults = each.call.defaults
-        is_this = ["compare", "==", ["item", entry, 0], key]
+        is_this = tree.Compare("==", tree.Item(entry, 0), key)
         # An entry that matched no other key must have the last one, so that needs no test.
-        calls += [each.place, *(block if key == last else [ir.If(is_this, [*block, ir.Continue()])])]
+        calls += [each.place, *(block if key == last else [ir.If(is_this, [*block, tree.Continue()])])]
     # The engine records a compensation that fails. The remaining ones still run.
-    return ir.While(stack, [["assign", entry, ir.method(stack, "pop")], ir.Try(calls, [ir.Handler([], None, [])])])
+    return ir.While(stack, [tree.Assign(entry, ir.method(stack, "pop")), ir.Try(calls, [ir.Handler([], None, [])])])

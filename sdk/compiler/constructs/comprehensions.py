@@ -5,16 +5,17 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from konik.sdk.compiler import effects, ir
+from konik.api.programs import tree
+from konik.api.programs.tree import Assignable, Expression
+from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import concurrency
 from konik.sdk.compiler.constructs.names import iterable_code, loop_target
-from konik.sdk.compiler.ir import Block, Code
+from konik.sdk.compiler.ir import Block
 from konik.sdk.compiler.operands import Computed, Known, Operand, Scope, type_of
 from konik.sdk.compiler.source import bindings_of
 from konik.sdk.compiler.translator import Translator, expression
 from konik.sdk.compiler.types import generic
 from konik.sdk.compiler.uses import Operation
-from konik.sdk.values.narrowing import is_list
 
 Comprehension = ast.ListComp | ast.SetComp | ast.DictComp | ast.GeneratorExp
 _CLASSES: dict[type, Any] = {ast.ListComp: list, ast.SetComp: set, ast.DictComp: dict, ast.GeneratorExp: list}
@@ -25,9 +26,9 @@ class _Clause:
     """One `for` of a comprehension. Its iterable and each of its conditions come with their steps."""
 
     steps: Block
-    iterable: Code
-    target: Code
-    conditions: list[tuple[Block, Code]]
+    iterable: Expression
+    target: Assignable
+    conditions: list[tuple[Block, Expression]]
 
 
 @dataclass
@@ -35,7 +36,7 @@ class _Parts:
     scope: Scope
     clauses: list[_Clause]
     steps: Block
-    element: list[Code]
+    element: list[Expression]
     """The key and the value for a dict, otherwise one expression."""
     type: Any
 
@@ -45,10 +46,11 @@ class _Parts:
         return any((self.steps, *(clause.steps for clause in self.clauses), *conditions))
 
     def as_expression(self, kind: str) -> Computed:
-        clauses = [[each.target, each.iterable, [code for _, code in each.conditions]] for each in self.clauses]
-        return Computed(
-            ["comprehension", kind, self.element if kind == "dict" else self.element[0], clauses], self.type
-        )
+        clauses = [
+            tree.ForClause(each.target, each.iterable, [code for _, code in each.conditions]) for each in self.clauses
+        ]
+        element = tree.Pair(*self.element) if kind == "dict" else self.element[0]
+        return Computed(tree.Comprehension(kind, element, clauses), self.type)
 
     def as_loop(self, body: Block, to: Translator) -> Block:
         """Loops that run `body` for each element."""
@@ -117,13 +119,13 @@ def _collect(node: Comprehension, kind: str, to: Translator, is_exhausted: bool 
             node, "a generator that calls tasks or waits is not supported here. Write a list comprehension, `[…]`"
         )
     result = to.temporary(parts.type)
-    to.assign(result, ["list" if kind == "generator" else kind])
+    to.assign(result, tree.DictDisplay([]) if kind == "dict" else ir.DISPLAYS.get(kind, tree.ListDisplay)([]))
     to.masking.on_assignment(result, parts.element)
     if kind == "dict":
         key = to.temporary()
-        add = [["assign", key, parts.element[0]], ["assign", ["item", result, key], parts.element[1]]]
+        add: Block = [tree.Assign(key, parts.element[0]), tree.Assign(tree.Item(result, key), parts.element[1])]
     else:
-        add = [["do", ir.method(result, "add" if kind == "set" else "append", *parts.element)]]
+        add = [tree.Do(ir.method(result, "add" if kind == "set" else "append", *parts.element))]
     to.emit(*parts.as_loop(add, to))
     return Computed(result, parts.type)
 
@@ -162,9 +164,9 @@ def before_arguments(
     return [*found, *others]
 
 
-def _is_collected(code: Code) -> bool:
+def _is_collected(code: Expression) -> bool:
     """Whether this is the list that a generator's loop fills, and not a generator over the result of a step."""
-    return isinstance(code, ir.Variable) or code[:2] == ["call", "iter"]
+    return isinstance(code, ir.Variable) or (isinstance(code, tree.BuiltInCall) and code.name == "iter")
 
 
 def _is_inert(operand: Operand) -> bool:
@@ -176,19 +178,19 @@ def _may_raise(operand: Operand) -> bool:
     return not is_name and not _is_inert(operand)
 
 
-def feed(block: Block, collected: Code, receiver: Code, method: str) -> bool:
+def feed(block: Block, collected: Expression, receiver: Expression, method: str) -> bool:
     """Makes the loop that collects a generator call the method with each item instead. False if it has no loop."""
-    for node in effects.nodes_of(block):
-        match node:
-            case ["do", ["method", target, "append", [item], _]] if target is collected and is_list(node):
-                node[1] = ir.method(receiver, method, ["list", item])
+    for body in (inner for each in ir.statements_in(block) for inner in ir.blocks_of(each)):
+        match body:
+            case [*_, tree.Do(tree.MethodCall(target, "append", [item]))] if target is collected:
+                body[-1] = tree.Do(ir.method(receiver, method, tree.ListDisplay([item])))
                 return True
             case _:
                 pass
     return False
 
 
-def searched(node: ast.GeneratorExp, stops_at: Callable[[Code], Code] | None, to: Translator) -> Operand:
+def searched(node: ast.GeneratorExp, stops_at: Callable[[Expression], Expression] | None, to: Translator) -> Operand:
     """A generator for any(), all() or next(), which stop early. With steps it gives a list of the deciding item."""
     if concurrency.is_parallel(node.generators[0].iter, to):
         found = concurrency.parallel_comprehension(node, "list", to)
@@ -197,11 +199,11 @@ def searched(node: ast.GeneratorExp, stops_at: Callable[[Code], Code] | None, to
     if not parts.has_steps:
         return parts.as_expression("generator")
     result, item, search = to.temporary(), to.temporary(), ir.Inlined()
-    to.assign(result, ["list"])
+    to.assign(result, tree.ListDisplay([]))
     with to.collecting() as body:
         to.assign(item, parts.element[0])
         with to.collecting() as stop:
-            to.assign(result, ["list", item])
+            to.assign(result, tree.ListDisplay([item]))
             to.emit(ir.Return(search))
         to.emit(*([ir.If(stops_at(item), stop)] if stops_at else stop))
     search.body = parts.as_loop(body, to)

@@ -13,6 +13,7 @@ from functools import partial
 from inspect import Parameter, Signature, iscoroutinefunction
 
 from konik.api.pb.wf_spec_pb2 import ExitNode, Node
+from konik.api.programs import tree
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import bound_calls, compensation, fuel, names, sharing
 from konik.sdk.compiler.constructs.arguments import bind_syntax, keywords_of
@@ -117,12 +118,12 @@ def gather(node: ast.Call, to: Translator) -> Operand:
         result, error = to.temporary(), to.temporary()
         with to.collecting() as body:
             to.assign(result, to.code(awaited(call, to), call))
-        to.emit(ir.Try(body, [ir.Handler(["Exception"], error, [["assign", to.bind(result, error), error]])]))
+        to.emit(ir.Try(body, [ir.Handler(["Exception"], error, [tree.Assign(to.bind(result, error), error)])]))
         return Computed(result)
 
     match node.args:
         case []:
-            return Computed(["list"], list)
+            return Computed(tree.ListDisplay([]), list)
         case [ast.Starred(value=ast.Name() as name)] if isinstance(stored := to.object_at(name), Coroutines):
             return _gather_stored(stored, outcome, to)
         case [ast.Starred(value=ast.ListComp() | ast.GeneratorExp() as each)]:
@@ -144,7 +145,7 @@ def gather(node: ast.Call, to: Translator) -> Operand:
     else:
         step, results = valued_branches([partial(outcome, each) for each in calls], "gather", node, to, is_asyncio=True)
         step.node.start_multiple_threads.group.starts_all = True
-        found = Computed(["list", *results], generic(list, common(each.type for each in results)))
+        found = Computed(tree.ListDisplay(results), generic(list, common(each.type for each in results)))
     if binder.values and any(each.is_mutation for each in to.accesses[start:]):
         to.has_shared_objects = True  # Two of the values may be one object.
     return found
@@ -160,11 +161,14 @@ def _gather_items(calls: bound_calls.Calls, outcome: Callable[[ast.expr], Operan
 
     def element() -> list[Operand]:
         to.context.scope.bindings.update(calls.binder.own)
-        calls.binder.restore([["item", to.value(column), to.value(row)] for column in calls.columns])
+        calls.binder.restore([tree.Item(to.value(column), to.value(row)) for column in calls.columns])
         return [outcome(calls.call)]
 
     comprehension = ast.copy_location(ast.ListComp(calls.call, [clause]), calls)
-    calls.scope.names.update({name: to.value(each) for name, each in calls.last_values.items()})
+    for name, stand_in in calls.last_values.items():
+        variable = to.value(stand_in)
+        assert isinstance(variable, ir.Variable)
+        calls.scope.names[name] = variable
     with to.collecting() as block:
         results = _collect(comprehension, calls.rows, None, element, "list", to, is_asyncio=True)
     *preparation, group = block
@@ -247,12 +251,13 @@ def _fan_out(
         raise to.refuse(limit or items, "the limit must be None, or a whole number of at least 1")
     with new_thread(next_name(to), to) as thread:
         with to.within(scope=Scope(outer.source, bindings, outer, thread, outer.prefix and f"%{thread.name}.")):
-            item = ["item", listed, ["index"]]
-            to.emit(["assign", own := names.loop_target(target, iterable, item, to), item])
+            item = tree.Item(listed, tree.BranchIndex())
+            to.emit(tree.Assign(own := names.loop_target(target, iterable, item, to), item))
             yield listed
     is_distinct = class_of(type_of(iterable)) in (dict, set, frozenset, range)
     # Only these collections have no equal items, so only then does `d[item] = …` write a different key in each branch.
-    thread.own_item = own if is_distinct and isinstance(target, ast.Name) and bindings[target.id] == 1 else None
+    if is_distinct and isinstance(target, ast.Name) and bindings[target.id] == 1 and isinstance(own, ir.Variable):
+        thread.own_item = own
     accesses = [each for each in sharing.accesses_since(start, thread, to) if each.variable is not listed]
     sharing.check([sharing.Branch(thread, accesses, is_repeated=True)], to, is_asyncio=is_asyncio)
     group = Node()
@@ -317,18 +322,21 @@ def _collect(
     # A tuple around each result tells a result of None from an item that a condition has left out.
     results, outer, is_wrapped = to.temporary(), to.context.block, bool(clause.ifs) or kind == "dict"
     with _fan_out(clause.target, items, limit, bindings_of([clause.target]), to, is_asyncio=is_asyncio) as listed:
-        outer.append(["assign", results, ["binary", "*", ["list", None], ir.call("len", listed)]])
+        outer.append(tree.Assign(results, tree.BinaryOp("*", tree.ListDisplay([None]), ir.call("len", listed))))
         with to.within(block=bound_calls.conditional_block(clause.ifs, to)):
             found = element()
             codes = [to.code(each, node) for each in found]
             to.masking.on_assignment(results, codes)
-            to.emit(["assign", ["item", results, ["index"]], ["tuple", *codes] if is_wrapped else codes[0]])
+            to.emit(
+                tree.Assign(
+                    tree.Item(results, tree.BranchIndex()), tree.TupleDisplay(codes) if is_wrapped else codes[0]
+                )
+            )
     hint = generic({"dict": dict, "set": set}.get(kind, list), *map(type_of, found))
     if not is_wrapped:
         return Computed(ir.call("set", results) if kind == "set" else results, hint)
     each = to.bind(to.local(), results)
-    parts = [["item", each, index] for index in range(len(codes))]
-    unwrapped = parts if kind == "dict" else parts[0]
-    return Computed(
-        ["comprehension", "list" if kind == "generator" else kind, unwrapped, [[each, results, [each]]]], hint
-    )
+    parts = [tree.Item(each, index) for index in range(len(codes))]
+    unwrapped = tree.Pair(*parts) if kind == "dict" else parts[0]
+    clauses = [tree.ForClause(each, results, [each])]
+    return Computed(tree.Comprehension("list" if kind == "generator" else kind, unwrapped, clauses), hint)

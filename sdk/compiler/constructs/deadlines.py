@@ -12,10 +12,12 @@ from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 from typing import cast
 
+from konik.api.programs import tree, walker
+from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import bound_calls
 from konik.sdk.compiler.constructs.arguments import bind_syntax
-from konik.sdk.compiler.ir import Code, Variable
+from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.operands import Computed, Known, Operand, is_none, type_of
 from konik.sdk.compiler.translator import Translator, expression
 from konik.sdk.compiler.types import class_of
@@ -24,7 +26,7 @@ from konik.sdk.language.primitives import BLOCK_TIMED_OUT, NotInTime
 DEADLINE_REACHED = "DeadlineReached"
 
 
-def due(time: Operand, node: ast.AST, to: Translator) -> Code:
+def due(time: Operand, node: ast.AST, to: Translator) -> Expression:
     """The timestamp at which a wait ends, for a timedelta, a number of seconds or a datetime. None stays None."""
     kind = class_of(type_of(time))
     if kind is not None and not issubclass(kind, timedelta | datetime | int | float):
@@ -34,11 +36,11 @@ def due(time: Operand, node: ast.AST, to: Translator) -> Code:
         if isinstance(time.value, datetime) and time.value.tzinfo is None:
             raise to.refuse(node, "the datetime has no time zone. Write datetime(…, tzinfo=UTC)")
         delay = code if kind is timedelta else ir.call("datetime.timedelta", 0, code)
-        return code if kind is datetime else ["binary", "+", now, delay]
+        return code if kind is datetime else tree.BinaryOp("+", now, delay)
     given = to.local()
-    is_final = ["isinstance", to.let(given, code), ["datetime.datetime", "NoneType"]]
-    delay = ["choose", ["isinstance", given, ["datetime.timedelta"]], given, ir.call("datetime.timedelta", 0, given)]
-    return ["choose", is_final, given, ["binary", "+", now, delay]]
+    is_final = tree.IsInstance(to.let(given, code), ["datetime.datetime", "NoneType"])
+    delay = tree.Choose(tree.IsInstance(given, ["datetime.timedelta"]), given, ir.call("datetime.timedelta", 0, given))
+    return tree.Choose(is_final, given, tree.BinaryOp("+", now, delay))
 
 
 @contextmanager
@@ -50,11 +52,13 @@ def time_limit(time: Operand, node: ast.AST, to: Translator) -> Generator[None]:
     to.require_thread()
     outer, deadline, caught = to.context.deadline, to.temporary(), to.temporary()
     to.assign(deadline, due(time, node, to))
-    handler: ir.Block = [ir.Raise(["exception", to.class_id(NotInTime, node), [BLOCK_TIMED_OUT]])]
+    handler: ir.Block = [tree.RaiseError(tree.NewException(to.class_id(NotInTime, node), [BLOCK_TIMED_OUT]))]
     if outer is not None:
-        unset, is_later = ["compare", "is", deadline, None], ["and", outer, ["compare", ">", deadline, outer]]
-        to.emit(ir.If(["or", unset, is_later], [["assign", deadline, outer]]))
-        handler.insert(0, ir.If(["compare", "==", deadline, outer], [ir.Raise(caught)]))  # the outer block's to handle
+        unset, is_later = tree.Compare("is", deadline, None), tree.AndOp([outer, tree.Compare(">", deadline, outer)])
+        to.emit(ir.If(tree.OrOp([unset, is_later]), [tree.Assign(deadline, outer)]))
+        handler.insert(
+            0, ir.If(tree.Compare("==", deadline, outer), [tree.RaiseError(caught)])
+        )  # the outer block's to handle
     with to.collecting(deadline=deadline) as body:
         yield
     to.emit(ir.Try(body, [ir.Handler([DEADLINE_REACHED], caught, handler)]))
@@ -68,8 +72,8 @@ def cleanup_after(caught: Variable, to: Translator) -> Generator[None]:
     deadline = outer and Variable(f"{caught.name}-deadline", caught.thread)
     with to.collecting(deadline=deadline, cancellations=(*to.context.cancellations, caught)) as body:
         yield
-    if deadline is not None and ir.reads(body, deadline):
-        to.emit(["assign", to.bind(deadline, outer), ["choose", ir.is_cancellation(caught), None, outer]])
+    if deadline is not None and deadline in walker.find(body, ir.Variable):
+        to.emit(tree.Assign(to.bind(deadline, outer), tree.Choose(ir.is_cancellation(caught), None, outer)))
     to.emit(*body)
 
 

@@ -9,6 +9,7 @@ import asyncio
 from collections.abc import Sequence
 from typing import Any
 
+from konik.api.programs import tree
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.operands import Computed, Operand
 from konik.sdk.compiler.source import Source
@@ -32,8 +33,8 @@ def checked(result: Operand, child: Callee, call: ast.Call, to: Translator) -> O
         "Deploy its code first. In a test, pass a workflow of that name to Cluster"
     )
     saved = to.save(result)
-    error = ir.Raise(["exception", to.class_id(TypeError, call), [message]])
-    to.emit(ir.If(["compare", "is", to.code(saved, call), None], [error]))
+    error = tree.RaiseError(tree.NewException(to.class_id(TypeError, call), [message]))
+    to.emit(ir.If(tree.Compare("is", to.code(saved, call), None), [error]))
     return saved
 
 

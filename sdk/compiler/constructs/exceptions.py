@@ -5,12 +5,13 @@ import asyncio
 from collections.abc import Iterator
 from contextlib import nullcontext
 
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import classes, initializers, members
 from konik.sdk.compiler.constructs.arguments import Arguments
 from konik.sdk.compiler.constructs.deadlines import DEADLINE_REACHED, cleanup_after
 from konik.sdk.compiler.constructs.operators import truth
-from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.module import content_type
 from konik.sdk.compiler.operands import Computed, Known, Operand, type_of
 from konik.sdk.compiler.translator import Translator, expression, statement
@@ -43,10 +44,10 @@ def construct(kind: type[BaseException], arguments: Arguments, node: ast.AST, to
         raise to.refuse(node, f"{kind.__name__} takes no keyword arguments in a workflow. Pass a message")
     else:
         to.use(Operation.TEXT, node, *map(type_of, given))
-    return Computed(["exception", to.class_id(kind, node), [to.code(each, node) for each in given]], kind)
+    return Computed(tree.NewException(to.class_id(kind, node), [to.code(each, node) for each in given]), kind)
 
 
-def _instance(operand: Operand, node: ast.expr, to: Translator) -> Code:
+def _instance(operand: Operand, node: ast.expr, to: Translator) -> Expression:
     """`raise ValueError` raises an instance."""
     if isinstance(operand, Known) and isinstance(operand.value, type) and issubclass(operand.value, BaseException):
         return construct(operand.value, Arguments([], {}), node, to).code
@@ -59,11 +60,11 @@ def _(node: ast.Raise, to: Translator) -> None:
         if to.context.handled is None:
             to.require_thread()  # the caller may be in an `except` clause
             raise to.refuse(node, "a bare `raise` must be inside an `except` clause. Name the exception")
-        to.emit(ir.Raise(to.context.handled))
+        to.emit(tree.RaiseError(to.context.handled))
         return
     nodes = [node.exc, *([node.cause] if node.cause else [])]
     error, *cause = (_instance(each, at, to) for each, at in zip(to.operands(nodes), nodes, strict=True))
-    to.emit(ir.Raise(error, cause))
+    to.emit(tree.RaiseError(error, cause))
 
 
 @statement.register
@@ -72,8 +73,8 @@ def _(node: ast.Assert, to: Translator) -> None:
     with to.collecting(is_conditional=True) as failing:
         message = [expression(node.msg, to)] if node.msg else []
         error = construct(AssertionError, Arguments(message, {}), node, to).code
-        to.emit(ir.Raise(error))
-    to.emit(ir.If(["unary", "not", test], failing))
+        to.emit(tree.RaiseError(error))
+    to.emit(ir.If(tree.UnaryOp("not", test), failing))
 
 
 @statement.register
@@ -105,9 +106,9 @@ def _handler(node: ast.ExceptHandler, to: Translator) -> ir.Handler:
     with to.collecting(is_conditional=True, handled=caught) as body:
         if node.name and scope:
             # Python unbinds the name after the clause, so it needs no variable that users see.
-            scope.names[node.name] = to.bind(to.temporary(caught.type), caught)
+            scope.names[node.name] = named = to.bind(to.temporary(caught.type), caught)
             scope.expired.pop(node.name, None)
-            to.emit(["assign", scope.names[node.name], caught])
+            to.emit(tree.Assign(named, caught))
         catches_cancellation = not names or not set(names).isdisjoint(ir.CANCELLATIONS)
         with cleanup_after(caught, to) if catches_cancellation else nullcontext():
             to.statements(node.body)

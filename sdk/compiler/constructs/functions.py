@@ -9,11 +9,12 @@ from dataclasses import dataclass
 from types import FunctionType
 from typing import Any
 
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.arguments import Arguments, bind
 from konik.sdk.compiler.constructs.names import declare, hints_of, nested_hints
 from konik.sdk.compiler.envelopes import mismatch
-from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.masking import is_masked_whole
 from konik.sdk.compiler.module import unique
 from konik.sdk.compiler.operands import Closure, Computed, Known, Operand, Scope, type_of
@@ -50,10 +51,10 @@ def is_users(function: FunctionType, to: Translator) -> bool:
 
 
 def new_scope(
-    source: Source, tree: Definition, parent: Scope | None, thread: ir.Thread | None, prefix: str = ""
+    source: Source, syntax: Definition, parent: Scope | None, thread: ir.Thread | None, prefix: str = ""
 ) -> Scope:
-    bindings = bindings_of(body_of(tree))
-    bindings.update(parameters_of(tree))
+    bindings = bindings_of(body_of(syntax))
+    bindings.update(parameters_of(syntax))
     return Scope(source, bindings, parent, thread, prefix)
 
 
@@ -68,9 +69,9 @@ def source_at(function: FunctionType, node: ast.AST, to: Translator) -> Source:
     return source
 
 
-def _refuse_recursion(tree: Definition, node: ast.AST, to: Translator) -> None:
-    if any(each.tree is tree for each in to.context.calls):
-        name = getattr(tree, "name", "the lambda")
+def _refuse_recursion(syntax: Definition, node: ast.AST, to: Translator) -> None:
+    if any(each.tree is syntax for each in to.context.calls):
+        name = getattr(syntax, "name", "the lambda")
         raise to.refuse(node, f"{name} calls itself, and recursion is not supported. Write a loop, or make it a @task")
 
 
@@ -93,10 +94,10 @@ def call_function(function: FunctionType, arguments: Arguments, node: ast.AST, t
     codes = {name: to.code(each, node) for name, each in bound.items() if name not in static}
     for name in sorted(to.module.mutated[id]):
         to.mutate(codes[name], codes, node)
-    if to.omissions.is_unknown(to.module.functions[id]["body"]):
+    if to.omissions.is_unknown(to.module.functions[id].body):
         to.omissions.unknown.add(result := to.local())
         return Computed(result)
-    return Computed(["function", id, [], codes], hints.get("return"))
+    return Computed(tree.FunctionCall(id, [], codes), hints.get("return"))
 
 
 def function_id(source: Source, static: Mapping[str, Known], to: Translator) -> str | None:
@@ -125,7 +126,7 @@ def _add_function(source: Source, static: Mapping[str, Known], to: Translator) -
     finally:
         to.context = outer
     id = unique(source.function.__qualname__.rpartition("<locals>.")[2], to.module.functions)
-    to.module.functions[id] = {"parameters": list(parameters), "body": body}
+    to.module.functions[id] = tree.FunctionDefinition(list(parameters), body)
     if is_masked_whole(hints.get("return")):
         to.masking.declared.add(to.masking.result_of(id))
         to.masking.names[to.masking.result_of(id)] = f"{source.function.__name__}()"
@@ -136,7 +137,7 @@ def _add_function(source: Source, static: Mapping[str, Known], to: Translator) -
 
 def _inline(
     source: Source,
-    tree: Definition,
+    syntax: Definition,
     parent: Scope | None,
     bound: Mapping[str, Operand],
     hints: Mapping[str, Annotation],
@@ -144,14 +145,14 @@ def _inline(
     to: Translator,
 ) -> Operand:
     thread, inlined = to.require_thread(), ir.Inlined()
-    result, function = to.temporary(hints.get("return")), getattr(tree, "name", "")
+    result, function = to.temporary(hints.get("return")), getattr(syntax, "name", "")
     if is_masked_whole(result.type):
         to.masking.declared.add(result)
         to.masking.names[result] = f"{function}()"
-    scope = new_scope(source, tree, parent, thread, prefix=f"{result.name}.")
-    activation = Activation(tree, inlined, result, site=(node, to.context.scope.source))
+    scope = new_scope(source, syntax, parent, thread, prefix=f"{result.name}.")
+    activation = Activation(syntax, inlined, result, site=(node, to.context.scope.source))
     for name, operand in bound.items():
-        if isinstance(operand, Known) and _stays_known(operand, name, scope, tree, to):
+        if isinstance(operand, Known) and _stays_known(operand, name, scope, syntax, to):
             scope.names[name] = operand
             continue
         variable = scope.variable(name)
@@ -161,21 +162,21 @@ def _inline(
             declare(variable, hints[name], to, function)
         to.assign(variable, to.code(operand, node))
     if others := [scope.prefix + name for name in scope.bindings if name not in bound]:
-        to.emit(["forget", *others])  # an earlier call may have left values in them
+        to.emit(tree.Forget(others))  # an earlier call may have left values in them
         thread.forgotten.update(others)
     calls = (*to.context.calls, activation)
     changes = {"can_return": True, "in_loop": False, "item": None, "is_conditional": False, "awaited": None}
     with to.within(scope=scope, block=inlined.body, calls=calls, **changes):
-        to.statements(body_of(tree))
+        to.statements(body_of(syntax))
         to.assign(result, None)
     to.emit(inlined)
     to.announce()
     return Computed(result, result.type)
 
 
-def _stays_known(argument: Known, name: str, scope: Scope, tree: Definition, to: Translator) -> bool:
+def _stays_known(argument: Known, name: str, scope: Scope, syntax: Definition, to: Translator) -> bool:
     """A constant argument needs no variable unless the function can assign to its parameter."""
-    is_shared = any(isinstance(each, ast.Nonlocal) and name in each.names for each in ast.walk(tree))
+    is_shared = any(isinstance(each, ast.Nonlocal) and name in each.names for each in ast.walk(syntax))
     # The parameter itself is one binding. A mutable constant needs a variable, so that all its uses see one object.
     is_constant = scope.bindings[name] == 1 and not is_shared and isinstance(argument.value, IMMUTABLE)
     return is_constant or not to.module.is_data(argument.value)
@@ -210,7 +211,7 @@ def _inline_expression(
 ) -> Operand:
     """A function that only returns an expression stays an expression, so it can be a sort key."""
     scope = new_scope(closure.scope.source, closure.tree, closure.scope, None, prefix=f"%{next(to.numbers)}.")
-    assignments: list[Code] = []
+    assignments: list[Expression] = []
     for name, operand in bound.items():
         if isinstance(operand, Known) and _stays_known(operand, name, scope, closure.tree, to):
             scope.names[name] = operand
@@ -225,7 +226,7 @@ def _inline_expression(
         found = expression(value, to)
     if steps:
         to.store_locals(scope)
-        to.emit(*(["do", each] for each in assignments), *steps)
+        to.emit(*(tree.Do(each) for each in assignments), *steps)
     if steps or not assignments:
         return found
     return Computed(ir.last_of(*assignments, to.code(found, value)), type_of(found))

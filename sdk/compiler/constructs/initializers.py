@@ -5,6 +5,8 @@ import inspect
 import types
 from typing import Any
 
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.arguments import Arguments, arguments_of
 from konik.sdk.compiler.constructs.functions import call_function, is_users
@@ -55,7 +57,7 @@ def construct(kind: type[BaseException], arguments: Arguments, node: ast.AST, to
     initializer = own_initializer(kind)
     assert initializer is not None
     to.module.initializers |= {vars(base)["__init__"]: base for base in _initializers(kind)}
-    error, first = to.local(kind), list[ir.Code]()
+    error, first = to.local(kind), list[Expression]()
 
     def once(operand: Operand) -> Operand:
         if not isinstance(operand, Computed):
@@ -66,7 +68,7 @@ def construct(kind: type[BaseException], arguments: Arguments, node: ast.AST, to
     positional = list(map(once, arguments.positional))
     # `BaseException.__new__` keeps the positional arguments, and `super().__init__` replaces them.
     kept = [] if issubclass(kind, Failure | OSError) else [to.code(each, node) for each in positional]
-    first.append(to.let(error, ["exception", to.class_id(kind, node), kept]))
+    first.append(to.let(error, tree.NewException(to.class_id(kind, node), kept)))
     given = Arguments([Computed(error, kind), *positional], arguments.keywords)
     message = f"{kind.__name__}.__init__ calls a task or waits. Do that in the workflow, before you raise the exception"
     first.append(to.pure(node, lambda: to.code(call_function(initializer, given, node, to), node), message))
@@ -104,13 +106,13 @@ def _initialize(instance: Operand, node: ast.Call, is_failure: bool, to: Transla
     nodes = [*node.args, *(each.value for each in node.keywords)]
     found = to.operands([each.value if isinstance(each, ast.Starred) else each for each in nodes])
     codes = [
-        ["star", to.code(each, at)] if isinstance(at, ast.Starred) else to.code(each, at)
+        tree.Star(to.code(each, at)) if isinstance(at, ast.Starred) else to.code(each, at)
         for each, at in zip(found, nodes, strict=True)
     ]
     if not is_failure:
         to.use(Operation.TEXT, node, *map(type_of, found))
     to.mutate(error := to.code(instance, node), codes, node)
-    return Computed(["initialize exception", error, codes])
+    return Computed(tree.InitializeException(error, codes))
 
 
 def attribute_names(kind: type) -> set[str]:

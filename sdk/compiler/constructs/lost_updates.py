@@ -5,12 +5,14 @@ module follows values through the IR of a branch.
 """
 
 import enum
-from collections.abc import Container, Iterable, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from konik.api.programs import tree, walker
+from konik.api.programs.tree import Expression, Statement
 from konik.sdk.compiler import effects, ir
-from konik.sdk.compiler.ir import Block, Code, Variable
+from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.translator import Translator
 
 
@@ -97,7 +99,7 @@ class _Flow:
     exits: list[_Values] = field(default_factory=list)
     """The values at each `return` of the inlined functions that have not finished."""
 
-    def run(self, block: Block) -> None:
+    def run(self, block: tree.Block) -> None:
         for statement in block:
             match statement:
                 case ir.Place():
@@ -117,7 +119,7 @@ class _Flow:
                 case _:
                     self._compound(statement)
 
-    def _compound(self, statement: object) -> None:
+    def _compound(self, statement: Statement) -> None:
         if isinstance(statement, ir.For):
             self._assign(statement.target, self._part(self._value(statement.iterable), _Key.ANY))
         else:
@@ -140,10 +142,10 @@ class _Flow:
                 self.run(thread.body)
         self.output, self.place = given.after_step(), place
 
-    def _reads(self, codes: Iterable[Code]) -> frozenset[_Read]:
+    def _reads(self, codes: Iterable[walker.Code]) -> frozenset[_Read]:
         return frozenset(read for code in codes for read in self._value(code).used())
 
-    def _value(self, code: Code) -> _Value:
+    def _value(self, code: walker.Code) -> _Value:
         match code:
             case Variable() if code in self.shared:
                 return _Value(frozenset({(code,)}))
@@ -151,36 +153,36 @@ class _Flow:
                 return self.values.get((code.name, code.thread), _Value())
             case ir.Sensitivity():
                 return self._value(code.code)
-            case ["output", _]:
+            case tree.StepOutput():
                 return self.output
-            case ["attribute" | "item", owner, key]:
+            case tree.Attribute(owner, key) | tree.Item(owner, key):
                 return self._part(self._value(owner), self._key(key))
-            case ["method", owner, "get" | "setdefault" as name, [key, *default], dict()]:
+            case tree.MethodCall(owner, "get" | "setdefault" as name, [key, *default]):
                 found = self._part(self._value(owner), self._key(key)).joined(_Value(reads=self._reads(default)))
                 if name == "setdefault":
                     self._write(found.paths, frozenset())  # It overwrites nothing.
                 return found
-            case ["method", owner, str(name), list(), dict()] if name in effects.MUTATORS:
-                self._store(owner, _Key.ANY, self._reads(code[3:]))
+            case tree.MethodCall(owner, name) if name in effects.MUTATORS:
+                self._store(owner, _Key.ANY, self._reads([code.arguments, code.keywords]))
                 return _Value()  # No other branch gets the item that `pop` has taken.
-            case ["assign" | "let", target, given]:
+            case tree.Assign(target, given) | tree.Let(target, given):
                 self._assign(target, value := self._value(given))
                 return value
-            case ["delete", target]:
+            case tree.Delete(target):
                 self._assign(target, _Value())
                 return _Value()
-            case ["function", str(id), list(), dict()] if self.to.module.mutated.get(id):
-                return self._call(id, code[3])
+            case tree.FunctionCall(id) if self.to.module.mutated.get(id):
+                return self._call(id, code.keywords)
             case _:
-                return _Value(reads=self._reads(ir.parts_of(code)))
+                return _Value(reads=self._reads(walker.children(code)))
 
-    def _call(self, id: str, arguments: dict[str, Code]) -> _Value:
+    def _call(self, id: str, arguments: Mapping[str, Expression]) -> _Value:
         given: _Values = {(name, None): self._value(code) for name, code in arguments.items()}
         reads = frozenset(read for value in given.values() for read in value.used())
-        _Flow(self.shared, None, self.to, self.place, self.writes, given).run(self.to.module.functions[id]["body"])
+        _Flow(self.shared, None, self.to, self.place, self.writes, given).run(self.to.module.functions[id].body)
         return _Value(reads=reads)
 
-    def _key(self, code: Code) -> object:
+    def _key(self, code: Expression) -> object:
         if code is self.own_item and code is not None:
             return _Key.OWN
         # A negative index can name the same item as any other index, depending on the length.
@@ -190,22 +192,22 @@ class _Flow:
     def _part(self, owner: _Value, key: object) -> _Value:
         return _Value(frozenset((*path, key) for path in owner.paths), owner.reads)
 
-    def _assign(self, target: Code, value: _Value) -> None:
+    def _assign(self, target: tree.Node, value: _Value) -> None:
         match target:
             case Variable() if target in self.shared:
                 self._write([(target,)], value.used())
             case Variable():
                 references = {_Read(path, is_deep=False) for path in value.paths}
                 self.values[target.name, target.thread] = _Value(value.paths, value.reads | references)
-            case ["attribute" | "item", owner, key]:
+            case tree.Attribute(owner, key) | tree.Item(owner, key):
                 self._store(owner, self._key(key), value.used())
-            case ["unpack" | "star", *parts]:
-                for each in parts:
+            case tree.Unpack() | tree.StarTarget():
+                for each in walker.children(target):
                     self._assign(each, self._part(value, _Key.ANY))
             case _:
                 pass
 
-    def _store(self, owner: Code, key: object, reads: frozenset[_Read]) -> None:
+    def _store(self, owner: Expression, key: object, reads: frozenset[_Read]) -> None:
         """Writes into a shared object, or into a collection of the branch, which then carries the reads."""
         paths, root = self._part(self._value(owner), key).paths, ir.root_of(owner)
         self._write(paths, reads)

@@ -13,12 +13,14 @@ from functools import cached_property
 from types import DynamicClassAttribute, FunctionType
 from typing import Any
 
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
 from konik.sdk.compiler import catalog
 from konik.sdk.compiler.class_options import FURTHER_OPERATORS, OPERATORS
 from konik.sdk.compiler.constructs import initializers, sequences
 from konik.sdk.compiler.constructs.functions import function_id, is_users
 from konik.sdk.compiler.constructs.options import Options, is_assigned_by
-from konik.sdk.compiler.ir import Code, Variable
+from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.module import NotData, content_type, has_private_class, own_members, unique
 from konik.sdk.compiler.operands import Known
 from konik.sdk.compiler.source import parameters_of, signature_of, source_of
@@ -166,12 +168,12 @@ def _add_factories(kind: type, to: Translator) -> None:
             continue
         try:
             with to.within(thread=None):
-                body = [["return", to.call(factory, to.context.calls[0].tree).code]]
+                body = [tree.Return(to.call(factory, to.context.calls[0].tree).code)]
         except (WorkflowError, NeedsInlining):  # then the field must be given
             del to.members[uses:]
         else:
             entry["factory"] = unique(f"{kind.__name__}.{entry['name']}", to.module.functions)
-            to.module.functions[entry["factory"]] = {"parameters": [], "body": body}
+            to.module.functions[entry["factory"]] = tree.FunctionDefinition([], body)
 
 
 def _add_used(kind: type, name: str, to: Translator) -> None:
@@ -223,11 +225,11 @@ def _enum_property(kind: type[enum.Enum], name: str, getter: Any, to: Translator
     """A library's property, such as the `label` of Django's choices, reads private attributes. A table replaces it."""
     if is_users(getter, to) or issubclass(kind, enum.Flag):
         return method_id(kind, getter, to)
-    table = ["dict", *([each.name, _constant(kind, name, getattr(each, name), to)] for each in kind)]
-    return _getter(kind, name, ["item", table, ["attribute", Variable("self", None, kind), "name"]], to)
+    table = tree.DictDisplay([tree.Pair(each.name, _constant(kind, name, getattr(each, name), to)) for each in kind])
+    return _getter(kind, name, tree.Item(table, tree.Attribute(Variable("self", None, kind), "name")), to)
 
 
-def _constant(kind: type, name: str, value: object, to: Translator) -> Code:
+def _constant(kind: type, name: str, value: object, to: Translator) -> Expression:
     try:
         return to.module.constant(value)
     except NotData as error:
@@ -237,9 +239,9 @@ def _constant(kind: type, name: str, value: object, to: Translator) -> Code:
         ) from None
 
 
-def _getter(kind: type, name: str, result: Code, to: Translator) -> str:
+def _getter(kind: type, name: str, result: Expression, to: Translator) -> str:
     id = unique(f"{kind.__name__}.{name}", to.module.functions)
-    to.module.functions[id] = {"parameters": ["self"], "body": [["return", result]]}
+    to.module.functions[id] = tree.FunctionDefinition(["self"], [tree.Return(result)])
     return id
 
 
@@ -265,10 +267,12 @@ def method_id(kind: type, member: Any, to: Translator) -> str:
         }
     except NotData as error:
         raise WorkflowError(f"a default of {function.__qualname__} is {error}, which a run cannot store") from None
-    entry |= {"defaults": defaults} if defaults else {}
+    to.module.functions[id] = tree.FunctionDefinition(entry.parameters, entry.body, defaults)
     if member is function:
         return id
-    to.module.functions[f"{id} of an instance"] = entry | {"parameters": ["%self", *entry["parameters"]]}
+    to.module.functions[f"{id} of an instance"] = tree.FunctionDefinition(
+        ["%self", *entry.parameters], entry.body, defaults
+    )
     return f"{id} of an instance"
 
 

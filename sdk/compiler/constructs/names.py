@@ -7,10 +7,12 @@ import types
 from contextlib import suppress
 from typing import Any, Final, get_args, get_origin, get_type_hints
 
+from konik.api.programs import tree
+from konik.api.programs.tree import Assignable, Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.class_options import metaclass_method
 from konik.sdk.compiler.constructs import tables
-from konik.sdk.compiler.ir import Code, Variable
+from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.masking import is_masked_whole
 from konik.sdk.compiler.module import content_type
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, type_of
@@ -57,7 +59,7 @@ def attribute(owner: Operand, name: str, node: ast.AST, to: Translator) -> Opera
             return to.known(getattr(owner.value, name))
     tables.refuse_member(owner, name, node, to)
     to.members.append(MemberUse(name, owner.type, None, node, to.context.scope.source))
-    code, annotation = ["attribute", owner.code, name], _attribute_type(class_of(owner.type), name)
+    code, annotation = tree.Attribute(owner.code, name), _attribute_type(class_of(owner.type), name)
     is_field = is_record(kind := class_of(owner.type)) and name in record_of(kind).fields
     # A field's own annotation then decides its mask, so one masked field does not mask the record's other fields.
     if is_field and isinstance(owner.code, Variable | ir.Sensitivity) and not is_masked_whole(owner.type):
@@ -113,11 +115,13 @@ def evaluate(annotation: ast.expr, to: Translator) -> Annotation:
     return get_args(found)[0] if get_origin(found) is Final else found
 
 
-def nested_hints(tree: Definition, to: Translator) -> dict[str, Annotation]:
+def nested_hints(syntax: Definition, to: Translator) -> dict[str, Annotation]:
     """Like `hints_of`, for a function that is defined in the current scope."""
-    written = {each.arg: each.annotation for each in (*tree.args.posonlyargs, *tree.args.args, *tree.args.kwonlyargs)}
+    written = {
+        each.arg: each.annotation for each in (*syntax.args.posonlyargs, *syntax.args.args, *syntax.args.kwonlyargs)
+    }
     hints: dict[str, Annotation] = {}
-    for name, annotation in (written | {"return": getattr(tree, "returns", None)}).items():
+    for name, annotation in (written | {"return": getattr(syntax, "returns", None)}).items():
         if annotation is not None:
             with suppress(WorkflowSyntaxError):
                 hints[name] = evaluate(annotation, to)
@@ -132,13 +136,13 @@ def _(node: ast.Subscript, to: Translator) -> Operand:
             return to.known(owner.value[index.value])  # type: ignore[index]
     if isinstance(owner, Known) and isinstance(owner.value, enum.EnumType):
         refuse_metaclass(owner.value, "__getitem__", node, to)
-        return Computed(["item", ["class", to.class_id(owner.value, node)], to.code(index, node)], owner.value)
+        return Computed(tree.Item(tree.ClassObject(to.class_id(owner.value, node)), to.code(index, node)), owner.value)
     owner, is_slice = tables.as_value(owner, node, to), isinstance(node.slice, ast.Slice)
     kind = type_of(owner) if is_slice else item_of(type_of(owner), index.value if isinstance(index, Known) else None)
     container, key = to.code(owner, node.value), to.code(index, node.slice)
     if not is_slice:
         to.use(Operation.HASH, node, type_of(index), operands=[container, key])
-    return Computed(["item", container, key], kind)
+    return Computed(tree.Item(container, key), kind)
 
 
 def refuse_metaclass(kind: type, method: str, node: ast.AST, to: Translator) -> None:
@@ -154,22 +158,22 @@ def subscript(node: ast.Subscript, to: Translator) -> tuple[Operand, Operand]:
         return owner, index
     bounds = (node.slice.lower, node.slice.upper, node.slice.step)
     owner, *given = to.operands([node.value, *filter(None, bounds)])
-    return owner, Computed(["slice", *(to.code(given.pop(0) if each else NONE, node) for each in bounds)])
+    return owner, Computed(tree.SliceIndex(*(to.code(given.pop(0) if each else NONE, node) for each in bounds)))
 
 
 # Targets
 
 
-def target(node: ast.expr, given: Code, annotation: Annotation, to: Translator) -> Code:
+def target(node: ast.expr, given: Expression, annotation: Annotation, to: Translator) -> Assignable:
     """The target of an assignment that receives `given`, a value of the annotation's type."""
     match node:
         case ast.Name():
             return to.bind(assigned(node.id, annotation, node, to), given)
         case ast.Tuple(elts=parts) | ast.List(elts=parts):
             hints = (item_of(annotation, index) for index in range(len(parts)))
-            return ["unpack", *(target(part, given, hint, to) for part, hint in zip(parts, hints, strict=True))]
+            return tree.Unpack([target(part, given, hint, to) for part, hint in zip(parts, hints, strict=True)])
         case ast.Starred():
-            return ["star", target(node.value, given, list, to)]
+            return tree.StarTarget(target(node.value, given, list, to))
         case ast.Attribute():
             return part_target(node, expression(node.value, to), None, given, to)
         case ast.Subscript():
@@ -178,7 +182,9 @@ def target(node: ast.expr, given: Code, annotation: Annotation, to: Translator) 
             raise AssertionError(f"{ast.dump(node)} is no target")
 
 
-def part_target(node: ast.expr, owner: Operand, index: Operand | None, given: Code, to: Translator) -> Code:
+def part_target(
+    node: ast.expr, owner: Operand, index: Operand | None, given: Expression, to: Translator
+) -> tree.Item | tree.Attribute | tree.OwnAttribute:
     """An attribute or item as a target."""
     if isinstance(owner, Known):
         raise to.refuse(node, MODULE_STATE)
@@ -187,11 +193,11 @@ def part_target(node: ast.expr, owner: Operand, index: Operand | None, given: Co
         to.mutate(owner.code, [key, given], node)
         if not isinstance(getattr(node, "slice", None), ast.Slice):
             to.use(Operation.HASH, node, type_of(index))
-        return ["item", owner.code, key]
+        return tree.Item(owner.code, key)
     assert isinstance(node, ast.Attribute)
     if _is_initialized(node, to):
         to.mutate(owner.code, given, node)
-        return ["own attribute", owner.code, node.attr]
+        return tree.OwnAttribute(owner.code, node.attr)
     kind = class_of(owner.type)
     if is_exception_class(kind):
         raise to.refuse(node, "only __init__ can set an attribute of an exception. Raise a new one")
@@ -205,7 +211,7 @@ def part_target(node: ast.expr, owner: Operand, index: Operand | None, given: Co
     to.members.append(MemberUse(node.attr, owner.type, None, node, to.context.scope.source))
     to.mutate(owner.code, given, node)
     to.use(Operation.ASSIGNMENT, node, owner.type)
-    return ["attribute", owner.code, node.attr]
+    return tree.Attribute(owner.code, node.attr)
 
 
 def _is_initialized(node: ast.Attribute, to: Translator) -> bool:
@@ -262,7 +268,7 @@ def one_meaning(name: str) -> str:
     )
 
 
-def loop_target(node: ast.expr, iterable: Operand, code: Code, to: Translator) -> Code:
+def loop_target(node: ast.expr, iterable: Operand, code: Expression, to: Translator) -> Assignable:
     """The target of a `for`."""
     annotation = type_of(tables.as_value(iterable, node, to))
     hint = iterable.value if isinstance(iterable, Known) and isinstance(iterable.value, enum.EnumType) else None
@@ -270,9 +276,9 @@ def loop_target(node: ast.expr, iterable: Operand, code: Code, to: Translator) -
     return to.pure(node, lambda: target(node, code, hint or element_of(annotation), to), message)
 
 
-def iterable_code(operand: Operand, node: ast.AST, to: Translator) -> Code:
+def iterable_code(operand: Operand, node: ast.AST, to: Translator) -> Expression:
     """Like `Translator.code`, where an enum class stands for its members, and a table of functions is a value."""
     if isinstance(operand, Known) and isinstance(operand.value, enum.EnumType):
         refuse_metaclass(operand.value, "__iter__", node, to)
-        return ["class", to.class_id(operand.value, node)]
+        return tree.ClassObject(to.class_id(operand.value, node))
     return to.code(tables.as_value(operand, node, to), node)

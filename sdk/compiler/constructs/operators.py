@@ -11,6 +11,8 @@ from functools import partial
 from itertools import accumulate, pairwise
 from typing import Any
 
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.class_options import metaclass_method
 from konik.sdk.compiler.constructs import tables
@@ -18,7 +20,6 @@ from konik.sdk.compiler.constructs.arguments import Arguments
 from konik.sdk.compiler.constructs.classes import class_code
 from konik.sdk.compiler.constructs.functions import call_function, is_users
 from konik.sdk.compiler.constructs.names import iterable_code, target
-from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.operands import NONE, Closure, Computed, Known, Operand, maker_of, type_of
 from konik.sdk.compiler.translator import Translator, expression
 from konik.sdk.compiler.types import Annotation, class_of, common, element_of, generic, is_immutable
@@ -58,7 +59,7 @@ def _(node: ast.Lambda, to: Translator) -> Operand:
 def _(node: ast.NamedExpr, to: Translator) -> Operand:
     found = expression(node.value, to)
     code = to.code(found, node.value)
-    return Computed(["let", target(node.target, code, type_of(found), to), code], type_of(found))
+    return Computed(tree.Let(target(node.target, code, type_of(found), to), code), type_of(found))
 
 
 # Displays
@@ -74,14 +75,14 @@ def _(node: ast.List | ast.Tuple | ast.Set, to: Translator) -> Operand:
     if len(known) == len(items) and not any(stars) and not all(map(to.module.is_data, known)):
         return Known(kind(known))  # Such as the classes of `except` and isinstance(), or a list of reminders.
     pairs = list(zip(items, stars, strict=True))
-    codes = [["star", iterable_code(item, node, to)] if is_star else to.code(item, node) for item, is_star in pairs]
+    codes = [tree.Star(iterable_code(item, node, to)) if is_star else to.code(item, node) for item, is_star in pairs]
     hints = [element_of(type_of(item)) if is_star else type_of(item) for item, is_star in pairs]
     if kind is set:
         to.use(Operation.HASH, node, *hints)
     # A tuple's annotation has a type for each position, which is possible only if its length is known.
     is_fixed = kind is tuple and hints and not any(stars)
     annotation = generic(kind, *hints) if is_fixed else generic(kind, common(hints))
-    return Computed([kind.__name__, *codes], annotation, None if any(stars) else maker_of(items, kind))
+    return Computed(ir.DISPLAYS[kind.__name__](codes), annotation, None if any(stars) else maker_of(items, kind))
 
 
 def unpacking(kinds: Sequence[type | None]) -> Callable[[list[Operand], bool], list[Operand] | None]:
@@ -93,9 +94,11 @@ def unpacking(kinds: Sequence[type | None]) -> Callable[[list[Operand], bool], l
         for index, each in enumerate(operands):
             if index in pending and isinstance(each, Computed):
                 if may_change or class_of(each.type) is None or may_be_none(each.type):  # The latter two can raise.
-                    kind, star = pending.pop(index), ["star", each.code]
+                    kind, star = pending.pop(index), tree.Star(each.code)
                     hint = each.type if kind is dict else generic(list, element_of(each.type))
-                    found[index] = Computed(["dict", [star, None]] if kind is dict else ["list", star], hint)
+                    found[index] = Computed(
+                        tree.DictDisplay([tree.Pair(star, None)]) if kind is dict else tree.ListDisplay([star]), hint
+                    )
         return found if len(pending) < count else None
 
     return consume
@@ -113,16 +116,17 @@ def _(node: ast.Dict, to: Translator) -> Operand:
             return Known(dict(zip(known[::2], known[1::2], strict=True)))  # a table of functions
     make = maker_of(operands, lambda each: dict(zip(each[::2], each[1::2], strict=True))) if all(node.keys) else None
     found = iter(operands)
-    entries: list[Code] = []
+    entries: list[tree.Pair] = []
     key_types: list[Annotation] = []
     value_types: list[Annotation] = []
     for key in node.keys:
         first, second = next(found), next(found) if key else NONE
-        entries.append([to.code(first, node) if key else ["star", to.code(first, node)], to.code(second, node)])
+        code = to.code(first, node)
+        entries.append(tree.Pair(code if key else tree.Star(code), to.code(second, node)))
         key_types.append(type_of(first) if key else None)
         value_types.append(type_of(second) if key else None)
     to.use(Operation.HASH, node, *(each for key, each in zip(node.keys, key_types, strict=True) if key))
-    return Computed(["dict", *entries], generic(dict, common(key_types), common(value_types)), make)
+    return Computed(tree.DictDisplay(entries), generic(dict, common(key_types), common(value_types)), make)
 
 
 @expression.register
@@ -131,16 +135,13 @@ def _(node: ast.JoinedStr, to: Translator) -> Operand:
     starts = [0, *accumulate(2 if each.format_spec else 1 for each in fields)]
     formatted = set[ast.FormattedValue]()
 
-    def field(of: ast.FormattedValue, value: Operand, spec: Operand = NONE) -> Code:
+    def field(of: ast.FormattedValue, value: Operand, spec: Operand = NONE) -> tree.FormatField:
         if of in formatted:
-            return ["field", to.code(value, of), None, None]
+            return tree.FormatField(to.code(value, of))
         to.use(Operation.TEXT, of.value, type_of(value))
-        return [
-            "field",
-            _printable(value, of, to),
-            None if of.conversion == -1 else chr(of.conversion),
-            to.code(spec, of),
-        ]
+        return tree.FormatField(
+            _printable(value, of, to), None if of.conversion == -1 else chr(of.conversion), to.code(spec, of)
+        )
 
     def consume(operands: list[Operand], may_change: bool) -> list[Operand] | None:
         found, count = list(operands), len(formatted)
@@ -149,7 +150,7 @@ def _(node: ast.JoinedStr, to: Translator) -> Operand:
                 # Python formats each field before it evaluates the next. That shows if the object changes, or if
                 # formatting raises.
                 if may_change and not is_immutable(type_of(found[start])) or not _fits(found[start], each):
-                    text = Computed(["fstring", field(each, *found[start:stop])], str)
+                    text = Computed(tree.FString([field(each, *found[start:stop])]), str)
                     parts: list[Operand] = [text, NONE]
                     found[start:stop] = parts[: stop - start]
                     formatted.add(each)
@@ -158,8 +159,8 @@ def _(node: ast.JoinedStr, to: Translator) -> Operand:
     nodes = [part for each in fields for part in (each.value, each.format_spec) if part]
     operands = to.operands(nodes, consume=consume)
     codes = {each: field(each, *operands[slice(*span)]) for each, span in zip(fields, pairwise(starts), strict=True)}
-    parts = [codes[each] if isinstance(each, ast.FormattedValue) else to.value(each) for each in node.values]
-    return Computed(["fstring", *parts], str, maker_of(operands, partial(_formatted, node)))
+    parts = [codes[each] if isinstance(each, ast.FormattedValue) else str(to.value(each)) for each in node.values]
+    return Computed(tree.FString(parts), str, maker_of(operands, partial(_formatted, node)))
 
 
 def _fits(value: Operand, field: ast.FormattedValue) -> bool:
@@ -188,7 +189,7 @@ def _formatted(node: ast.JoinedStr, operands: list[Any]) -> str:
     return text
 
 
-def _printable(operand: Operand, node: ast.FormattedValue, to: Translator) -> Code:
+def _printable(operand: Operand, node: ast.FormattedValue, to: Translator) -> Expression:
     """An object of the module that a run cannot hold, such as a path, can still be part of a string."""
     is_plain = node.conversion == -1 and node.format_spec is None
     if isinstance(operand, Known) and is_plain and not callable(operand.value) and not to.module.is_data(operand.value):
@@ -211,7 +212,7 @@ def _(node: ast.BinOp, to: Translator) -> Operand:
                 first: Any = left.value
                 return Known(first | right.value)  # a union of classes
     symbol = binary_symbol(node.op, node, to)
-    code = ["binary", symbol, to.code(left, node.left), to.code(right, node.right)]
+    code = tree.BinaryOp(symbol, to.code(left, node.left), to.code(right, node.right))
     use_operator(symbol, left, right, node, to)
     make = maker_of([left, right], lambda operands: getattr(operator, f"__{_METHODS[symbol]}__")(*operands))
     return Computed(code, result_type(symbol, type_of(left), type_of(right)), make)
@@ -251,14 +252,14 @@ def _(node: ast.UnaryOp, to: Translator) -> Operand:
     if isinstance(found, Known) and symbol == "-" and type(found.value) in (int, float):
         return Known(operator.neg(found.value))  # type: ignore[arg-type]
     if symbol == "not":
-        return Computed(["unary", symbol, truth(found, node.operand, to)], bool)
-    return Computed(["unary", symbol, to.code(found, node.operand)], type_of(found))
+        return Computed(tree.UnaryOp(symbol, truth(found, node.operand, to)), bool)
+    return Computed(tree.UnaryOp(symbol, to.code(found, node.operand)), type_of(found))
 
 
 # Conditions
 
 
-def truth(operand: Operand, node: ast.AST, to: Translator) -> Code:
+def truth(operand: Operand, node: ast.AST, to: Translator) -> Expression:
     """An expression that is true if the operand is. Here it may also be an object that a run cannot hold."""
     is_static = isinstance(operand, Known) and not to.module.is_data(operand.value)
     return to.is_true(operand, node) if isinstance(operand, Known) and is_static else to.code(operand, node)
@@ -299,15 +300,15 @@ def _comparison(left: Operand, op: ast.cmpop, right: Operand, node: ast.Compare,
     if isinstance(right, Known) and isinstance(right.value, type) and symbol.endswith("in"):
         if inspect.isfunction(method := metaclass_method(right.value, "__contains__")) and is_users(method, to):
             found = to.code(call_function(method, Arguments([right, left], {}), node, to), node)
-            return Computed(ir.call("bool", found) if symbol == "in" else ["unary", "not", found], bool)
+            return Computed(ir.call("bool", found) if symbol == "in" else tree.UnaryOp("not", found), bool)
     right = tables.as_value(right, node, to) if symbol.endswith("in") else right
     codes = [class_code(left, node, to), class_code(right, node, to)]
     use_comparison(symbol, (type_of(left), type_of(right)), codes, node, to)
-    return Computed(["compare", symbol, *codes], bool)
+    return Computed(tree.Compare(symbol, *codes), bool)
 
 
 def use_comparison(
-    symbol: str, types: tuple[Annotation, Annotation], codes: list[Code], node: ast.AST, to: Translator
+    symbol: str, types: tuple[Annotation, Annotation], codes: list[Expression], node: ast.AST, to: Translator
 ) -> None:
     if symbol.endswith("in"):
         container = class_of(types[1])
@@ -335,12 +336,13 @@ def short_circuit(word: str, operands: Sequence[Deferred], node: ast.AST, to: Tr
     others = [_deferred(each, node, to) for each in operands[1:]]
     hint = common([type_of(first), *(each.type for _, each in others)])
     if not any(steps for steps, _ in others):
-        return Computed([word, to.code(first, node), *(each.code for _, each in others)], hint)
+        codes = [to.code(first, node), *(each.code for _, each in others)]
+        return Computed(tree.AndOp(codes) if word == "and" else tree.OrOp(codes), hint)
     result = to.temporary(hint)
     to.assign(result, to.code(first, node))
     for steps, each in others:
-        undecided = result if word == "and" else ["unary", "not", result]
-        to.emit(ir.If(undecided, [*steps, ["assign", to.bind(result, each.code), each.code]]))
+        undecided = result if word == "and" else tree.UnaryOp("not", result)
+        to.emit(ir.If(undecided, [*steps, tree.Assign(to.bind(result, each.code), each.code)]))
     return Computed(result, hint)
 
 
@@ -352,9 +354,9 @@ def _(node: ast.IfExp, to: Translator) -> Operand:
     branches = [_deferred(partial(expression, each, to), each, to) for each in (node.body, node.orelse)]
     hint = common(each.type for _, each in branches)
     if not any(steps for steps, _ in branches):
-        return Computed(["choose", test.code, *(each.code for _, each in branches)], hint)
+        return Computed(tree.Choose(test.code, *(each.code for _, each in branches)), hint)
     result = to.temporary(hint)
-    then, otherwise = ([*steps, ["assign", to.bind(result, each.code), each.code]] for steps, each in branches)
+    then, otherwise = ([*steps, tree.Assign(to.bind(result, each.code), each.code)] for steps, each in branches)
     to.emit(ir.If(test.code, then, otherwise))
     return Computed(result, hint)
 

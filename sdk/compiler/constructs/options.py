@@ -11,9 +11,11 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from typing import Any
 
-from konik.sdk.compiler import class_options, effects, ir
+from konik.api.programs import tree, walker
+from konik.api.programs.tree import Expression
+from konik.sdk.compiler import class_options, ir
 from konik.sdk.compiler.class_options import COPYING, DUMPING, Difference, owner_of
-from konik.sdk.compiler.ir import Code, Variable
+from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.module import NotData, is_same, own_members, unique
 from konik.sdk.compiler.operands import Known
 from konik.sdk.compiler.translator import NeedsInlining, Translator
@@ -162,13 +164,13 @@ def _entry(kind: type, to: Translator) -> dict[str, Any]:
     return to.module.classes[to.module.class_ids[kind]]
 
 
-def _add_function(name: str, parameters: list[str], result: Code, to: Translator) -> str:
+def _add_function(name: str, parameters: list[str], result: Expression, to: Translator) -> str:
     id = unique(name, to.module.functions)
-    to.module.functions[id] = {"parameters": parameters, "body": [["return", result]]}
+    to.module.functions[id] = tree.FunctionDefinition(parameters, [tree.Return(result)])
     return id
 
 
-def _step_free(translate: Callable[[], Code], to: Translator) -> Code | None:
+def _step_free(translate: Callable[[], walker.C], to: Translator) -> walker.C | None:
     """Translates code that the workflow does not spell out. None if programs cannot run it."""
     uses = len(to.members)
     with suppress(WorkflowError, NeedsInlining, NotData), to.within(thread=None):
@@ -177,7 +179,7 @@ def _step_free(translate: Callable[[], Code], to: Translator) -> Code | None:
     return None
 
 
-def _call(function: object, to: Translator, *arguments: Variable) -> Code:
+def _call(function: object, to: Translator, *arguments: Variable) -> Expression:
     return to.call(function, to.context.calls[0].tree, *arguments).code
 
 
@@ -195,7 +197,7 @@ def _add_texts(kind: Any, to: Translator) -> Iterator[Difference]:
             _entry(kind, to).setdefault("methods", {})[name] = id
 
 
-def _enum_texts(kind: type[enum.Enum], instance: Variable) -> Iterator[tuple[str, Code]]:
+def _enum_texts(kind: type[enum.Enum], instance: Variable) -> Iterator[tuple[str, Expression | Difference]]:
     """An enum can borrow its text, as in `__str__ = str.__str__`. It has few members, so a table can hold theirs."""
     members = {name: each for name, each in own_members(kind) if inspect.isfunction(each)}
     is_plain = issubclass(kind, enum.ReprEnum)
@@ -206,7 +208,8 @@ def _enum_texts(kind: type[enum.Enum], instance: Variable) -> Iterator[tuple[str
     for name, text in expected.items():
         texts = {} if name in members else {each.name: getattr(each, name)() for each in kind}
         if any(texts[each.name] != text(each) for each in kind if texts):
-            table = ["item", ["dict", *map(list, texts.items())], ["attribute", instance, "name"]]
+            pairs = [tree.Pair(*each) for each in texts.items()]
+            table = tree.Item(tree.DictDisplay(pairs), tree.Attribute(instance, "name"))
             # A Flag also has values that combine members, which no table can list.
             is_open = issubclass(kind, enum.Flag)
             yield name, Difference(Operation.TEXT, f"the {name} of {kind.__name__}") if is_open else table
@@ -214,7 +217,7 @@ def _enum_texts(kind: type[enum.Enum], instance: Variable) -> Iterator[tuple[str
         yield "__format__", Difference(Operation.TEXT, f"the __format__ of {kind.__name__}")
 
 
-def _record_texts(kind: Any, instance: Variable, to: Translator) -> Iterator[tuple[str, Code]]:
+def _record_texts(kind: Any, instance: Variable, to: Translator) -> Iterator[tuple[str, Expression | Difference]]:
     """The methods for a class whose text is not its name and its fields, each by its `repr`."""
     library, owner = library_of(kind), owner_of(kind, "__repr__")
     name = kind.__name__
@@ -234,7 +237,7 @@ def _record_texts(kind: Any, instance: Variable, to: Translator) -> Iterator[tup
     fields = _shown_fields(kind if library == "pydantic" else owner)
     if name == kind.__name__ and not shown and fields == _shown_fields(kind):
         return
-    parts: list[Code] = []
+    parts: list[list[str | tree.FormatField]] = []
     for each in dict.fromkeys([*fields, *shown]):
         text = _field_text(kind, each, shown.get(each), instance, to)
         if text is None or _entry(kind, to).get("keeps_extra"):
@@ -242,12 +245,12 @@ def _record_texts(kind: Any, instance: Variable, to: Translator) -> Iterator[tup
             return
         parts.append([f"{each}=", text])
 
-    def joined(separator: str) -> list[Code]:
+    def joined(separator: str) -> list[str | tree.FormatField]:
         return [piece for part in parts for piece in (separator, *part)][1:]
 
-    yield "__repr__", ["fstring", f"{name}(", *joined(", "), ")"]
+    yield "__repr__", tree.FString([f"{name}(", *joined(", "), ")"])
     if library == "pydantic":
-        yield "__str__", ["fstring", *joined(" ")]
+        yield "__str__", tree.FString(joined(" "))
 
 
 def _prints_qualified_name(kind: Any) -> bool:
@@ -263,17 +266,17 @@ def _shown_fields(kind: type) -> list[str]:
     return [name for name, field in record_of(kind).fields.items() if field.is_shown]
 
 
-def _field_text(kind: type, name: str, custom: Any, instance: Variable, to: Translator) -> Code | None:
+def _field_text(kind: type, name: str, custom: Any, instance: Variable, to: Translator) -> tree.FormatField | None:
     """`custom` is the property of a computed field, or the function that attrs prints a field with."""
     if custom is None:
-        return ["field", ["attribute", instance, name], "r", None]
+        return tree.FormatField(tree.Attribute(instance, name), "r")
     if library_of(kind) == "pydantic":
         if not isinstance(custom, property):
             return None
-        return _step_free(lambda: ["field", _call(custom.fget, to, instance), "r", None], to)
+        return _step_free(lambda: tree.FormatField(_call(custom.fget, to, instance), "r"), to)
     value = to.local(record_of(kind).fields[name].type)
-    read = ["let", value, ["attribute", instance, name]]
-    return _step_free(lambda: ["field", ir.last_of(read, _call(custom, to, value)), None, None], to)
+    read = tree.Let(value, tree.Attribute(instance, name))
+    return _step_free(lambda: tree.FormatField(ir.last_of(read, _call(custom, to, value))), to)
 
 
 # Defaults
@@ -300,7 +303,7 @@ def add_default(kind: type, field: Field, entry: dict[str, Any], key: str, to: T
     return code is not None
 
 
-def default_of(kind: type, field: Field, node: ast.AST, to: Translator) -> Code:
+def default_of(kind: type, field: Field, node: ast.AST, to: Translator) -> Expression:
     if field.factory is not None:
         return to.call(field.factory, node).code
     code = to.code(Known(field.default), node)
@@ -348,9 +351,7 @@ def _survives(slot: Slot, document: Any, to: Translator) -> bool:
 
 
 def _is_named(value: object, to: Translator) -> bool:
-    blocks = [*(each.body for each in to.threads), *(each["body"] for each in to.module.functions.values())]
-    nodes = (node for block in blocks for node in effects.nodes_of(block))
-    return any(isinstance(node, ir.Constant) and node.value is value for node in nodes)
+    return any(each.value is value for each in walker.find(to.bodies(), ir.Constant))
 
 
 _IMPLEMENTATIONS: dict[Operation, Callable[[Any, Translator], Iterable[Difference]]] = {

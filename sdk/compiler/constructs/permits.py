@@ -13,9 +13,10 @@ from decimal import Decimal
 from typing import Any, cast, get_args
 
 from konik.api.pb.wf_spec_pb2 import AcquireNode, Node
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.arguments import arguments_of, bind, saved
-from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.operands import Computed, Known, Operand, type_of
 from konik.sdk.compiler.translator import Translator
 from konik.sdk.compiler.types import Annotation, class_of
@@ -49,14 +50,14 @@ def _has_several_texts(annotation: Annotation) -> bool:
     return is_ambiguous or any(map(_has_several_texts, get_args(annotation)))
 
 
-def _plain(name: str, code: Code) -> Code:
+def _plain(name: str, code: Expression) -> Expression:
     """Makes a string of a key or a share, and an int of a member of an int enum."""
     if name in RANGES:
-        return ["unary", "+", code]
-    return ["choose", ["compare", "is", code, None], "", ir.call("str", code)]
+        return tree.UnaryOp("+", code)
+    return tree.Choose(tree.Compare("is", code, None), "", ir.call("str", code))
 
 
-def _of_constant(permit: Permit, node: ast.AST, to: Translator) -> dict[str, Code]:
+def _of_constant(permit: Permit, node: ast.AST, to: Translator) -> dict[str, Expression]:
     """Returns the options that differ from their defaults, and adds the limit to the workflow's definitions."""
     limit = permit.limit
     if to.definitions.limits.setdefault(limit.name, limit.definition()) != limit.definition():

@@ -11,10 +11,12 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, cast
 
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import bound_calls, concurrency, sharing
 from konik.sdk.compiler.constructs.arguments import keywords_of
-from konik.sdk.compiler.ir import Code, Variable
+from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.operands import Closure, Computed, Known, Operand, Scope, type_of
 from konik.sdk.compiler.source import bindings_of, parameters_of
 from konik.sdk.compiler.translator import Translator, expression
@@ -51,10 +53,10 @@ def first(node: ast.Call, to: Translator) -> Operand:
         step, results = concurrency.valued_branches(values, "first", node, to)
     step.node.start_multiple_threads.group.first = True
     winner = to.local()
-    chosen: Code = results[-1]  # only the winner's variable has a value
+    chosen: Expression = results[-1]  # only the winner's variable has a value
     for index in reversed(range(len(results) - 1)):
-        chosen = ["choose", ["compare", "==", winner, index], results[index], chosen]
-    return Computed(ir.last_of(to.let(winner, ["output", "int"]), chosen), common(each.type for each in results))
+        chosen = tree.Choose(tree.Compare("==", winner, index), results[index], chosen)
+    return Computed(ir.last_of(to.let(winner, tree.StepOutput("int")), chosen), common(each.type for each in results))
 
 
 def _raced(call: ast.Call, to: Translator) -> Operand:
@@ -169,17 +171,19 @@ def _computed_race(options: Sequence[ast.Call | Functions], node: ast.Call, to: 
     results, counts = to.temporary(), [ir.call("len", x.values) if isinstance(x, Functions) else 1 for x in options]
     # Only if every option is a computed list can a run have no option at all.
     if 1 not in counts:
-        error = ["exception", to.class_id(ValueError, node), [NO_OPTIONS]]
-        to.emit(ir.If(["unary", "not", ir.call("any", ["tuple", *counts])], [ir.Raise(error)]))
-    to.assign(results, ["dict"])
+        error = tree.NewException(to.class_id(ValueError, node), [NO_OPTIONS])
+        to.emit(ir.If(tree.UnaryOp("not", ir.call("any", tree.TupleDisplay(counts))), [tree.RaiseError(error)]))
+    to.assign(results, tree.DictDisplay([]))
     threads, branches, types = list[str](), list[sharing.Branch](), list[Annotation]()
     for index, option in enumerate(options):
         first_index, start = to.temporary(), len(to.accesses)
-        to.emit(["assign", first_index, ir.call("sum", ["tuple", *counts[:index]])])  # A length passes no mask on.
+        to.emit(
+            tree.Assign(first_index, ir.call("sum", tree.TupleDisplay(list(counts[:index]))))
+        )  # A length passes no mask on.
         with concurrency.new_thread(concurrency.next_name(to), to) as thread:
             found = _item(option, first_index, to) if isinstance(option, Functions) else _raced(option, to)
             to.masking.on_assignment(results, code := to.code(found, node))
-            to.emit(["assign", ["item", results, ["index"]], code])
+            to.emit(tree.Assign(tree.Item(results, tree.BranchIndex()), code))
         own = option.values if isinstance(option, Functions) else None
         accesses = [each for each in sharing.accesses_since(start, thread, to) if each.variable is not own]
         threads.append(thread.name)
@@ -191,15 +195,15 @@ def _computed_race(options: Sequence[ast.Call | Functions], node: ast.Call, to: 
     group.first = True
     for count in counts:
         to.option(step, group.counts.add(), count, "int")
-    return Computed(["item", results, ["output", "int"]], common(types))
+    return Computed(tree.Item(results, tree.StepOutput("int")), common(types))
 
 
 def _item(functions: Functions, first_index: Variable, to: Translator) -> Operand:
     """Translates the call of the function that the current thread stands for."""
-    row = ["item", functions.values, ["binary", "-", ["index"], first_index]]
+    row = tree.Item(functions.values, tree.BinaryOp("-", tree.BranchIndex(), first_index))
     names: dict[str, Variable | Known] = dict(functions.constants)
     for index, name in enumerate(functions.bound):
         names[name] = variable = to.temporary(item_of(element_of(functions.values.type), index))
-        to.assign(variable, ["item", row, index])
+        to.assign(variable, tree.Item(row, index))
     with to.within(scope=Scope(to.context.scope.source, Counter(list(names)), names=names)):
         return _raced(functions.call, to)

@@ -10,14 +10,15 @@ from functools import partial
 from typing import Any
 from uuid import UUID
 
-from konik.sdk.compiler import effects, ir
+from konik.api.programs import tree, walker
+from konik.api.programs.tree import Expression
+from konik.sdk.compiler import ir
 from konik.sdk.compiler.class_options import POST_INIT, config_of, differences
 from konik.sdk.compiler.constructs.arguments import Arguments, bind
 from konik.sdk.compiler.constructs.functions import call_function
 from konik.sdk.compiler.constructs.names import refuse_metaclass
 from konik.sdk.compiler.constructs.options import add_default, default_of
 from konik.sdk.compiler.envelopes import mismatch
-from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.module import own_members, unique
 from konik.sdk.compiler.operands import Computed, Known, Operand, maker_of, type_of
 from konik.sdk.compiler.source import signature_of
@@ -43,7 +44,7 @@ def lookup(kind: enum.EnumType, arguments: Arguments, node: ast.AST, to: Transla
         )
     if "_missing_" in dict(own_members(kind)):
         return fold(kind, arguments, node, to)
-    return Computed(["lookup", to.class_id(kind, node), to.code(arguments.positional[0], node)], kind)
+    return Computed(tree.MemberByValue(to.class_id(kind, node), to.code(arguments.positional[0], node)), kind)
 
 
 def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
@@ -81,7 +82,7 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
         else:  # Without a default, __post_init__ sets the field.
             is_unset = field.default is MISSING and field.factory is None
             codes[field.name] = None if is_unset else default_of(kind, field, node, to)
-    made: Code = ["new", id, {name: codes[name] for name in record.fields if name in codes}]
+    made: Expression = tree.New(id, {name: codes[name] for name in record.fields if name in codes})
     for name in members.keys() & POST_INIT:
         instance = to.local(kind)
         hook = partial(_run, members[name], Computed(instance, kind), node, to)
@@ -117,7 +118,9 @@ def check_envelopes(kind: type, given: Mapping[str, Operand], node: ast.AST, to:
             )
 
 
-def model_default(kind: Any, field: Field, described: dict[str, Any], node: ast.AST, to: Translator) -> dict[str, Code]:
+def model_default(
+    kind: Any, field: Field, described: dict[str, Any], node: ast.AST, to: Translator
+) -> dict[str, Expression]:
     """The argument for a field that the call leaves out, if any. A run validates arguments, and no defaults."""
     if kind.model_fields[field.name].validate_default:
         return {field.name: default_of(kind, field, node, to)}
@@ -153,10 +156,10 @@ def conversion_problem(operand: Operand, field: Field) -> str | None:
 
 def _in_field_order(
     kind: type, given: dict[str, Operand], node: ast.AST, to: Translator
-) -> tuple[list[Code], dict[str, Code]]:
+) -> tuple[list[Expression], dict[str, Expression]]:
     """The code of each given field, and what must precede them if the call evaluates them in another order."""
     codes = {name: to.code(each, node) for name, each in given.items()}
-    first: list[Code] = []
+    first: list[Expression] = []
     # The evaluator fills the fields in their declared order, and Python evaluates the arguments in the call's order.
     if list(codes) != [name for name in record_of(kind).fields if name in codes]:
         for name in [name for name, each in given.items() if isinstance(each, Computed)]:
@@ -188,17 +191,17 @@ def _pydantic_dataclass(
     id, fields = to.class_id(kind, node), {name: codes[name] for name in validation.fields}
     if is_deferred:
         to.unvalidated.append(kind)
-        return Computed(ir.last_of(*first, ["new", id, fields]), kind, is_unvalidated=True)
+        return Computed(ir.last_of(*first, tree.New(id, fields)), kind, is_unvalidated=True)
     types = {
         name: schema.describe_validated(field.type, validation.is_strict, to.module.class_id)
         if name in given
         else "any"
         for name, field in validation.fields.items()
     }
-    made: Code = ["validate", id, fields, types]
+    made: Expression = tree.Validate(id, fields, types)
     if validation.validator is not None:
         try:
-            made = ["function", _add_validators(kind, list(given), node, to), [], {"given": made}]
+            made = tree.FunctionCall(_add_validators(kind, list(given), node, to), [], {"given": made})
         except (WorkflowError, NeedsInlining):
             raise refusal from None
     return Computed(ir.last_of(*first, made), kind)
@@ -207,26 +210,30 @@ def _pydantic_dataclass(
 def _add_validators(kind: Any, given: list[str], node: ast.AST, to: Translator) -> str:
     """Adds the function that applies a class's validators to an instance whose fields are converted and checked."""
     decorators, unchecked, made = kind.__pydantic_decorators__, ir.Variable("given", None, kind), to.local(kind)
-    fields: dict[str, Code] = {}
+    fields: dict[str, Expression] = {}
     with to.within(thread=None):
         for name, field in record_of(kind).fields.items():
             value = to.local(field.type)
-            steps = [["let", value, ["attribute", unchecked, name]]]
+            steps = [tree.Let(value, tree.Attribute(unchecked, name))]
             for each in decorators.field_validators.values() if name in given else ():
                 if {name, "*"} & set(each.info.fields):
-                    steps.append(["let", value, to.call(each.func, node, value).code])
+                    steps.append(tree.Let(value, to.call(each.func, node, value).code))
             fields[name] = ir.last_of(*steps)
-        checks = [["do", to.call(each.func, node, made).code] for each in decorators.model_validators.values()]
+        checks = [tree.Do(to.call(each.func, node, made).code) for each in decorators.model_validators.values()]
     error_class = to.class_id(sys.modules["pydantic"].ValidationError, node)
-    invalid = ir.Raise(["exception", error_class, [f"1 validation error for {kind.__name__}"]])
-    body = [["assign", made, ["restore", to.class_id(kind, node), fields, True]], *checks, ["return", made]]
+    invalid = tree.RaiseError(tree.NewException(error_class, [f"1 validation error for {kind.__name__}"]))
+    body: ir.Block = [
+        tree.Assign(made, tree.Restore(to.class_id(kind, node), fields, True)),
+        *checks,
+        tree.Return(made),
+    ]
     id = unique(f"{kind.__name__}.validators", to.module.functions)
     handler = ir.Handler(["ValueError", "AssertionError"], None, [invalid])
-    to.module.functions[id] = {"parameters": ["given"], "body": [ir.Try(body, [handler])]}
+    to.module.functions[id] = tree.FunctionDefinition(["given"], [ir.Try(body, [handler])])
     return id
 
 
-def _run(hook: Any, instance: Operand, node: ast.AST, to: Translator) -> Code:
+def _run(hook: Any, instance: Operand, node: ast.AST, to: Translator) -> Expression:
     return to.code(call_function(hook, Arguments([instance], {}), node, to), node)
 
 
@@ -300,7 +307,7 @@ def _built_now(
     if make is None:
         raise refusal
     code, again = (to.code(fold(make, Arguments([], {}), node, to), node) for _ in range(2))
-    of_module = {id(each.value) for each in effects.nodes_of([again]) if isinstance(each, ir.Constant)}
+    of_module = {id(each.value) for each in walker.find(again, ir.Constant)}
     if code != again:  # It reads a clock, for example.
         raise refusal
     return Computed(ir.fresh(code, of_module), kind, make)  # What both calls gave is the module's. The rest is new.

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from konik.api.pb.wf_spec_pb2 import Node
+from konik.api.programs import tree, walker
 from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.constructs import tasks
 from konik.sdk.compiler.constructs.arguments import arguments_of, bind, for_step
@@ -57,6 +58,7 @@ def add_exits(thread: ir.Thread, exit: ir.Step, inputs: Mapping[str, ir.Variable
         for name, code in each.inputs.items():
             to.masking.on_assignment(inputs[name], code)
         each.left.body = [*thread.body, exit]
+        assert each.place is not None
         thread.body, exit = [each.left, each.place], each.step
     return exit
 
@@ -70,13 +72,13 @@ def _include_handlers(call: Restart, thread: ir.Thread, inputs: Mapping[str, ir.
         return
     is_repeatable, lost, carried = _is_repeatable(call, thread, to), call.read & changed, set[ir.Variable]()
     for index, (name, code) in enumerate(call.expressions.items()):
-        read = changed.intersection(each for each in effects.nodes_of([code]) if isinstance(each, ir.Variable))
+        read = changed.intersection(walker.find(code, ir.Variable))
         if isinstance(code, ir.Variable) and code not in assigned:
             carried |= read  # The saved argument is the same object.
         elif read and is_repeatable:
             call.step.arguments[index] = replace(call.step.arguments[index], code=code)
             carried |= read
-        if inputs[name] in assigned and any(ir.leaves_of(code)):
+        if inputs[name] in assigned and walker.contains(code, ir.Variable, ir.Sensitivity):
             lost.add(inputs[name])  # The argument may be an earlier copy of it.
     for variable in lost - carried:
         message = f"a running handler can change {variable.name!r} after restart() has got its value"
@@ -86,10 +88,10 @@ def _include_handlers(call: Restart, thread: ir.Thread, inputs: Mapping[str, ir.
 def _is_repeatable(call: Restart, thread: ir.Thread, to: Translator) -> bool:
     """Whether only a handler can make the arguments differ at the EXIT."""
     codes, functions = list(call.expressions.values()), to.module.functions
-    finals = [each for each in effects.nodes_of(thread.body) if isinstance(each, ir.Try) and each.final]
+    finals = [each for each in walker.find(thread.body, ir.Try) if each.final]
     return not (
-        ir.Return(call.left) in effects.nodes_of(finals)
-        or any(isinstance(each, list) and each[:1] == ["output"] for each in effects.nodes_of(codes))
+        ir.Return(call.left) in walker.walk(finals)
+        or walker.contains(codes, tree.StepOutput)
         or effects.has_effects(codes, functions)
         or effects.draws(codes, functions)
     )

@@ -4,29 +4,32 @@ Only a workflow that makes a deque can meet one. The programs of all others must
 language version, so the patterns are widened once the whole workflow is translated.
 """
 
-from typing import Any
+from dataclasses import dataclass
 
-from konik.sdk.compiler import effects, ir
+from konik.api.programs import tree, walker
+from konik.api.programs.tree import Expression
+from konik.sdk.compiler import ir
 from konik.sdk.compiler.translator import Translator
 
 _DEQUE = "collections.deque"
 
 
-class Test(list[Any]):
-    """The `isinstance` expression of a sequence pattern."""
+@dataclass
+class _Widenable(ir.Wrapper):
+    with_deques: Expression
 
 
-class Slice(list[Any]):
-    """The `item` expression for a starred name."""
+def is_sequence(subject: Expression) -> Expression:
+    classes = "list", "tuple", "range"
+    return _Widenable(tree.IsInstance(subject, classes), tree.IsInstance(subject, (*classes, _DEQUE)))
+
+
+def sliced(subject: Expression, bounds: tree.SliceIndex) -> Expression:
+    """The items for a starred name. A deque has no slices."""
+    return _Widenable(tree.Item(subject, bounds), tree.Item(ir.call("list", subject), bounds))
 
 
 def admit_deques(to: Translator) -> None:
-    bodies = [*(each.body for each in to.threads), *(each["body"] for each in to.module.functions.values())]
-    nodes: list[Any] = [node for body in bodies for node in effects.nodes_of(body) if isinstance(node, list)]
-    if not any(node[:2] == ["call", _DEQUE] for node in nodes):
-        return
-    for node in {id(each): each for each in nodes}.values():
-        if isinstance(node, Test):
-            node[2].append(_DEQUE)
-        elif isinstance(node, Slice):
-            node[1] = ir.call("list", node[1])  # A deque has no slices.
+    if any(each.name == _DEQUE for each in walker.find(to.bodies(), tree.BuiltInCall)):
+        for each in walker.find(to.bodies(), _Widenable):
+            each.code = each.with_deques

@@ -1,11 +1,11 @@
 """Assignments, branches, loops and `return`."""
 
 import ast
-from typing import Any
 
+from konik.api.programs import tree
+from konik.api.programs.tree import Assignable, Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import comprehensions, concurrency, names, operators, races, sharing
-from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, type_of
 from konik.sdk.compiler.translator import MODULE_STATE, Translator, expression, statement
 from konik.sdk.compiler.types import Annotation, class_of, is_immutable, item_of
@@ -44,10 +44,12 @@ def store(node: ast.expr, operand: Operand, value: ast.AST, to: Translator) -> N
     before, target, after = _target(node, code, type_of(operand), to)
     if before:  # Python evaluates the value before the target
         code = to.code(to.save(Computed(code)), value)
-    to.emit(*before, ["assign", target, code], *after)
+    to.emit(*before, tree.Assign(target, code), *after)
 
 
-def _target(node: ast.expr, given: Code, annotation: Annotation, to: Translator) -> tuple[ir.Block, Code, ir.Block]:
+def _target(
+    node: ast.expr, given: Expression, annotation: Annotation, to: Translator
+) -> tuple[ir.Block, Assignable, ir.Block]:
     """A target, between the statements before and after its assignment.
 
     Python unpacks a value first, and then assigns its parts from left to right. If one of their targets has a step,
@@ -63,17 +65,14 @@ def _target(node: ast.expr, given: Code, annotation: Annotation, to: Translator)
         else _target(each, given, item_of(annotation, index), to)
         for index, each in enumerate(node.elts)
     ]
-    targets, later = [target for _, target, _ in parts], list[Any]()
+    targets, later = [target for _, target, _ in parts], ir.Block()
     if any(before or after for before, _, after in parts):
-        targets = [to.bind(to.temporary(), given) for _ in parts]
-        for (before, target, after), part in zip(parts, targets, strict=True):
-            later += [*before, ["assign", target, part], *after]
+        for index, (before, target, after) in enumerate(parts):
+            targets[index] = part = to.bind(to.temporary(), given)
+            later += [*before, tree.Assign(target, part), *after]
     pairs = zip(node.elts, targets, strict=True)
-    return (
-        [],
-        ["unpack", *(["star", target] if isinstance(each, ast.Starred) else target for each, target in pairs)],
-        later,
-    )
+    targets = [tree.StarTarget(target) if isinstance(each, ast.Starred) else target for each, target in pairs]
+    return [], tree.Unpack(targets), later
 
 
 def bind_known(name: str, known: Known, node: ast.AST, to: Translator) -> None:
@@ -109,7 +108,7 @@ def _(node: ast.AugAssign, to: Translator) -> None:
     with to.collecting() as steps:
         added = expression(node.value, to)
     value, has_step, first_access = to.code(added, node.value), to.steps > steps_before, len(to.accesses)
-    target: Code = None
+    target: Assignable
     if isinstance(node.target, ast.Name):
         before = expression(node.target, to)
     else:
@@ -119,7 +118,7 @@ def _(node: ast.AugAssign, to: Translator) -> None:
     # A step on the right can let other code change the target, and Python has read the target by then.
     old = to.code(to.save(before) if steps else before, node.target)
     to.emit(*steps)
-    code = ["inplace", symbol, old, value]
+    code = tree.InPlaceOp(symbol, old, value)
     if isinstance(node.target, ast.Name):
         # `+=` and `|=` change a list, set or dict in place, so every other name for that object sees it.
         if {class_of(type_of(before)), class_of(type_of(added))} & {list, set, dict}:
@@ -128,10 +127,10 @@ def _(node: ast.AugAssign, to: Translator) -> None:
             to.masking.on_mutation(to.code(before, node), value)
         target = names.target(node.target, code, hint or type_of(before), to)
     sharing.on_augmented_assignment(first_access, has_step, to)
-    to.emit(["assign", target, code])
+    to.emit(tree.Assign(target, code))
 
 
-def _part(node: ast.expr, value: Code, to: Translator) -> tuple[Code, Operand]:
+def _part(node: ast.expr, value: Expression, to: Translator) -> tuple[Assignable, Operand]:
     """An attribute or item as a target, and its current value."""
     if isinstance(node, ast.Attribute):
         owner = to.save(expression(node.value, to))
@@ -141,6 +140,7 @@ def _part(node: ast.expr, value: Code, to: Translator) -> tuple[Code, Operand]:
         raise to.refuse(node, "an augmented assignment to a slice is not supported. Write `a[i:j] = a[i:j] + b`")
     owner, index = map(to.save, names.subscript(node, to))
     target = names.part_target(node, owner, index, value, to)
+    assert isinstance(target, tree.Item)
     return target, Computed(target)
 
 
@@ -155,7 +155,7 @@ def _(node: ast.Delete, to: Translator) -> None:
                 raise to.refuse(each, "a field cannot be deleted. Assign None to it")
             case _:
                 target = names.target(each, None, type(None), to)
-                to.emit(["delete", target])
+                to.emit(tree.Delete(target))
 
 
 # Control flow
@@ -196,7 +196,7 @@ def _(node: ast.For, to: Translator) -> None:
 @statement.register
 def _(node: ast.Break | ast.Continue, to: Translator) -> None:
     if to.context.in_loop:
-        to.emit(ir.Break() if isinstance(node, ast.Break) else ir.Continue())
+        to.emit(tree.Break() if isinstance(node, ast.Break) else tree.Continue())
     elif isinstance(node, ast.Continue) and to.context.item is not None:
         to.emit(ir.Return(to.context.item))
     else:
@@ -218,7 +218,7 @@ def _(node: ast.Return, to: Translator) -> None:
         to.check_type(found, activation.returns, node, "the request's reply")
     code = to.code(found, node.value or node)
     if activation.inlined is None:
-        to.emit(["return", code])
+        to.emit(tree.Return(code))
         return
     if activation.result is None:
         to.discard(found)

@@ -11,8 +11,9 @@ from functools import partial
 from types import MappingProxyType
 from typing import Any, ClassVar, cast
 
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.module import unique
 from konik.sdk.compiler.operands import Closure, Computed, Known, Operand, type_of
 from konik.sdk.compiler.translator import Translator
@@ -91,20 +92,20 @@ def _name(function: Any, path: str, to: Translator) -> str:
     return names[id(function)][0]
 
 
-def _built(value: Any, kind: type, node: ast.AST, to: Translator) -> tuple[Code, Annotation]:
+def _built(value: Any, kind: type, node: ast.AST, to: Translator) -> tuple[Expression, Annotation]:
     if _is_function(value):
-        return ["table function", _name(value, "", to)], kind
+        return tree.TableEntry(_name(value, "", to)), kind
     form = type(cast(object, value))
     if form not in _COLLECTIONS:
         return to.code(Known(value), node), form
     items = [_built(each, kind, node, to) for each in (value if form in (list, tuple) else value.values())]
     codes, types = [code for code, _ in items], [each for _, each in items]
     if form is tuple and types:
-        return ["tuple", *codes], generic(tuple, *types)
+        return tree.TupleDisplay(codes), generic(tuple, *types)
     if form in (list, tuple):
-        return [form.__name__, *codes], generic(form, _common(types))
+        return ir.DISPLAYS[form.__name__](codes), generic(form, _common(types))
     keys = [to.code(Known(each), node) for each in value]
-    return ["dict", *map(list, zip(keys, codes, strict=True))], generic(dict, common(map(type, value)), _common(types))
+    return tree.DictDisplay(list(map(tree.Pair, keys, codes))), generic(dict, common(map(type, value)), _common(types))
 
 
 def _common(types: list[Annotation]) -> Annotation:
@@ -119,8 +120,10 @@ def with_default(table: Operand, default: Operand, node: ast.AST, to: Translator
     both = as_value(Known((table.value, default.value)), node, to)
     if not isinstance(both, Computed):
         return table, default
-    (_, first, second), types = both.code, both.type.__args__
-    return Computed(ir.Constant(first, table.value, False), types[0]), Computed(second, types[1])
+    pair = ir.built(both.code)
+    assert isinstance(pair, tree.TupleDisplay)
+    (first, second), types = pair.items, both.type.__args__
+    return Computed(ir.Constant(ir.built(first), table.value, False), types[0]), Computed(second, types[1])
 
 
 def functions_of(annotation: Annotation) -> dict[str, object]:
@@ -154,19 +157,19 @@ def call(chosen: Computed, node: ast.Call, call_one: Callable[[object], Operand]
     function, position = to.temporary(), to.temporary(int)
     branches = [_branch(partial(call_one, each), node, to) for each in functions.values()]
     before, arguments = _branch(partial(_arguments_alone, node, to), node, to)
-    is_missing, which = ["compare", "is", function, None], ["which", function, list(functions)]
+    is_missing, which = tree.Compare("is", function, None), tree.Which(function, list(functions))
     hint = common(each.type for _, each in branches)
     # Without steps the whole choice is one expression, so it needs no variables that are stored between steps.
     if not before and not any(steps for steps, _ in branches):
         for each in (function, position):
             each.name, each.thread = to.local().name, None
-        prelude = to.let(function, chosen.code), ["and", is_missing, arguments.code], to.let(position, which)
+        prelude = to.let(function, chosen.code), tree.AndOp([is_missing, arguments.code]), to.let(position, which)
         return Computed(ir.last_of(*prelude, _expression(position, [each.code for _, each in branches], 0)), hint)
     result = to.temporary(hint)
     to.assign(function, chosen.code)
-    to.emit(ir.If(is_missing, [*before, ["do", arguments.code]]))
+    to.emit(ir.If(is_missing, [*before, tree.Do(arguments.code)]))
     to.assign(position, which)
-    blocks = [[*steps, ["assign", to.bind(result, each.code), each.code]] for steps, each in branches]
+    blocks = [[*steps, tree.Assign(to.bind(result, each.code), each.code)] for steps, each in branches]
     to.emit(*_statements(position, blocks, 0))
     return Computed(result, hint)
 
@@ -183,19 +186,19 @@ def _arguments_alone(node: ast.Call, to: Translator) -> Operand:
     nodes += [each.value for each in node.keywords]
     with to.within(awaited=None):
         found = to.operands([each for each in nodes if not isinstance(each, ast.GeneratorExp)])
-    return Computed(["tuple", *(each.code for each in found if isinstance(each, Computed))])
+    return Computed(tree.TupleDisplay([each.code for each in found if isinstance(each, Computed)]))
 
 
-def _expression(position: Code, codes: Sequence[Code], start: int) -> Code:
+def _expression(position: Expression, codes: Sequence[Expression], start: int) -> Expression:
     """A binary search, because a chain would exceed the nesting of a program."""
     if (half := len(codes) // 2) == 0:
         return codes[0]
     lower, upper = _expression(position, codes[:half], start), _expression(position, codes[half:], start + half)
-    return ["choose", ["compare", "<", position, start + half], lower, upper]
+    return tree.Choose(tree.Compare("<", position, start + half), lower, upper)
 
 
-def _statements(position: Code, blocks: Sequence[ir.Block], start: int) -> ir.Block:
+def _statements(position: Expression, blocks: Sequence[ir.Block], start: int) -> ir.Block:
     if (half := len(blocks) // 2) == 0:
         return blocks[0]
     lower, upper = _statements(position, blocks[:half], start), _statements(position, blocks[half:], start + half)
-    return [ir.If(["compare", "<", position, start + half], lower, upper)]
+    return [ir.If(tree.Compare("<", position, start + half), lower, upper)]

@@ -13,11 +13,13 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from konik.api.pb.wf_spec_pb2 import Node
-from konik.sdk.compiler import effects, ir
+from konik.api.programs import tree, walker
+from konik.api.programs.tree import Statement
+from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import bound_calls, concurrency, sharing
 from konik.sdk.compiler.constructs.arguments import keywords_of
 from konik.sdk.compiler.constructs.deadlines import awaited
-from konik.sdk.compiler.ir import Code, Thread, Variable
+from konik.sdk.compiler.ir import Thread, Variable
 from konik.sdk.compiler.operands import Computed, Known, Operand, Scope
 from konik.sdk.compiler.translator import Context, Translator, expression
 
@@ -48,7 +50,7 @@ class _Site:
     call: ast.expr
     binder: bound_calls.Binder
     task: Variable
-    listing: Code
+    listing: Statement
     """The statement that adds the call to the group's list."""
     context: Context
 
@@ -73,10 +75,10 @@ class TaskGroup:
         for name in keywords.values():
             to.discard(expression(name, to))
         task = to.temporary(Task)
-        to.assign(task, ["new", to.class_id(Task, node), {"_outcome": ["list"]}])
+        to.assign(task, tree.New(to.class_id(Task, node), {"_outcome": tree.ListDisplay([])}))
         values = (each.code for each in binder.values)
-        entry = ["tuple", len(self.sites), ["attribute", task, "_outcome"], *values]
-        to.emit(listing := ["do", ir.method(self.calls, "append", entry)])
+        entry = tree.TupleDisplay([len(self.sites), tree.Attribute(task, "_outcome"), *values])
+        to.emit(listing := tree.Do(ir.method(self.calls, "append", entry)))
         self.sites.append(_Site(call, binder, task, listing, to.context))
         return Computed(task, Task)
 
@@ -91,7 +93,7 @@ def block(item: ast.withitem, translate_body: Callable[[], None], to: Translator
     to.needs.add("asyncio.TaskGroup")
     to.has_shared_objects = True  # The arguments of its tasks may be one object.
     calls, earlier = to.temporary(), scope.names.get(target.id)
-    to.assign(calls, ["list"])
+    to.assign(calls, tree.ListDisplay([]))
     with concurrency.new_thread(concurrency.next_name(to), to) as thread:
         group = TaskGroup(calls, thread)
         scope.names[target.id] = Known(group)
@@ -117,7 +119,7 @@ def _refuse_late_steps(statements: ir.Block, listings: set[int], *, has_tasks: b
                 "create_task(), after the block, or into a coroutine of its own"
             )
         # In a loop, a step before create_task() comes after it in the next round.
-        repeated = effects.nodes_of([statement]) if isinstance(statement, ir.While | ir.For) else [statement]
+        repeated = walker.walk(statement) if isinstance(statement, ir.While | ir.For) else [statement]
         has_tasks = has_tasks or any(id(each) in listings for each in repeated)
         for inner in ir.blocks_of(statement):
             has_tasks = _refuse_late_steps(inner, listings, has_tasks=has_tasks)
@@ -133,13 +135,14 @@ def _run_tasks(group: TaskGroup, node: ast.Call, to: Translator) -> None:
     branches: list[sharing.Branch] = []
     with concurrency.new_thread(concurrency.next_name(to), to) as thread:
         entry, selection = to.temporary(), ir.Inlined()
-        to.emit(["assign", entry, ["item", group.calls, ["index"]]])
+        to.emit(tree.Assign(entry, tree.Item(group.calls, tree.BranchIndex())))
         for number, site in enumerate(group.sites):
             start, context = len(to.accesses), site.context
             with to.collecting(place=context.place, calls=context.calls) as body:
                 to.announce()
                 _run_task(site, entry, group, to)
-            is_this = ["compare", "==", ["item", entry, _SITE], number]
+            is_this = tree.Compare("==", tree.Item(entry, _SITE), number)
+            assert context.place is not None
             is_last = site is group.sites[-1]
             selection.body += body if is_last else [context.place, ir.If(is_this, [*body, ir.Return(selection)])]
             branches.append(sharing.Branch(thread, sharing.accesses_since(start, thread, to), is_repeated=True))
@@ -153,13 +156,13 @@ def _run_tasks(group: TaskGroup, node: ast.Call, to: Translator) -> None:
 
 
 def _run_task(site: _Site, entry: Variable, group: TaskGroup, to: Translator) -> None:
-    site.binder.restore([["item", entry, _FIRST_VALUE + index] for index in range(len(site.binder.values))])
+    site.binder.restore([tree.Item(entry, _FIRST_VALUE + index) for index in range(len(site.binder.values))])
     source, threads = site.context.scope.source, len(to.threads)
     with to.within(scope=Scope(source, Counter())):
         result = to.code(awaited(site.call, to), site.call)
     to.masking.on_assignment(site.task, result)
-    to.emit(["do", ir.method(["item", entry, _OUTCOME], "append", result)])
-    for each in effects.nodes_of([*to.context.block, *(x for thread in to.threads[threads:] for x in thread.body)]):
+    to.emit(tree.Do(ir.method(tree.Item(entry, _OUTCOME), "append", result)))
+    for each in walker.walk([*to.context.block, *(x for thread in to.threads[threads:] for x in thread.body)]):
         if isinstance(each, Variable) and each.thread is group.block:
             name = repr(each.name.rpartition(".")[2]) if "." in each.name else "a computed option"
             message = (

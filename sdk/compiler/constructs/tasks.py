@@ -12,13 +12,14 @@ from uuid import UUID
 
 from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
 from konik.sdk.builder.threads import LATEST
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import permits
 from konik.sdk.compiler.constructs.arguments import Arguments, arguments_of, bind, for_step
 from konik.sdk.compiler.constructs.names import hints_of
 from konik.sdk.compiler.constructs.refusals import ONLY_FOR_STARTS
-from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, is_none
 from konik.sdk.compiler.source import signature_of
 from konik.sdk.compiler.translator import Translator
@@ -42,9 +43,9 @@ class Configured:
     """A task with options that are values of the run. None leaves an option as the task has it."""
 
     task: Task[Any]
-    retries: Code = None
-    timeout: Code = None
-    queue: Code = None
+    retries: Expression = None
+    timeout: Expression = None
+    queue: Expression = None
     permits: tuple[ir.Permit, ...] = ()
     """They replace the task's own permits of the same limits."""
 
@@ -54,7 +55,7 @@ class TaskCall:
     """A task with the code of each of its arguments, in the order of its parameters."""
 
     configured: Configured
-    arguments: list[Code]
+    arguments: list[Expression]
     defaults: int = 0
     """How many of the last arguments the call leaves to their defaults."""
 
@@ -70,11 +71,14 @@ def options(task: Task[Any], node: ast.Call, to: Translator) -> Operand:
         if not isinstance(value := given.pop(name), Known) or value.value is not None:
             raise to.refuse(node, ONLY_FOR_STARTS)
     for name in CLASS_LISTS:
-        if isinstance(classes := given[name], Computed) and classes.code in (["list"], ["tuple"]):
+        if isinstance(classes := given[name], Computed) and ir.built(classes.code) in (
+            tree.ListDisplay([]),
+            tree.TupleDisplay([]),
+        ):
             given = {**given, name: Known(())}  # An empty literal counts as data.
     limit = given.pop("limit")
     # The limits of a step are part of its node, so only their arguments can be computed.
-    if not isinstance(limit, Known) and limit.code not in (["list"], ["tuple"]):
+    if not isinstance(limit, Known) and limit.code not in (tree.ListDisplay([]), tree.TupleDisplay([])):
         raise to.refuse(node, "the limit must be known at compile time. Write limit=crm(key), and choose with `if`")
     asked = permits.read(limit.value, node, to) if isinstance(limit, Known) and limit.value is not None else ()
     if isinstance(given["queue"], Computed):
@@ -167,26 +171,26 @@ def asked_permits(configured: Configured, at: ast.AST, to: Translator) -> list[i
 
 
 def _pass(
-    step: ir.Step, field: VariableAssignment, code: Code, annotation: Annotation, at: ast.AST, to: Translator
+    step: ir.Step, field: VariableAssignment, code: Expression, annotation: Annotation, at: ast.AST, to: Translator
 ) -> None:
     """An argument is masked if its parameter is, or if it is computed from masked data."""
     to.argument(step, field, marked(code, annotation), to.describe(annotation, at), maskable=True)
 
 
-def marked(code: Code, annotation: Annotation) -> Code:
+def marked(code: Expression, annotation: Annotation) -> Expression:
     """Marks the code as masked data if the annotation has a mask."""
     return ir.Sensitivity(code, True) if annotation and schema.is_masked(annotation) else code
 
 
-def whole_seconds(duration: Code) -> Code:
+def whole_seconds(duration: Expression) -> Expression:
     return ir.call("math.ceil", ir.method(duration, "total_seconds"))
 
 
-def _unless_none(option: Code, value: Code, default: int | str) -> Code:
-    return ["choose", ["compare", "is", option, None], default, value]
+def _unless_none(option: Expression, value: Expression, default: int | str) -> Expression:
+    return tree.Choose(tree.Compare("is", option, None), default, value)
 
 
-def output(annotation: Annotation, node: ast.AST, to: Translator, given: Sequence[Code] = ()) -> Operand:
+def output(annotation: Annotation, node: ast.AST, to: Translator, given: Sequence[Expression] = ()) -> Operand:
     """The output of the step that was just emitted. It is masked if one of the arguments in `given` is."""
     if annotation is NoneType:
         return NONE
@@ -210,7 +214,7 @@ def call_task(called: object, node: ast.Call, to: Translator) -> Operand:
 class _WithId(Callee):
     """A child workflow with the code of its id."""
 
-    def __init__(self, workflow: Callee, id: Code) -> None:
+    def __init__(self, workflow: Callee, id: Expression) -> None:
         super().__init__(workflow.name, workflow.function)
         self.workflow, self.id = workflow, id
 
@@ -229,7 +233,7 @@ def child_options(options: Any, node: ast.Call, to: Translator) -> Operand:
     return Known(workflow if is_none(id) else _WithId(workflow, _child_id(id, node, to)))
 
 
-def _child_id(id: Operand, node: ast.Call, to: Translator) -> Code:
+def _child_id(id: Operand, node: ast.Call, to: Translator) -> Expression:
     """A UUID stands for its text, and None for a generated id."""
     if isinstance(id, Known):
         if not isinstance(id.value, str | UUID):
@@ -242,20 +246,22 @@ def _child_id(id: Operand, node: ast.Call, to: Translator) -> Code:
     if found := re.search(r"[^-A-Za-z0-9]", _literal_parts(id.code)):
         raise to.refuse(node, f"a child's id cannot contain {found[0]!a}. Use ASCII letters, digits and inner hyphens")
     given = to.local()
-    text = ["choose", ["isinstance", given, ["uuid.UUID"]], ir.call("str", given), given]
-    generated = ["attribute", ir.call("uuid.uuid4"), "hex"]
-    code = ["choose", ["compare", "is", to.let(given, id.code), None], generated, text]
+    text = tree.Choose(tree.IsInstance(given, ["uuid.UUID"]), ir.call("str", given), given)
+    generated = tree.Attribute(ir.call("uuid.uuid4"), "hex")
+    code = tree.Choose(tree.Compare("is", to.let(given, id.code), None), generated, text)
     return to.code(to.save(Computed(code, str), is_lasting=True), node)
 
 
-def _literal_parts(code: Code) -> str:
+def _literal_parts(code: Expression | tree.FormatField) -> str:
     """The characters that an f-string or a concatenation has in every run."""
     match code:
         case str():
             return code
-        case ["fstring", *parts] | ["binary", "+", *parts]:
+        case tree.BinaryOp("+", left, right):
+            return _literal_parts(left) + _literal_parts(right)
+        case tree.FString(parts):
             return "".join(map(_literal_parts, parts))
-        case ["field", str(constant), None, None]:
+        case tree.FormatField(str(constant), None, None):
             return constant
         case _:
             return ""
@@ -278,7 +284,7 @@ def spawn(node: ast.Call, to: Translator) -> Operand:
         raise to.refuse(node, "spawn() takes a @workflow and its arguments: spawn(audit, order)")
     start, _ = _start(called.value, arguments, node, to)
     start.node.run_child_wf.detached = True
-    return Computed(["output", "str"], str)
+    return Computed(tree.StepOutput("str"), str)
 
 
 def passed(bound: Mapping[str, Operand], function: Callable[..., Any], arguments: Arguments) -> dict[str, Operand]:
@@ -287,7 +293,7 @@ def passed(bound: Mapping[str, Operand], function: Callable[..., Any], arguments
     return {name: operand for name, operand in bound.items() if name in given}
 
 
-def _start(workflow: Callee, arguments: Arguments, node: ast.Call, to: Translator) -> tuple[ir.Step, list[Code]]:
+def _start(workflow: Callee, arguments: Arguments, node: ast.Call, to: Translator) -> tuple[ir.Step, list[Expression]]:
     """Returns the step, and the arguments of the parameters that are not declared as masked."""
     if workflow.function is to.workflow:
         raise to.refuse(
@@ -322,7 +328,7 @@ def _start(workflow: Callee, arguments: Arguments, node: ast.Call, to: Translato
     return step, [to.code(each, node) for name, each in bound.items() if not schema.is_masked(hints.get(name, object))]
 
 
-def _set_id(start: ir.Step, id: Code, to: Translator) -> None:
+def _set_id(start: ir.Step, id: Expression, to: Translator) -> None:
     to.needs.add("options(id=…) for a child workflow")
     if ir.is_literal(id):
         to.option(start, start.node.run_child_wf.child_id, id, "str")

@@ -4,13 +4,14 @@ import ast
 import inspect
 from typing import Any
 
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.class_options import config_of, differences
 from konik.sdk.compiler.constructs import records
 from konik.sdk.compiler.constructs.arguments import Arguments
 from konik.sdk.compiler.constructs.operators import unpacking
 from konik.sdk.compiler.constructs.options import default_of
-from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.module import own_members
 from konik.sdk.compiler.operands import Computed, Operand
 from konik.sdk.compiler.source import signature_of
@@ -37,18 +38,18 @@ def construct(kind: type, node: ast.Call, to: Translator) -> Operand:
     records.check_envelopes(kind, {}, node, to)  # Any field may be left out.
     kinds = [None] * len(node.args) + [None if each.arg else dict for each in node.keywords]
     found = to.operands([*node.args, *(each.value for each in node.keywords)], consume=unpacking(kinds))
-    positional, entries = found[: len(node.args)], list[Code]()
+    positional, entries = found[: len(node.args)], list[tree.Pair]()
     for keyword, operand in zip(node.keywords, found[len(node.args) :], strict=True):
         code = to.code(operand, keyword.value)
-        entries.append([keyword.arg, code] if keyword.arg else [["star", code], None])
+        entries.append(tree.Pair(keyword.arg, code) if keyword.arg else tree.Pair(tree.Star(code), None))
     if library_of(kind) != "pydantic":
         return _record(kind, positional, entries, node, to)
     if positional:
         raise to.refuse(node, f"{kind.__name__} takes keyword arguments only")
-    return _model(kind, ["keywords", kind.__name__, entries, None], node, to)
+    return _model(kind, tree.Keywords(kind.__name__, entries, None), node, to)
 
 
-def _record(kind: type, positional: list[Operand], entries: list[Code], node: ast.Call, to: Translator) -> Operand:
+def _record(kind: type, positional: list[Operand], entries: list[tree.Pair], node: ast.Call, to: Translator) -> Operand:
     """After the keys are checked, each other parameter is passed its item or its default."""
     signature, fields = signature_of(kind), {each.argument: each for each in record_of(kind).fields.values()}
     try:
@@ -63,16 +64,16 @@ def _record(kind: type, positional: list[Operand], entries: list[Code], node: as
     saved, row = [to.local() for _ in positional], to.local()
     first = [to.let(variable, to.code(each, node)) for variable, each in zip(saved, positional, strict=True)]
     callee = f"{kind.__qualname__}.{'__new__' if tuple in kind.__mro__ else '__init__'}"
-    first.append(to.let(row, ["keywords", callee, entries, checks]))
-    keywords: dict[str, Operand] = {name: Computed(["item", row, name]) for name in others}
+    first.append(to.let(row, tree.Keywords(callee, entries, checks)))
+    keywords: dict[str, Operand] = {name: Computed(tree.Item(row, name)) for name in others}
     for name in checks["optional"]:
         default = default_of(kind, fields[name], node, to)
-        keywords[name] = Computed(["choose", ["compare", "in", name, row], ["item", row, name], default])
+        keywords[name] = Computed(tree.Choose(tree.Compare("in", name, row), tree.Item(row, name), default))
     made = records.construct(kind, Arguments([*map(Computed, saved)], keywords), node, to)
     return Computed(ir.last_of(*first, to.code(made, node)), kind)
 
 
-def _model(kind: Any, keywords: Code, node: ast.Call, to: Translator) -> Operand:
+def _model(kind: Any, keywords: Expression, node: ast.Call, to: Translator) -> Operand:
     record = record_of(kind)
     causes = [each.cause for each in differences(kind) if Operation.CONSTRUCTION in each.operations]
     causes += [record.validator] if record.validator else []
@@ -82,14 +83,13 @@ def _model(kind: Any, keywords: Code, node: ast.Call, to: Translator) -> Operand
     for cause in causes:
         raise to.refuse(node, f"a workflow cannot build a {kind.__name__}, which has {cause}. Build it in a @task")
     to.use(Operation.CONSTRUCTION, node, kind)
-    id, fields = to.class_id(kind, node), dict[str, Any]()
+    id, fields = to.class_id(kind, node), dict[str, tree.ModelField]()
     for field, described in zip(record.fields.values(), to.module.classes[id]["fields"], strict=True):
         if (misfit := records.conversion_problem(Computed(None, dict), field)) is not None:
             raise to.refuse(node, f"{misfit}. {_BY_NAME}")
-        fields[field.name] = {"keywords": records.keywords_of(kind, field.name)}
-        if not field.is_required and (default := records.model_default(kind, field, described, node, to)):
-            fields[field.name]["default"] = default[field.name]
-    return Computed(["model", id, keywords, fields, config_of(kind).get("extra") or "ignore"], kind)
+        default = {} if field.is_required else records.model_default(kind, field, described, node, to)
+        fields[field.name] = tree.ModelField(records.keywords_of(kind, field.name), list(default.values()))
+    return Computed(tree.NewModel(id, keywords, fields, config_of(kind).get("extra") or "ignore"), kind)
 
 
 def _has_path(alias: object) -> bool:

@@ -14,11 +14,11 @@ from konik.api.pb.expressions_pb2 import UTActionTrigger
 from konik.api.pb.external_event_pb2 import CorrelatedEventConfig
 from konik.api.pb.values_pb2 import ReturnType
 from konik.api.pb.wf_spec_pb2 import Node, SleepNode, WaitForConditionNode
+from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import tasks
 from konik.sdk.compiler.constructs.arguments import arguments_of, bind, bind_syntax, for_step
 from konik.sdk.compiler.constructs.deadlines import due
-from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, is_none
 from konik.sdk.compiler.translator import Translator, expression
 from konik.sdk.compiler.types import Annotation
@@ -38,7 +38,7 @@ _YIELD_S = 0.001
 
 @dataclass(frozen=True)
 class _Reminder:
-    delay_seconds: Code
+    delay_seconds: Expression
     call: tasks.TaskCall
 
 
