@@ -441,6 +441,8 @@ class Assembler:
             spec.temporaries.extend(sorted(hidden))
         request.thread_specs[threads[0].name].interrupt_defs.extend(self._to.interrupts)
         self.needs |= dict.fromkeys(sorted(self._to.needs), 3)
+        if self._to.has_wide_child_ids:
+            self.needs["a child's id with punctuation"] = 5
         if self._to.definitions.limits:
             self.needs["a Limit"] = 3
         if any(each.concurrent for each in self._to.interrupts):

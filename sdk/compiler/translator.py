@@ -216,6 +216,8 @@ class Translator:
     """The exception classes that the code tests for, by path."""
     needs: set[str] = field(default_factory=set)
     """The constructs that need language version 3."""
+    has_wide_child_ids: bool = False
+    """Whether the id of a child certainly has more than letters, digits and inner hyphens."""
     has_shared_objects: bool = False
     """Whether concurrent branches can change each other's objects. Such a workflow is translated again, knowing it."""
     warnings: set[tuple[str, int, str]] = field(default_factory=set)

@@ -11,6 +11,7 @@ import inspect
 import itertools
 import math
 import random
+import re
 import warnings
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
@@ -26,7 +27,6 @@ from konik.sdk.errors import TaskException, TaskFailed, WorkflowError
 from konik.sdk.language.error_attributes import public_attributes
 from konik.sdk.language.retries import RetryAfter, RetryPolicy
 from konik.sdk.language.task_context import TaskBlocks, TaskContext, activate
-from konik.sdk.names import is_a_name
 from konik.sdk.source_files import is_stub
 from konik.sdk.values.annotations import may_be_none
 
@@ -36,6 +36,7 @@ ATTEMPTS_MAX = 10_000
 """Delays take no time in a local run, so a task with unlimited retries that never succeeds would spin for ever."""
 
 CHILD_ID_CHARACTERS_MAX: Final = 200
+NOT_IN_AN_ID: Final = re.compile(r"[^-_/.:@+=A-Za-z0-9]")
 
 NO_OPTIONS: Final = "first() got no functions"
 
@@ -81,12 +82,18 @@ class _LocalRun:
     handlers: dict[str, Callable[[Any], Any]] = field(default_factory=dict)
     children: set[str] = field(default_factory=set)
     """The ids that it has chosen."""
+    parents: dict[str, str] = field(default_factory=dict)
+    """The parent of each child with a chosen id, by their whole ids. A run shares them with its children."""
     mail: dict[Address, list[Any]] = field(default_factory=dict)
     """The contents that were sent and not yet taken. A run shares them with its children."""
 
 
 class EndlessRetries(BaseException):
     """A task of a local run keeps failing. A real run would still wait, so `except Exception` does not catch this."""
+
+
+class InvalidChildId(BaseException):
+    """A child cannot start with its id. No child has failed, so `except Exception` does not catch this."""
 
 
 class _DeadlineReached(BaseException):
@@ -252,25 +259,32 @@ def _start_again(run: _LocalRun, restarted: _Restart) -> tuple[list[Any], dict[s
 def _new_run(id: str | None) -> _LocalRun:
     if (parent := _run.get()) is None:
         return _LocalRun(_Clock(), id or uuid4().hex)
-    run = _LocalRun(parent.clock, _child_id(parent, id), mail=parent.mail)
+    run = _LocalRun(parent.clock, _child_id(parent, id), parents=parent.parents, mail=parent.mail)
     parent.children.update(filter(None, [id]))
     return run
 
 
 def _child_id(parent: _LocalRun, chosen: str | None) -> str:
-    if chosen is not None and (problem := problem_of_child_id(chosen)):
-        raise TaskFailed(problem)
+    if chosen is None:
+        return f"{parent.id}_{uuid4().hex}"
+    if problem := problem_of_child_id(chosen):
+        raise InvalidChildId(problem)
+    id = f"{parent.id}_{chosen}"
+    if (other := parent.parents.setdefault(id, parent.id)) != parent.id:
+        advice = "Choose another id for the child workflow"
+        raise InvalidChildId(f"the run {id} was started by another run, {other}. {advice}")
     if chosen in parent.children:
-        raise TaskFailed(f"the run {parent.id}_{chosen} is already a child of this run. Choose another id")
-    return f"{parent.id}_{chosen or uuid4().hex}"
+        raise TaskFailed(f"the run {id} is already a child of this run. Choose another id")
+    return id
 
 
 def problem_of_child_id(id: str) -> str | None:
     """Returns why the cluster would refuse this id, or None."""
-    if len(id) <= CHILD_ID_CHARACTERS_MAX and is_a_name(id):
+    if len(id) <= CHILD_ID_CHARACTERS_MAX and not NOT_IN_AN_ID.search(id) and any(map(str.isalnum, id)):
         return None
     return (
-        f"a child's id has up to {CHILD_ID_CHARACTERS_MAX} ASCII letters, digits and inner hyphens, unlike {id[:40]!a}"
+        f"a child's id has up to {CHILD_ID_CHARACTERS_MAX} ASCII letters, digits and characters of - _ / . : @ + =, "
+        f"with at least one letter or digit, unlike {id[:40]!a}"
     )
 
 
@@ -291,8 +305,9 @@ def spawn(start: Callable[[], object], id: str | None = None) -> str:
     """Runs a child to its end, on a clock of its own. Its failure is ignored."""
     parent = _current()
     child = _child_id(parent, id)
-    with _setting(_run, replace(parent, clock=_Clock())), _setting(_is_probing, False), suppress(Exception):
-        _finish(start())
+    with _setting(_run, replace(parent, clock=_Clock())), _setting(_is_probing, False):
+        with suppress(Exception, InvalidChildId):
+            _finish(start())
     return child
 
 

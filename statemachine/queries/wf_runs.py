@@ -242,7 +242,7 @@ def _starting_with(
 
     def matching(raw: bytes) -> WfRunId | None:
         id = WF_RUNS.parse(raw).id
-        if request.HasField("parent_wf_run_id") and len(_root(id).id) >= len(text):
+        if request.HasField("parent_wf_run_id") and not _descends_from(id, text.removesuffix("_")):
             return None  # A chosen id that contains `_` can start like the id of a descendant.
         return id if raw and keys.wf_run_text(id).startswith(text) else None
 
@@ -250,8 +250,10 @@ def _starting_with(
     return wanted, pick, scan
 
 
-def _root(id: WfRunId) -> WfRunId:
-    return _root(id.parent_wf_run_id) if id.HasField("parent_wf_run_id") else id
+def _descends_from(id: WfRunId, ancestor: str) -> bool:
+    if not id.HasField("parent_wf_run_id"):
+        return False
+    return keys.wf_run_text(id.parent_wf_run_id) == ancestor or _descends_from(id.parent_wf_run_id, ancestor)
 
 
 def _index_only(

@@ -66,6 +66,8 @@ def _delete_batch(context: Context, wf_run_id: WfRunId) -> bool:
         _mark_as_deleting(context, wf_run)
         return False
     deleted = context.load(WF_RUNS, wf_run)
+    if deleted is not None and version.WIDE_CHILD_IDS.is_active(context.txn):
+        wf_run_id = deleted.id  # A caller that has only the text cannot tell where the parent's id ends.
     if wf_run_id.HasField("parent_wf_run_id"):
         wake_parent(context, wf_run_id, deleted)
     # A finished run has already told its schedule, in `Run.end`.

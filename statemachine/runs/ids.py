@@ -23,15 +23,20 @@ _CHOSEN: Final = re.compile(r"[-_/.:@+=]*[A-Za-z0-9][-_/.:@+=A-Za-z0-9]*")
 
 _INCARNATION_BYTES: Final = 8
 
+RULE: Final = (
+    f"up to {limits.WF_RUN_ID_CHARACTERS_MAX} ASCII letters, digits and characters of - _ / . : @ + =, "
+    "with at least one letter or digit"
+)
+
+
+def is_valid(id: str) -> bool:
+    return len(id) <= limits.WF_RUN_ID_CHARACTERS_MAX and _CHOSEN.fullmatch(id) is not None
+
 
 def require_valid(id: str) -> None:
     """Raises INVALID_ARGUMENT unless a caller that sets `if_exists` may choose this id for a run without a parent."""
-    if len(id) > limits.WF_RUN_ID_CHARACTERS_MAX or _CHOSEN.fullmatch(id) is None:
-        raise invalid(
-            f"{id[: limits.WF_RUN_ID_CHARACTERS_MAX]!r} is not a valid run id. An id has up to "
-            f"{limits.WF_RUN_ID_CHARACTERS_MAX} ASCII letters, digits and characters of - _ / . : @ + =, "
-            "with at least one letter or digit"
-        )
+    if not is_valid(id):
+        raise invalid(f"{id[: limits.WF_RUN_ID_CHARACTERS_MAX]!r} is not a valid run id. An id has {RULE}")
 
 
 def generate(context: Context) -> str:

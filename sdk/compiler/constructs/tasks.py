@@ -28,11 +28,16 @@ from konik.sdk.errors import WorkflowError
 from konik.sdk.language.limits import DEFAULT_QUEUE
 from konik.sdk.language.named_limits import named_limits
 from konik.sdk.language.primitives import Callee, CurrentVersion
-from konik.sdk.language.rehearsal import problem_of_child_id
+from konik.sdk.language.rehearsal import NOT_IN_AN_ID, InvalidChildId, problem_of_child_id
 from konik.sdk.language.retries import CLASS_LISTS, InvalidOption
 from konik.sdk.language.tasks import StartOptions, StepOptions, Task, write_options
+from konik.sdk.names import is_a_name
 from konik.sdk.source_files import declares_workflow
 from konik.sdk.values import schema
+
+_ID_TYPES = "the id of a child workflow is a string or a UUID. Write str(…)"
+_NEVER_IDS = ("int", "float", "list", "tuple", "set", "dict")
+"""A date or an enum is not among them, because it can be sent as a string."""
 
 _COMPUTABLE = ("retries", "timeout", "queue")
 """The options of a task that may be values of the run."""
@@ -90,7 +95,11 @@ def options(task: Task[Any], node: ast.Call, to: Translator) -> Operand:
         to.check_type(given["retries"], int, node, "retries")
     for name in given:
         if name not in known and name not in _COMPUTABLE:
-            raise to.refuse(node, f"{name} must be a constant here. Only retries, timeout and queue can be computed")
+            raise to.refuse(
+                node,
+                f"{name} must be a constant here. Only retries, timeout and queue can be computed. "
+                "Choose between calls with `if`",
+            )
     try:
         task = task.options(**cast(StepOptions, known))
     except InvalidOption as error:
@@ -237,19 +246,27 @@ def _child_id(id: Operand, node: ast.Call, to: Translator) -> Expression:
     """A UUID stands for its text, and None for a generated id."""
     if isinstance(id, Known):
         if not isinstance(id.value, str | UUID):
-            raise to.refuse(node, "the id of a child workflow is a string or a UUID. Write str(…)")
+            raise to.refuse(node, _ID_TYPES)
         if problem := problem_of_child_id(str(id.value)):
             raise to.refuse(node, problem)
+        to.has_wide_child_ids |= not is_a_name(str(id.value))
         return str(id.value)
     if class_of(id.type) is not UUID:
         to.check_type(id, str, node, "the id of a child workflow")
-    if found := re.search(r"[^-A-Za-z0-9]", _literal_parts(id.code)):
-        raise to.refuse(node, f"a child's id cannot contain {found[0]!a}. Use ASCII letters, digits and inner hyphens")
+    if found := NOT_IN_AN_ID.search(fixed := _literal_parts(id.code)):
+        advice = "Use ASCII letters, digits and characters of - _ / . : @ + ="
+        raise to.refuse(node, f"a child's id cannot contain {found[0]!a}. {advice}")
+    to.has_wide_child_ids |= re.search(r"[^-A-Za-z0-9]", fixed) is not None
     given = to.local()
     text = tree.Choose(tree.IsInstance(given, ["uuid.UUID"]), ir.call("str", given), given)
     generated = tree.Attribute(ir.call("uuid.uuid4"), "hex")
     code = tree.Choose(tree.Compare("is", to.let(given, id.code), None), generated, text)
-    return to.code(to.save(Computed(code, str), is_lasting=True), node)
+    saved = to.code(to.save(Computed(code, str), is_lasting=True), node)
+    # The step itself would raise a TypeError, which `except Exception` takes for a failure of the child.
+    if class_of(id.type) not in (str, UUID) and to.module.may_improve():
+        error = tree.NewException(to.class_id(InvalidChildId, node), [_ID_TYPES])
+        to.emit(ir.If(tree.IsInstance(saved, _NEVER_IDS), [tree.RaiseError(error)]))
+    return saved
 
 
 def _literal_parts(code: Expression | tree.FormatField) -> str:

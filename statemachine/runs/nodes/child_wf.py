@@ -24,10 +24,16 @@ from konik.statemachine.values.expressions.evaluate import evaluate
 from konik.statemachine.values.value import MASK, ancestors, is_null, of_wf_run_id
 
 
-def start_child(at: At, choose: Callable[[At, Plan, Mapping[str, VariableValue]], Plan] | None = None) -> None:
+def start_child(
+    at: At,
+    choose: Callable[[At, Plan, Mapping[str, VariableValue]], Plan] | None = None,
+    *,
+    is_id_checked: bool = False,
+) -> None:
     """Starts the child without validating inputs. Undeclared ones are dropped, and missing ones get defaults.
 
-    `choose` gets the version that the node names, and may return another one.
+    `choose` gets the version that the node names, and may return another one. A chosen id must follow
+    LittleHorse's rule, unless the engine has checked it by its own.
     """
     node, started, scope = at.plan.node.run_child_wf, at.node_run.run_child_wf, Scope(at.run, at.thread)
     inputs = {}
@@ -41,7 +47,7 @@ def start_child(at: At, choose: Callable[[At, Plan, Mapping[str, VariableValue]]
             started.inputs[name].CopyFrom(MASK)  # the NodeRun keeps them only for display
     at.run.save_node_run(at.node_run)
     origin = ids.origin(at.run, at.node_run.id)
-    id = _id(at, scope, origin)
+    id = _id(at, scope, origin, is_checked=is_id_checked)
     child = WfRun(id=id, trace_parent=at.run.wf_run.trace_parent, headers=at.run.wf_run.headers)
     child.parent_trigger.triggering_node_run.CopyFrom(at.node_run.id)
     listed = dict.fromkeys(node.passed, True) | dict.fromkeys(node.defaulted, False)
@@ -76,11 +82,11 @@ def _text(assignment: VariableAssignment, scope: Scope) -> str:
     return to_text(value)
 
 
-def _id(at: At, scope: Scope, origin: bytes | None) -> WfRunId:
+def _id(at: At, scope: Scope, origin: bytes | None, *, is_checked: bool) -> WfRunId:
     node = at.plan.node.run_child_wf
     id = WfRunId(parent_wf_run_id=at.run.wf_run.id)
     id.id = _text(node.child_id, scope) if node.HasField("child_id") else ids.of_child(at.run.context, origin)
-    if not is_name(id.id):
+    if not is_checked and not is_name(id.id):
         message = "the id of the child must have letters, digits and inner hyphens only"
         raise EvaluationError(message, with_values=f"{message}, not '{shortened(id.id)}'", source=node.child_id)
     if ancestors(id) > limits.WF_RUN_ID_ANCESTORS_MAX:

@@ -3,10 +3,21 @@
 from datetime import timedelta
 
 import pytest
+from google.protobuf.empty_pb2 import Empty
 
-from konik.sdk import Event, parallel, restart, sleep, spawn, task, task_context, workflow
+from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
+from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
+from konik.sdk import Event, WorkflowError, parallel, restart, run_id, sleep, spawn, task, task_context, workflow
+from konik.sdk.ids import wf_run_id, wf_run_id_text
+from konik.sdk.language.rehearsal import InvalidChildId
 from konik.testing import Cluster
-from tests.workflows.branches.library import flow_of, require_refusal, require_version_3, same_as_python
+from tests.workflows.branches.library import (
+    cluster_of_version,
+    flow_of,
+    require_refusal,
+    require_version_3,
+    same_as_python,
+)
 from tests.workflows.python import outcome_of
 
 DAY = timedelta(days=1)
@@ -14,6 +25,7 @@ released = Event("released", str)
 keys = []
 
 CASES = {
+    "with punctuation": ("return [named.options(id='a:b')(), named.options(id=f'a/{double(1)}')()]", ["a:b", "a/2"]),
     "computed": ("return [named.options(id=f'item-{n}')(n) for n in parallel([1, 2])]", ["item-1", "item-2"]),
     "with the current version": ("return named.options(id='a', version='current')()", "a"),
     "spawned": ("return spawn(named.options(id='a'), 1) == f'{run_id()}_a'", True),
@@ -25,10 +37,6 @@ CASES = {
         "spawn(named.options(id='a'))\ntry:\n  named.options(id='a')()\n"
         "except TaskFailed as error:\n  return str(error).partition('_')[2]",
         "a is already a child of this run. Choose another id",
-    ),
-    "malformed": (
-        "named.options(id='_'.join(['a', str(double(1))]))()",
-        "TaskFailed: a child's id has up to 200 ASCII letters, digits and inner hyphens, unlike 'a_2'",
     ),
 }
 
@@ -126,12 +134,99 @@ def test_a_run_that_is_masked_as_a_whole_computes_no_id():
     assert "masked input cannot compute the id" in cluster.start(flow, "4111").read().failure.message
 
 
+@workflow
+def leaf() -> str:
+    return run_id()
+
+
+@workflow
+def tolerant(ids: list[str]) -> list[str]:
+    served = []
+    for id in ids:
+        try:
+            served.append(leaf.options(id=id)())
+        except Exception:
+            continue
+    return served
+
+
+@workflow
+def colliding(ids: list[str]) -> None:
+    tolerant.options(id="a")(["b"])
+    spawn(bill.options(id=ids[0]))
+
+
+def test_every_id_of_a_run_is_valid_for_a_child():
+    ids = ["user_7", "ada@example.com", "eu:7/a.b", "_x_", "-+=1", "x" * 200]
+    cluster, whole = Cluster(tolerant), [f"top_1_{each}" for each in ids]
+    assert cluster.start(tolerant.options(id="top_1"), ids).result == tolerant.options(id="top_1")(ids) == whole
+    assert [cluster.run(leaf, each).result for each in whole] == whole
+
+
+@pytest.mark.parametrize("id", ["a b", "..", "é", "x" * 201])
+def test_except_exception_does_not_take_an_invalid_id_for_a_failed_child(id):
+    run = Cluster(tolerant).start(tolerant, [id])
+    with pytest.raises(InvalidChildId) as local:
+        tolerant([id])
+    assert (run.status, outcome_of(run)) == ("ERROR", f"InvalidChildId: {local.value}")
+
+
+def test_an_id_that_turns_out_to_be_no_string_is_invalid_too():
+    flow = flow_of("try:\n  return named.options(id=row['id'])()\nexcept Exception:\n  pass", "row: dict")
+    cluster = Cluster(flow)
+    assert outcome_of(cluster.start(flow, {"id": "a"})) == "a"
+    assert outcome_of(cluster.start(flow, {"id": 7})).startswith("InvalidChildId: the id of a child workflow is a")
+
+
+def test_the_child_of_another_run_is_never_replaced():
+    cluster = Cluster(tolerant)
+    cluster.start(tolerant.options(id="a"), ["b_c"])
+    run = cluster.start(tolerant.options(id="a_b"), ["c"])
+    assert outcome_of(run).startswith("InvalidChildId: the run a_b_c was started by another run, a.")
+    assert cluster.run(leaf, "a_b_c").read().id.id == "b_c"
+
+
+def test_a_grandchild_is_never_replaced():
+    run = Cluster(colliding).start(colliding.options(id="top"), ["a_b"])
+    with pytest.raises(InvalidChildId) as local:
+        colliding.options(id="top")(["a_b"])
+    assert outcome_of(run) == f"InvalidChildId: {local.value}"
+
+
+def test_an_id_that_looks_like_a_descendants_is_not_in_the_tree():
+    cluster = Cluster(colliding)
+    cluster.start(colliding.options(id="top"), ["a_c"])
+    request = SearchWfRunRequest(parent_wf_run_id=wf_run_id("top_a"), show_full_tree=True)
+    found = cluster._do(cluster._client.call("SearchWfRun", request, WfRunIdList))
+    assert list(map(wf_run_id_text, found.results)) == ["top_a_b"]
+
+
+@workflow
+def waiting(id: str) -> int:
+    return bill.options(id=id)(True)
+
+
+@pytest.mark.parametrize("id", ["eu:7", "a_b"])
+def test_a_parent_notices_that_its_child_was_deleted_by_the_text_of_its_id(id):
+    cluster = Cluster(waiting)
+    run = cluster.start(waiting.options(id="top"), id)
+    cluster._do(cluster._client.call("DeleteWfRun", DeleteWfRunRequest(id=wf_run_id(f"top_{id}")), Empty))
+    assert run.status == "ERROR"
+
+
+def test_version_4_keeps_its_rule():
+    cluster = cluster_of_version(4)
+    cluster.deploy(tolerant)
+    assert cluster.start(tolerant.options(id="top"), ["eu:7", "a"]).result == ["top_a"]
+    with pytest.raises(WorkflowError, match="a child's id with punctuation .* needs Konik 0.5.0"):
+        cluster.deploy(flow_of(CASES["with punctuation"][0]))
+
+
 REFUSED = [
     ("named.options(id=card[:4])()", "named.options(id=card[:4])()", "computed from masked data"),
-    ("named.options(id='a b')()", "named.options(id='a b')", "letters, digits and inner hyphens"),
-    ("named.options(id='a_b')()", "named.options(id='a_b')", "letters, digits and inner hyphens"),
-    ("named.options(id=f'a_{double(1)}')()", "named.options(id=f'a_{double(1)}')", "cannot contain '_'"),
-    ("named.options(id=run_id()[:4] + '.b')()", "named.options(id=run_id()[:4] + '.b')", "cannot contain '.'"),
+    ("named.options(id='a b')()", "named.options(id='a b')", "letters, digits and characters of"),
+    ("named.options(id=f'a {double(1)}')()", "named.options(id=f'a {double(1)}')", "cannot contain ' '"),
+    ("named.options(id=run_id()[:4] + '#b')()", "named.options(id=run_id()[:4] + '#b')", "cannot contain '#'"),
     ("named.options(id=7)()", "named.options(id=7)", "a string or a UUID"),
     ("named.options(id='a', if_exists='use')()", "named.options(id='a', if_exists='use')", "has two options"),
 ]

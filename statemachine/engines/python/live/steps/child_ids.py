@@ -1,17 +1,17 @@
 """The ids that a workflow chooses for its children.
 
-A child's id follows its parent's, so both have one home, and only the parent's own past can collide with it. A run
-uses each id once. A rewind, a restart or a new run with the parent's id begins again, and its child then replaces the
-finished one from before.
+A child's id is its parent's, `_` and the chosen part. Ids with the same text have one home, so every collision shows in
+this partition. A run uses each id once. A rewind, a restart or a new run with the parent's id begins again, and its
+child then replaces the finished one from before. No other run is ever replaced.
 """
 
 from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
-from konik.api.pb.wf_run_pb2 import CHILD
-from konik.statemachine import limits
+from konik.api.pb.wf_run_pb2 import CHILD, WfRun
+from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.sessions import masks, recording
 from konik.statemachine.engines.python.live.steps.step import value_of
 from konik.statemachine.names import is_name
-from konik.statemachine.runs import failures, termination, wf_runs
+from konik.statemachine.runs import failures, ids, termination, wf_runs
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.incidents import compensations
 from konik.statemachine.runs.node_type import At
@@ -19,25 +19,53 @@ from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
 
+_ACTION = "compute the id of a child workflow"
+
 
 def make_available(at: At) -> None:
     """Checks the id of the child that is about to start, and deletes its predecessor. Raises NodeFailed."""
-    run, given = at.run, at.plan.node.run_child_wf.child_id
-    if given.program:
-        masks.require_unmasked(run, "compute the id of a child workflow")
-    own = value_of(at, given).str
-    if len(own) > limits.WF_RUN_ID_CHARACTERS_MAX or not is_name(own):
-        rule = f"up to {limits.WF_RUN_ID_CHARACTERS_MAX} ASCII letters, digits and inner hyphens"
-        raise NodeFailed(failures.technical("VAR_SUB_ERROR", f"a child's id has {rule}, unlike {own[:40]!a}"))
-    id = WfRunId(id=own, parent_wf_run_id=run.wf_run.id)
-    if run.context.load(WF_RUNS, wf_run_key(run.context.tenant, id)) is None:
+    run = at.run
+    id = WfRunId(id=_chosen(at), parent_wf_run_id=run.wf_run.id)
+    if (stored := run.context.load(WF_RUNS, wf_run_key(run.context.tenant, id))) is None:
         return
+    if version.WIDE_CHILD_IDS.is_active(run.context.txn):
+        _require_same_parent(id, stored)
     existing = wf_runs.find(run.context, id)
     if existing is None:
         raise _taken(id, "is being deleted. Rescue this run")
     if (obstacle := _obstacle(run, existing)) is not None:
         raise _taken(id, obstacle)
     termination.replace(existing)
+
+
+def _chosen(at: At) -> str:
+    given = at.plan.node.run_child_wf.child_id
+    if not version.WIDE_CHILD_IDS.is_active(at.run.context.txn):
+        return _legacy_chosen(at)
+    try:
+        if given.program:
+            masks.require_unmasked(at.run, _ACTION)
+    except NodeFailed as error:
+        raise _invalid(error.failure.message) from None
+    if not ids.is_valid(own := value_of(at, given).str):
+        raise _invalid(f"a child's id has {ids.RULE}, unlike {own[:40]!a}")
+    return own
+
+
+def _require_same_parent(id: WfRunId, stored: WfRun) -> None:
+    """The child `b_c` of `a`, the child `c` of `a_b` and a client's `a_b_c` all have one text."""
+    has_parent = stored.HasField("parent_trigger")
+    if not has_parent or stored.id != id:
+        starter = f"another run, {keys.wf_run_text(stored.id.parent_wf_run_id)}" if has_parent else "a client"
+        advice = "Choose another id for the child workflow"
+        raise _invalid(f"the run {keys.wf_run_text(id)} was started by {starter}. {advice}")
+
+
+def _invalid(message: str) -> NodeFailed:
+    """No child has run, so the failure is no Exception: code that tolerates a failed child must not catch it."""
+    failure = failures.technical("VAR_SUB_ERROR", message)
+    failure.classes[:] = "InvalidChildId", "BaseException"
+    return NodeFailed(failure)
 
 
 def _taken(id: WfRunId, obstacle: str) -> NodeFailed:
@@ -67,3 +95,17 @@ def _is_own(run: Run, start: NodeRunId, child: Run) -> bool:
     if thread.number:  # A rewind keeps what handlers have done.
         return thread.number > run.wf_run.earlier_threads
     return position > run.wf_run.first_position and not recording.is_rewound(run, position)
+
+
+# Legacy
+
+
+def _legacy_chosen(at: At) -> str:
+    run, given = at.run, at.plan.node.run_child_wf.child_id
+    if given.program:
+        masks.require_unmasked(run, _ACTION)
+    own = value_of(at, given).str
+    if len(own) > limits.WF_RUN_ID_CHARACTERS_MAX or not is_name(own):
+        rule = f"up to {limits.WF_RUN_ID_CHARACTERS_MAX} ASCII letters, digits and inner hyphens"
+        raise NodeFailed(failures.technical("VAR_SUB_ERROR", f"a child's id has {rule}, unlike {own[:40]!a}"))
+    return own

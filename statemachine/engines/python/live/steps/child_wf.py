@@ -23,10 +23,13 @@ def _start(at: At) -> None:
     context, started = at.run.context, at.node_run.run_child_wf
     masked = [name for name, given in sorted(at.plan.node.run_child_wf.inputs.items()) if at.run.masks(given)]
     language = at.run.plan.programs.module.definitions.language
-    if at.plan.node.run_child_wf.HasField("child_id") and version.CHOSEN_CHILD_IDS.is_in(language):
+    is_chosen = at.plan.node.run_child_wf.HasField("child_id") and version.CHOSEN_CHILD_IDS.is_in(language)
+    if is_chosen:
         child_ids.make_available(at)
     try:
-        start_child(at, _current_version if at.plan.node.run_child_wf.prefers_current else None)
+        start_child(
+            at, _current_version if at.plan.node.run_child_wf.prefers_current else None, is_id_checked=is_chosen
+        )
     finally:
         # The NodeRun keeps the inputs only to show them.
         for name in masked:
