@@ -3,6 +3,9 @@
 The checks look for attributes, not for classes, so that a test's stand-in passes too.
 """
 
+from types import NoneType
+from typing import Any
+
 from konik.sdk.errors import WorkflowError, abridged
 
 
@@ -22,6 +25,27 @@ def require_workflow(given: object) -> None:
 def require_event(given: object) -> None:
     if not (hasattr(given, "name") and hasattr(given, "content")):
         raise WorkflowError(f"{abridged(repr(given))} is not an Event. Pass the object that Event(name, type) returns")
+
+
+class _NoContent:
+    def __repr__(self) -> str:
+        return "NO_CONTENT"
+
+
+NO_CONTENT: Any = _NoContent()
+"""The default of `content`. None cannot be that, because it is valid content of an event with an optional type."""
+
+
+def content_for(event: Any, content: Any) -> Any:
+    """Returns what to send. Raises TypeError if content is missing, or is given for an event that has none."""
+    if getattr(event, "content", None) is not NoneType:
+        if content is NO_CONTENT:
+            require_event(event)
+            raise TypeError(f"the event {event.name} has content. Pass it as the last argument")
+        return content
+    if content is not NO_CONTENT and content is not None:
+        raise TypeError(f"the event {event.name} has no content. Leave it out, or give the event a type")
+    return None
 
 
 def require_incident(given: object) -> None:

@@ -27,7 +27,7 @@ from konik.sdk import (
     Workflow,
     WorkflowFunction,
 )
-from konik.sdk.arguments import require_event, require_workflow
+from konik.sdk.arguments import NO_CONTENT, content_for, require_event, require_workflow
 from konik.sdk.client import async_client, open_forms, standalone
 from konik.sdk.client.blocking import Blocking, parameters_of
 from konik.sdk.client.deployment import families, rollouts
@@ -381,18 +381,35 @@ class Cluster:
 
         return finish(search())
 
-    send = _command(Client.send)
+    @overload
+    def send(self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> None: ...
+    @overload
+    def send(self, event: Event[None], key: object, *, id: str | UUID | None = None) -> None: ...
+    def send(self, event: Event[Any], key: object, content: Any = NO_CONTENT, *, id: str | UUID | None = None) -> None:
+        """Publishes an event to the runs that wait for it with this key, now or later, like `Client.send`."""
+        self._do(self._client.send(event, key, content, id=id))
 
-    def interrupt(self, run: AnyRun, event: Event[T], content: T) -> None:
+    @overload
+    def interrupt(self, run: AnyRun, event: Event[T], content: T) -> None: ...
+    @overload
+    def interrupt(self, run: AnyRun, event: Event[None]) -> None: ...
+    def interrupt(self, run: AnyRun, event: Event[Any], content: Any = NO_CONTENT) -> None:
         """Sends an event to one run, and interrupts that run."""
         require_event(event)
         self._do(self._client.interrupt(self._remote(run), event, content))
 
-    def request(self, run: "Run[Any]", request: Request[T, R], content: T, *, id: str | UUID | None = None) -> R:
+    @overload
+    def request(self, run: "Run[Any]", request: Request[T, R], content: T, *, id: str | UUID | None = None) -> R: ...
+    @overload
+    def request(self, run: "Run[Any]", request: Request[None, R], *, id: str | UUID | None = None) -> R: ...
+    def request(
+        self, run: "Run[Any]", request: Request[Any, R], content: Any = NO_CONTENT, *, id: str | UUID | None = None
+    ) -> R:
         """Sends a request to the run's handler for it, and returns the reply or raises the handler's exception.
 
         Raises TimeoutError if the handler waits, or the run is paused. The same `id` then fetches the reply later.
         """
+        content = content_for(request, content)
         message = finish(owners.for_run(self._client, run.id, lambda: put_request(run.id, request, content, id)))
         sent = self._do(self._client.call("PutRequest", message, ExternalEvent))
         repetitions.on_requested(message, sent)

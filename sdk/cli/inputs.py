@@ -203,7 +203,7 @@ async def event_content(client: Client, event: str, text: str | None, receiver: 
     if not defined.type_information.HasField("return_type"):
         return text
     if text is None:
-        raise UsageError(f"{event} needs content; pass it as the last argument")
+        raise UsageError(f"{event} needs content; pass it as the last argument, or write NAME=CONTENT after --event")
     declared, python_type, places = defined.type_information.return_type, None, []
     if receiver is not None:
         if (spec := await _readable_spec(client, receiver)) is not None:

@@ -27,7 +27,7 @@ from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerRequest, RegisterTa
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
-from konik.sdk.arguments import require_event, require_incident, require_workflow
+from konik.sdk.arguments import NO_CONTENT, content_for, require_event, require_incident, require_workflow
 from konik.sdk.client import changes, completion, incidents, open_forms, queues, standalone, start_batches
 from konik.sdk.client.changes import Change, Kind, SubscriptionStatus
 from konik.sdk.client.deployment import plans, rollouts
@@ -483,7 +483,13 @@ class Client(Connection):
         name = "" if workflow is None else standalone.typed(workflow).name
         return [status_of(each) for each in await list_schedules(self, name)]
 
-    async def send(self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> None:
+    @overload
+    async def send(self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> None: ...
+    @overload
+    async def send(self, event: Event[None], key: object, *, id: str | UUID | None = None) -> None: ...
+    async def send(
+        self, event: Event[Any], key: object, content: Any = NO_CONTENT, *, id: str | UUID | None = None
+    ) -> None:
         """Publishes an event to the runs that wait for it with this key, now or later.
 
         Raises AlreadyExists if the key has an event that no run has taken. An event with a queue goes to one run, and
@@ -492,18 +498,24 @@ class Client(Connection):
         A further call with the same key and `id` does nothing, for as long as the event waits or the run that has taken
         it keeps that step or its id. Pass the id of a webhook that may be repeated.
         """
+        content = content_for(event, content)
         require_event(event)
         value = await owners.for_key(
             self, event.name, str(key), lambda: losses.sent(content, event.content, f"the event {event.name}")
         )
         await self.put_correlated_event(str(key), event.name, value, guid=id)
 
-    async def interrupt(self, run: "Run[Any] | str", event: Event[T], content: T) -> None:
+    @overload
+    async def interrupt(self, run: "Run[Any] | str", event: Event[T], content: T) -> None: ...
+    @overload
+    async def interrupt(self, run: "Run[Any] | str", event: Event[None]) -> None: ...
+    async def interrupt(self, run: "Run[Any] | str", event: Event[Any], content: Any = NO_CONTENT) -> None:
         """Sends an event to one run. It interrupts the run if the workflow has an `@interrupt` handler for it.
 
         If the run has finished, it records the event as dropped, and a warning is logged. The event for a run that does
         not exist yet is kept until it starts. To get an answer or an error, send a request instead.
         """
+        content = content_for(event, content)
         require_event(event)
         id = run if isinstance(run, str) else run.id
         value = await owners.for_run(self, id, lambda: losses.sent(content, event.content, f"the event {event.name}"))

@@ -8,7 +8,7 @@ from typing import Any, Generic, Literal, ParamSpec, Self, TypeVar, Unpack, cast
 from uuid import UUID
 
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk.arguments import require_event
+from konik.sdk.arguments import NO_CONTENT, require_event
 from konik.sdk.client.async_client import Client, Runnable, Startable
 from konik.sdk.client.blocking import Blocking, parameters_of
 from konik.sdk.client.changes import SyncChange
@@ -16,7 +16,7 @@ from konik.sdk.client.loop_thread import LoopThread
 from konik.sdk.client.open_forms import OpenForm
 from konik.sdk.client.start_batches import start_many
 from konik.sdk.deprecation import warn_deprecated
-from konik.sdk.language.primitives import Event, WorkflowEvent
+from konik.sdk.language.primitives import Event, Request, WorkflowEvent
 from konik.sdk.language.streams import Stream
 from konik.sdk.language.tasks import RepeatedTask, Task, TaskStart
 from konik.sdk.options import takes_options
@@ -33,6 +33,7 @@ from konik.sdk.workflow_function import WorkflowFunction
 P = ParamSpec("P")
 R = TypeVar("R")
 T = TypeVar("T")
+V = TypeVar("V")
 
 _of_client = Blocking(target=lambda self: self._client, runner=lambda self: self.wait_for)
 _of_run = Blocking(target=lambda self: self._run, runner=lambda self: self._client.wait_for)
@@ -238,9 +239,20 @@ class SyncClient:
         return SyncSchedule(self, self._client.schedule(workflow, id))
 
     schedules = _of_client(Client.schedules)
-    send = _of_client(Client.send)
 
-    def interrupt(self, run: "SyncRun[Any] | str", event: Event[T], content: T) -> None:
+    @overload
+    def send(self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> None: ...
+    @overload
+    def send(self, event: Event[None], key: object, *, id: str | UUID | None = None) -> None: ...
+    def send(self, event: Event[Any], key: object, content: Any = NO_CONTENT, *, id: str | UUID | None = None) -> None:
+        """Publishes an event to the runs that wait for it with this key, now or later, like `Client.send`."""
+        self.wait_for(self._client.send(event, key, content, id=id))
+
+    @overload
+    def interrupt(self, run: "SyncRun[Any] | str", event: Event[T], content: T) -> None: ...
+    @overload
+    def interrupt(self, run: "SyncRun[Any] | str", event: Event[None]) -> None: ...
+    def interrupt(self, run: "SyncRun[Any] | str", event: Event[Any], content: Any = NO_CONTENT) -> None:
         """Sends an event to one run. It interrupts the run if the workflow has an `@interrupt` handler for it."""
         require_event(event)
         self.wait_for(self._client.interrupt(run if isinstance(run, str) else run.id, event, content))
@@ -312,8 +324,31 @@ class SyncRun(Generic[R]):
     set = _of_run(Run[Any].set)
     rewind = _of_run(Run[Any].rewind)
     migrate = _of_run(Run[Any].migrate)
-    request = _of_run(Run[Any].request)
     event = _of_run(Run[Any].event)
+
+    @overload
+    def request(
+        self,
+        request: Request[T, V],
+        content: T,
+        *,
+        timeout: timedelta | float | None = None,
+        id: str | UUID | None = None,
+    ) -> V: ...
+    @overload
+    def request(
+        self, request: Request[None, V], *, timeout: timedelta | float | None = None, id: str | UUID | None = None
+    ) -> V: ...
+    def request(
+        self,
+        request: Request[Any, V],
+        content: Any = NO_CONTENT,
+        *,
+        timeout: timedelta | float | None = None,
+        id: str | UUID | None = None,
+    ) -> V:
+        """Sends a request to the run's handler for it, and returns the reply, like `Run.request`."""
+        return self._client.wait_for(self._run.request(request, content, timeout=timeout, id=id))
 
     def events(
         self,

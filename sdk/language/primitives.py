@@ -1,5 +1,6 @@
 """The functions that only a workflow has. They also work when it is called as plain Python, and raise in a task."""
 
+import inspect
 from collections.abc import Awaitable, Callable, Generator, Iterable, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import dataclass
@@ -8,6 +9,7 @@ from types import NoneType
 from typing import Any, Final, Generic, NoReturn, ParamSpec, Protocol, TypeVar, cast, overload
 from weakref import WeakValueDictionary
 
+from konik.sdk.arguments import NO_CONTENT, content_for
 from konik.sdk.errors import TaskException, TaskFailed, WorkflowError
 from konik.sdk.language import rehearsal
 from konik.sdk.language.forms import form_name
@@ -61,7 +63,7 @@ class Event(Generic[T]):
     """A message from a client or another run to a workflow: `payment_given = Event("payment-given", str)`.
 
     It has content of the given type, and a key by which it finds the run that waits for it. Until a run takes it, a
-    second event with the same key is refused.
+    second event with the same key is refused. `Event("confirmed")` has no content.
 
     With `queue`, up to that many events wait for each key, and each goes to exactly one `wait`, in the order in which
     they were sent. An event that no run has taken within `expires` is deleted.
@@ -69,10 +71,30 @@ class Event(Generic[T]):
     With `before_run=False`, a run drops the events that were sent before it started. That needs a `queue`.
     """
 
+    @overload
+    def __init__(
+        self: "Event[None]",
+        name: str,
+        content: None = None,
+        *,
+        queue: int | None = None,
+        expires: timedelta | None = None,
+        before_run: bool = True,
+    ) -> None: ...
+    @overload
     def __init__(
         self,
         name: str,
         content: type[T],
+        *,
+        queue: int | None = None,
+        expires: timedelta | None = None,
+        before_run: bool = True,
+    ) -> None: ...
+    def __init__(
+        self,
+        name: str,
+        content: Any = None,
         *,
         queue: int | None = None,
         expires: timedelta | None = None,
@@ -86,7 +108,8 @@ class Event(Generic[T]):
             raise WorkflowError(
                 f"the event {name} has before_run=False, so an old event must not block its key. Add queue=10"
             )
-        self.name, self.content, self.queue, self.expires = name, content, queue, expires
+        self.name, self.queue, self.expires = name, queue, expires
+        self.content = cast(type[T], NoneType if content is None else content)
         self.before_run = before_run
 
     def wait(self, key: object, timeout: timedelta | None = None) -> T:
@@ -96,19 +119,29 @@ class Event(Generic[T]):
         content: T = rehearsal.take_event(self.name, timeout, late, str(key))
         return content
 
-    def send(self, key: object, content: T) -> None:
+    @overload
+    def send(self, key: object, content: T) -> None: ...
+    @overload
+    def send(self: "Event[None]", key: object) -> None: ...
+    def send(self, key: object, content: Any = NO_CONTENT) -> None:
         """Sends the event from a workflow to the runs that wait for it with this key, now or later, exactly once.
 
         Raises TaskFailed if the key has an event that no run has taken, or if its queue is full.
         """
+        content = content_for(self, content)
         rehearsal.refuse_in_task("Event.send()", "Use client.send(), or send it in the workflow")
         rehearsal.send(rehearsal.Address(self.name, str(key), is_run=False), content)
 
-    def interrupt(self, run: str, content: T) -> None:
+    @overload
+    def interrupt(self, run: str, content: T) -> None: ...
+    @overload
+    def interrupt(self: "Event[None]", run: str) -> None: ...
+    def interrupt(self, run: str, content: Any = NO_CONTENT) -> None:
         """Sends the event from a workflow to the run with this id, exactly once. That run need not exist yet.
 
         Its `@interrupt` handler or its next `wait` takes the event. Raises TaskFailed if the run's queue is full.
         """
+        content = content_for(self, content)
         rehearsal.refuse_in_task("Event.interrupt()", "Use client.interrupt(), or send it in the workflow")
         rehearsal.send(rehearsal.Address(self.name, run, is_run=True), content)
 
@@ -148,7 +181,11 @@ class Request(Event[T], Generic[T, R]):
     def __init__(self: "Request[C, None]", name: str, content: type[C]) -> None: ...
     @overload
     def __init__(self, name: str, content: type[T], reply: type[R]) -> None: ...
-    def __init__(self, name: str, content: Any, reply: Any = None) -> None:
+    @overload
+    def __init__(self: "Request[None, None]", name: str, content: None = None) -> None: ...
+    @overload
+    def __init__(self: "Request[None, C]", name: str, content: None = None, reply: type[C] = ...) -> None: ...
+    def __init__(self, name: str, content: Any = None, reply: Any = None) -> None:
         super().__init__(name, content)
         self.reply = cast(type[R], NoneType if reply is None else reply)
 
@@ -307,11 +344,19 @@ def first(*options: Callable[[], Any]) -> Any:
 
 @overload
 def interrupt(
+    event: Request[None, R], *, pauses: bool = True
+) -> Callable[[Callable[[], R | Awaitable[R]] | Callable[[None], R | Awaitable[R]]], Callable[..., Any]]: ...
+@overload
+def interrupt(
     event: Request[T, R], *, pauses: bool = True
 ) -> Callable[[Callable[[T], R | Awaitable[R]]], Callable[[T], Any]]: ...
 @overload
+def interrupt(
+    event: Event[None], *, pauses: bool = True
+) -> Callable[[Callable[[], Any] | Callable[[None], Any]], Callable[..., Any]]: ...
+@overload
 def interrupt(event: Event[T], *, pauses: bool = True) -> Callable[[Callable[[T], Any]], Callable[[T], Any]]: ...
-def interrupt(event: Event[T], *, pauses: bool = True) -> Callable[[Callable[[T], Any]], Callable[[T], Any]]:
+def interrupt(event: Event[Any], *, pauses: bool = True) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
     """Runs a function inside a workflow whenever the event is sent to the run.
 
         @interrupt(moved)
@@ -321,6 +366,7 @@ def interrupt(event: Event[T], *, pauses: bool = True) -> Callable[[Callable[[T]
 
     Define it before the workflow's first step. The workflow pauses while the handler runs. An exception of the handler
     is raised in the workflow, at the step where it waits. `client.interrupt(run, moved, "Rome")` sends the event.
+    The handler of an event without content needs no parameter.
 
     The handler of a `Request` replies to `run.request` instead: its return value or its exception goes to the caller.
 
@@ -330,9 +376,13 @@ def interrupt(event: Event[T], *, pauses: bool = True) -> Callable[[Callable[[T]
 
     rehearsal.refuse_in_task("@interrupt", "Define the handler in the workflow", is_local=True)
 
-    def register(handler: Callable[[T], Any]) -> Callable[[T], Any]:
+    def register(handler: Callable[..., Any]) -> Callable[..., Any]:
+        def handle(content: object) -> object:
+            takes_content = event.content is not NoneType or inspect.signature(handler).parameters
+            return handler(content) if takes_content else handler()
+
         is_request = isinstance(event, Request)
-        rehearsal.add_interrupt_handler(event.name, rehearsal.replying(event.name, handler) if is_request else handler)
+        rehearsal.add_interrupt_handler(event.name, rehearsal.replying(event.name, handle) if is_request else handle)
         return handler
 
     return register

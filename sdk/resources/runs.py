@@ -4,7 +4,7 @@ from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from contextlib import suppress
 from datetime import timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, cast, overload
 from uuid import UUID
 
 from google.protobuf.empty_pb2 import Empty
@@ -19,6 +19,7 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent as ThrownEvent
+from konik.sdk.arguments import NO_CONTENT, content_for
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import NotFound, PermissionDenied, RunFailed, Unimplemented, ValueConversionError, WorkflowError
 from konik.sdk.ids import wf_run_id_text
@@ -240,10 +241,23 @@ class Run(Generic[R]):
         consents = migrations.consents(accept)
         return await migrations.migrate_run(self._client, await self._read(), consents, dry_run=dry_run)
 
+    @overload
     async def request(
         self,
         request: Request[T, V],
         content: T,
+        *,
+        timeout: timedelta | float | None = None,
+        id: str | UUID | None = None,
+    ) -> V: ...
+    @overload
+    async def request(
+        self, request: Request[None, V], *, timeout: timedelta | float | None = None, id: str | UUID | None = None
+    ) -> V: ...
+    async def request(
+        self,
+        request: Request[Any, V],
+        content: Any = NO_CONTENT,
         *,
         timeout: timedelta | float | None = None,
         id: str | UUID | None = None,
@@ -255,6 +269,7 @@ class Run(Generic[R]):
         Raises the handler's exception, which is also a HandlerFailed, and FailedPrecondition if the run has finished or
         has no such handler. Raises TimeoutError after `timeout`; the handler still runs.
         """
+        content = content_for(request, content)
         timeout = as_timedelta(timeout)
         message = await owners.for_run(self._client, self._id, partial(put_request, self._id, request, content, id))
         await self._check()

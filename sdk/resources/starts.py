@@ -5,7 +5,7 @@ from contextlib import ExitStack, asynccontextmanager
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from hashlib import blake2b
-from typing import TYPE_CHECKING, Any, Final, Generic, Literal, ParamSpec, Protocol, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Final, Generic, Literal, ParamSpec, Protocol, TypeVar, cast, overload
 from uuid import UUID
 
 from konik.api.pb.ids_pb2 import ExternalEventDefId
@@ -19,7 +19,7 @@ from konik.api.pb.run_requests_pb2 import (
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import tracing
-from konik.sdk.arguments import require_event
+from konik.sdk.arguments import NO_CONTENT, content_for, require_event
 from konik.sdk.errors import WorkflowError, abridged
 from konik.sdk.ids import id_text, new_run_id
 from konik.sdk.language.interceptors import checked_headers, enter_start
@@ -218,13 +218,20 @@ class WithOptions(Generic[P, R]):
         self._event: tuple[Event[Any], object] | None = None
         """The event and its content, which the outbox checks."""
 
-    def with_event(self, event: "Event[T]", content: T, *, id: str | UUID | None = None) -> "WithOptions[P, R]":
+    @overload
+    def with_event(self, event: "Event[T]", content: T, *, id: str | UUID | None = None) -> "WithOptions[P, R]": ...
+    @overload
+    def with_event(self, event: "Event[None]", *, id: str | UUID | None = None) -> "WithOptions[P, R]": ...
+    def with_event(
+        self, event: "Event[Any]", content: Any = NO_CONTENT, *, id: str | UUID | None = None
+    ) -> "WithOptions[P, R]":
         """Adds an event that is sent to the run atomically with its start, or to the existing run that is used.
 
         The run's `@interrupt` handler or its next `wait` takes the event. A run gets only one event with the same `id`.
         Using a run that has finished raises FailedPrecondition, because the event would be lost. To start
         a new run then, pass `if_exists="use-running"`.
         """
+        content = content_for(event, content)
         require_event(event)
         if self._options.HasField("event_def_id"):
             raise WorkflowError("a run can be started with one event only; send the others afterwards")

@@ -18,10 +18,31 @@ from datetime import timedelta
 
 from orders import Order, Receipt, buy, charge, payment_given, release, ship
 
-from konik.sdk import Client, Request, SyncClient, first, interrupt, task, undo, workflow
+from konik.sdk import Client, Event, Request, SyncClient, first, interrupt, task, undo, workflow
 from konik.testing import Cluster
 
 move = Request("move", str, reply=int)
+confirmed, status = Event("confirmed"), Request("status", reply=str)
+
+
+@workflow
+def signalled() -> None:
+    @interrupt(confirmed)
+    def on_confirmed() -> None: ...
+
+    @interrupt(status)
+    def on_status() -> str:
+        return "open"
+
+    confirmed.send("key")
+    payment_given.send("key")  # which card?
+
+
+def signal(client: SyncClient) -> str:
+    client.send(confirmed, "key")
+    client.send(confirmed, "key", "yes")  # it has no content
+    client.send(payment_given, "key")  # which card?
+    return client.start(signalled.options(id="a").with_event(confirmed)).request(status)
 
 
 @workflow

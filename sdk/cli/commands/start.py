@@ -67,7 +67,8 @@ def start(
         typer.Option(help="What to do if a run of this workflow has the id. use-running replaces only a finished run."),
     ] = Policy.FAIL,
     event: Annotated[
-        str | None, typer.Option(metavar="NAME=CONTENT", help="Send this event to the run, atomically with its start.")
+        str | None,
+        typer.Option(metavar="NAME[=CONTENT]", help="Send this event to the run, atomically with its start."),
     ] = None,
     wait: Wait = False,
     timeout: Timeout = None,
@@ -81,13 +82,13 @@ def start(
     if id is None and if_exists is not Policy.FAIL:
         raise UsageError(f"--if-exists {if_exists} needs --id")
     event_name, equals, content = (event or "").partition("=")
-    if event is not None and not (event_name and equals):
+    if event is not None and not event_name:
         raise UsageError(f"--event is {event!r}; write NAME=CONTENT")
 
     async def build(client: Client) -> RunWfRequest:
         request = await request_of(client, workflow, inputs)
         if event_name:
-            value = await event_content(client, event_name, content, request.wf_spec_name)
+            value = await event_content(client, event_name, content if equals else None, request.wf_spec_name)
             request.event_def_id.name = event_name
             request.event_content.CopyFrom(to_value(value))
         set_id(request, id, if_exists.value)

@@ -135,14 +135,16 @@ def _interrupt(
     if to.require_thread().has_steps or context.is_conditional or len(context.calls) > 1:
         message = "an interrupt handler is active for the whole run. Define it in the workflow, before the first step"
         raise to.refuse(event_node, message)
-    if len(parameters := parameters_of(node)) != 1:
-        raise to.refuse(event_node, f"{node.name} must take one parameter, the event's content")
+    parameters = parameters_of(node)
+    if len(parameters) > 1 or (not parameters and event.content is not NoneType):
+        advice = f"Write `def {node.name}(content):`, or declare an event without content: Event({event.name!r})"
+        raise to.refuse(event_node, f"{node.name} must take one parameter, the event's content. {advice}")
     if any(each.external_event_def_id.name == event.name for each in to.interrupts):
         raise to.refuse(event_node, f"{event.name} already has a handler. Merge the two")
     waits.define(event, event_node, to)
     replies, reply = isinstance(found.value, Request), getattr(event, "reply", NoneType)
     hints = names.nested_hints(node, to)
-    taken, returned = hints.get(parameters[0]), hints.get("return")
+    taken, returned = hints.get(parameters[0]) if parameters else None, hints.get("return")
     if marking_of(taken) and not marking_of(event.content):
         to.warn(node, f"the marker on the parameter of {node.name} has no effect. Put it on the type of {event.name}")
     if is_masked_whole(returned) and not is_masked_whole(reply):
@@ -151,10 +153,11 @@ def _interrupt(
     with concurrency.new_thread(f"interrupt-{event.name}", to, is_handler=True) as thread:
         thread.rivals = [] if pauses else [thread]
         scope, body = functions.new_scope(context.scope.source, node, context.scope, thread), ir.Inlined()
-        if is_masked_whole(taken) and not is_masked_whole(event.content):
-            names.declare(scope.variable(parameters[0]), taken, to)  # The next line keeps this mask.
-        names.declare(scope.variable(parameters[0]), event.content, to)
-        to.assign(scope.variable(parameters[0]), to.code(tasks.output(event.content, node, to), node))
+        for content in map(scope.variable, parameters):
+            if is_masked_whole(taken) and not is_masked_whole(event.content):
+                names.declare(content, taken, to)  # The next line keeps this mask.
+            names.declare(content, event.content, to)
+            to.assign(content, to.code(tasks.output(event.content, node, to), node))
         if reply is not NoneType:
             to.check_round_trip(reply, event_node)
             to.definitions.annotations.append(reply)

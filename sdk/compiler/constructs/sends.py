@@ -2,13 +2,15 @@
 
 import ast
 import inspect
+from types import NoneType
 from typing import Any, cast
 
 from konik.api.pb.wf_spec_pb2 import Node
+from konik.sdk.arguments import NO_CONTENT
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import tasks, waits
 from konik.sdk.compiler.constructs.arguments import arguments_of, bind, for_step
-from konik.sdk.compiler.operands import NONE, Operand
+from konik.sdk.compiler.operands import NONE, Known, Operand, type_of
 from konik.sdk.compiler.translator import Translator
 from konik.sdk.language.primitives import Event, Request
 from konik.sdk.values import schema
@@ -36,6 +38,12 @@ def _step(event: Event[Any], content: Operand, node: ast.Call, to: Translator) -
     """The recipient's code was compiled without this workflow, so only the event's type can keep content masked."""
     if isinstance(cast(object, event), Request):
         raise to.refuse(node, f"{event.name} is a Request, and a workflow cannot wait for its reply. Send an Event")
+    if isinstance(content, Known) and content.value is NO_CONTENT:
+        if event.content is not NoneType:
+            raise to.refuse(node, f"{event.name} has content. Pass it as the last argument")
+        content = NONE
+    elif event.content is NoneType and type_of(content) not in (None, NoneType):
+        raise to.refuse(node, f"{event.name} has no content. Leave it out, or give the event a type")
     to.check_type(content, event.content, node, f"the content of {event.name}")
     waits.define(event, node, to)
     if schema.holds_stored(event.content):

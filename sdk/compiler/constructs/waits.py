@@ -7,6 +7,7 @@ import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from datetime import timedelta
+from types import NoneType
 from typing import Any, TypeGuard, cast
 
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkflowEventDefRequest
@@ -93,7 +94,11 @@ def wait_until(node: ast.Call, to: Translator) -> Operand:
     condition = to.pure(called, lambda: to.value(called), f"{message}. To poll, write a loop with sleep()")
     # A variable without a thread is a local of the condition, so no other code sees it change.
     if any(each.is_change and each.variable.thread for each in to.accesses[accesses:]):
-        raise to.refuse(called, "the cluster evaluates this condition repeatedly, so it must not change anything")
+        raise to.refuse(
+            called,
+            "the cluster evaluates this condition repeatedly, so it must not change anything. "
+            "Make the change after the wait",
+        )
     step = to.step("wait-until", Node(wait_for_condition=WaitForConditionNode()), node)
     to.argument(step, step.node.wait_for_condition.condition, ir.call("bool", condition), "bool", maskable=True)
     _limit(step, time, node, to)
@@ -104,6 +109,8 @@ def wait_until(node: ast.Call, to: Translator) -> Operand:
 
 
 def _content_type(content: Annotation, node: ast.AST, to: Translator) -> ReturnType:
+    if content is NoneType:
+        return ReturnType()
     to.check_round_trip(content, node)
     to.definitions.annotations.append(content)
     try:
