@@ -32,6 +32,7 @@ from konik.sdk.compiler.constructs import (
     calls,
     compensation,
     deadlines,
+    imports,
     members,
     names,
     omitted,
@@ -68,7 +69,7 @@ from konik.sdk.values.typedefs import masks_result, masks_whole_value, structs_i
 
 ENTRYPOINT = "entrypoint"
 
-_CONSTRUCTS = (blocks, calls, omitted, patterns)
+_CONSTRUCTS = (blocks, calls, imports, omitted, patterns)
 """Importing these registers all constructs with the translator."""
 
 

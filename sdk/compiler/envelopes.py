@@ -76,7 +76,7 @@ _ONLY_PASSED_ON = "so a workflow can only pass it on, or test it with `is None`.
 def check_use(use: Use) -> None:
     """Refuses an operation that would reach the content of an envelope, also inside a record or a collection."""
     if use.operation in _READS_CONTENT:
-        if any(Marking in classes_in(each, use.operation) for each in use.types if _holds_envelope(each)):
+        if any(Marking in classes_in(each, use.operation) for each in use.types if holds_envelope(each)):
             raise use.source.error(use.node, f"this reads a Stored or Sealed value, {_ONLY_PASSED_ON}")
 
 
@@ -164,10 +164,10 @@ def _iterated(generators: Sequence[ast.comprehension]) -> Iterator[ast.expr]:
 
 def mismatch(given: Annotation, wanted: Annotation) -> str | None:
     """Says why a value cannot stand where `wanted` is declared because of their markers, as the end of a sentence."""
-    if not (_holds_envelope(given) or _holds_envelope(wanted)) or _fits(given, wanted):
+    if not (holds_envelope(given) or holds_envelope(wanted)) or _fits(given, wanted):
         return None
     advice = "Declare both with the same type and markers"
-    if not _holds_envelope(given):
+    if not holds_envelope(given):
         advice = "A workflow has no keys and no object store, so return the value from a @task"
     return f"must have the type {_name(wanted)}, but this value has the type {_name(given)}. {advice}"
 
@@ -196,7 +196,7 @@ def _fits(given: Annotation, wanted: Annotation) -> bool:
         if issubclass(class_of(given), Mapping):
             return _fits(item_of(given, None), item_of(wanted, None))
         return _fits(element_of(given), element_of(wanted))
-    return _holds_envelope(wanted) or not _holds_envelope(given)
+    return holds_envelope(wanted) or not holds_envelope(given)
 
 
 def _members(annotation: Annotation) -> list[Annotation]:
@@ -211,7 +211,7 @@ def _content(annotation: Annotation) -> Annotation:
     return _content(_members(annotation)[0]) if is_union(annotation) else annotation.__origin__
 
 
-def _holds_envelope(annotation: Annotation) -> bool:
+def holds_envelope(annotation: Annotation) -> bool:
     try:
         return annotation is not None and schema.holds_envelope(annotation)
     except TaskSignatureError:  # Another check reports it, if the workflow needs the type.

@@ -236,12 +236,12 @@ class Translator:
             self.context = outer
 
     @contextmanager
-    def inspecting(self, node: ast.AST) -> Generator[None]:
+    def inspecting(self, node: ast.AST, advice: str = "") -> Generator[None]:
         """Refuses the node if the block raises. An operation on an object of the user's may raise anything."""
         try:
             yield
         except Exception as error:
-            raise self.refuse(node, f"{type(error).__name__}: {error}") from error
+            raise self.refuse(node, f"{type(error).__name__}: {error}" + (advice and f". {advice}")) from error
 
     def is_true(self, operand: Known, node: ast.AST) -> bool:
         with self.inspecting(node):
@@ -546,10 +546,8 @@ class Translator:
         if (problem := mismatch(type_of(operand), wanted or Any)) is not None:
             raise self.refuse(node, f"{subject} {problem}")
         if _has_certain_type(operand) and conflicts(type_of(operand), wanted):
-            raise self.refuse(
-                node,
-                f"{subject} must have the type {named(wanted)}, but this value has the type {named(type_of(operand))}",
-            )
+            problem = f"must have the type {named(wanted)}, but this value has the type {named(type_of(operand))}"
+            raise self.refuse(node, f"{subject} {problem}. Convert the value, or correct the annotation")
 
     # Steps
 
@@ -625,8 +623,6 @@ _TOO_DEEP = "this code is nested too deeply. Split it into several statements or
 
 _UNSUPPORTED: dict[type[ast.AST], str] = {
     ast.ClassDef: "a workflow cannot define a class. Define it at the top level of the module",
-    ast.Import: "a workflow cannot import. Import at the top of the module",
-    ast.ImportFrom: "a workflow cannot import. Import at the top of the module",
     ast.Global: "runs share no global state. Keep the value in a database, and change it in a @task",
     ast.AsyncFor: "`async for` is not supported. Return a list from a @task, and loop over it with `for`",
     ast.TryStar: (

@@ -8,6 +8,7 @@ import enum
 import types
 import typing
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 from datetime import date, time, timedelta, tzinfo
 from decimal import Decimal
 from typing import Annotated, Any, Literal, TypeGuard, Union
@@ -21,6 +22,20 @@ Annotation = Any
 
 IMMUTABLE = (str, int, float, bytes, range, Decimal, UUID, date, time, timedelta, tzinfo, enum.Enum, types.NoneType)
 _PLAIN = (str, int, float, bool, bytes, list, dict)
+
+
+@dataclass(eq=False)
+class BoundLogger:
+    """A logger of structlog or loguru, as a run holds it. A change of this class alters programs.
+
+    The compiler translates its methods, so its type must follow it into and out of helper functions.
+    """
+
+    fields: dict[str, Any]
+
+
+def is_logger(annotation: Annotation) -> bool:
+    return BoundLogger in getattr(annotation, "__bases__", ())
 
 
 def unwrapped(annotation: Annotation) -> Annotation:

@@ -131,19 +131,16 @@ def filled(form, first, second):
 
 @pytest.mark.thorough
 @pytest.mark.parametrize("operands", [("sent(xs)", "sent(xs)"), ("taken(xs)", "double(len(xs))")], ids=" and ".join)
-@pytest.mark.filterwarnings("ignore:.*does not keep extra=")
 def test_operands_that_change_an_object_keep_their_places(operands):
     compare(*(filled(form, *operands) for form in FORMS))
 
 
-@pytest.mark.filterwarnings("ignore:.*does not keep extra=")
 def test_an_argument_that_logging_ignores_still_raises():
     compare('logging.info("a", extra={"b": xs[99]})')
 
 
 @pytest.mark.thorough
 @pytest.mark.parametrize("form", FORMS)
-@pytest.mark.filterwarnings("ignore:.*does not keep extra=")
 def test_every_pair_of_operands_is_evaluated_in_pythons_order(form):
     compare(*(filled(form, *pair) for pair in itertools.product(OPERANDS, repeat=2)))
 

@@ -37,7 +37,6 @@ sleep(timedelta(hours=1))
 """
 HAZARDS = [
     "with lock(Decimal(total)): # strings\n double(1)",
-    "logging.info('a', extra={'b': 1}) # extra",
     HANDLER + "copied = total\nrestart(copied, True) # handler",
     HANDLER + "restart(total + double(1), True) # handler",
     HANDLER + "try:\n restart(total, True) # handler\nfinally:\n total = 0",

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from konik.api.programs import tree
 from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
+from konik.sdk.compiler.constructs.known_keywords import keywords_in
 from konik.sdk.compiler.operands import Computed, Known, Operand
 from konik.sdk.compiler.translator import Translator
 
@@ -34,25 +35,21 @@ def arguments_of(node: ast.Call, to: Translator, before: Sequence[Operand] = ())
 
 
 def keywords_of(node: ast.Call, to: Translator) -> dict[str, ast.expr]:
-    """The keyword arguments of a call. `**` is supported where the keys are written out."""
+    """The keyword arguments of a call. `**` is supported where the compiler knows the keys."""
     found: dict[str, ast.expr] = {}
     for each in node.keywords:
-        match each:
-            case ast.keyword(arg=str(name)) if name in found:
-                raise to.refuse(each, f"the argument {name!r} is given twice. Remove one")
-            case ast.keyword(arg=str(name)):
-                found[name] = each.value
-            case ast.keyword(value=ast.Dict(keys=keys, values=values)) if all(map(_is_string, keys)):
-                for name in found.keys() & {ast.literal_eval(key) for key in keys if key}:
-                    raise to.refuse(each, f"the argument {name!r} is given twice. Remove one")
-                found |= {ast.literal_eval(key): value for key, value in zip(keys, values, strict=True) if key}
-            case _:
-                raise to.refuse(each, '`**` is not supported in this call. Name each argument: `name=data["name"]`')
+        given = {each.arg: each.value} if each.arg else keywords_in(each.value, to)
+        if given is None:
+            raise to.refuse(
+                each,
+                "`**` is not supported in this call, unless the dict is a constant, or a variable that is assigned "
+                'once and used only after `**`. Name each argument: `name=data["name"]`',
+            )
+        for name in sorted(found.keys() & given.keys()):
+            advice = f"Remove one, or override it: `**{{**DEFAULTS, {name!r}: …}}`"
+            raise to.refuse(each, f"the argument {name!r} is given twice. {advice}")
+        found |= given
     return found
-
-
-def _is_string(node: ast.expr | None) -> bool:
-    return isinstance(node, ast.Constant) and isinstance(node.value, str)
 
 
 def bind(signature: inspect.Signature, arguments: Arguments, node: ast.AST, to: Translator) -> dict[str, Operand]:

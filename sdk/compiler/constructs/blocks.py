@@ -26,7 +26,7 @@ from konik.sdk.compiler.constructs import (
     waits,
 )
 from konik.sdk.compiler.constructs.arguments import arguments_of, bind, bind_syntax
-from konik.sdk.compiler.constructs.refusals import refusal_of
+from konik.sdk.compiler.constructs.refusals import instead_of_block, refusal_of
 from konik.sdk.compiler.masking import is_masked_whole
 from konik.sdk.compiler.operands import Closure, Known
 from konik.sdk.compiler.source import body_of, parameters_of
@@ -68,14 +68,15 @@ def _with(items: Sequence[ast.withitem], body: Sequence[ast.stmt], to: Translato
         raise to.refuse(call, refusal_of(manager, "Limit"))
     if not isinstance(call, ast.Call) or manager not in _MANAGERS:
         supported = "`with` supports a Limit, parallel(), timeout(), asyncio.timeout(), TaskGroup() and suppress()"
-        raise to.refuse(call, f"{supported}. Use try/finally, or do this in a @task")
+        advice = instead_of_block(manager or type(to.object_at(call)))
+        raise to.refuse(call, f"{supported}. {advice}")
     if items[0].optional_vars is not None:
         raise to.refuse(
             items[0].optional_vars, f"{ast.unparse(call.func)}() returns no value in a workflow. Remove `as`"
         )
     if manager is primitives.parallel:
         if len(items) > 1:
-            raise to.refuse(call, "parallel() must be the last context manager of its `with`")
+            raise to.refuse(call, "parallel() must be the last context manager of its `with`. Move it to the end")
         concurrency.parallel_block(call, body, to)
     elif manager is contextlib.suppress:
         caught = exceptions.class_names(ast.copy_location(ast.Tuple(call.args, ast.Load()), call), to)
@@ -121,7 +122,7 @@ def _pauses(call: ast.Call, to: Translator) -> bool:
     given = bind_syntax(inspect.signature(primitives.interrupt), call, to)
     found = expression(given["pauses"], to) if "pauses" in given else Known(True)
     if not isinstance(found, Known) or not isinstance(found.value, bool):
-        raise to.refuse(call, "pauses= takes True or False, which must not depend on the run")
+        raise to.refuse(call, "pauses= takes True or False, which must not depend on the run. Write pauses=False")
     return found.value
 
 
@@ -130,7 +131,7 @@ def _interrupt(
 ) -> None:
     found, context = expression(event_node, to), to.context
     if not isinstance(found, Known) or not _is_event(event := found.value):
-        raise to.refuse(event_node, "@interrupt takes an Event that the module defines")
+        raise to.refuse(event_node, "@interrupt takes an Event that the module defines: `moved = Event('moved', str)`")
     # `calls` always starts with the workflow itself, so a second entry means that this is inside a helper function.
     if to.require_thread().has_steps or context.is_conditional or len(context.calls) > 1:
         message = "an interrupt handler is active for the whole run. Define it in the workflow, before the first step"

@@ -1,8 +1,7 @@
-"""Calls that the evaluator runs itself: built-ins, pure parts of the standard library, logging, and methods."""
+"""Calls that the evaluator runs itself: built-ins, pure parts of the standard library, and methods."""
 
 import ast
 import builtins
-import logging
 import pkgutil
 import sys
 from collections import deque
@@ -11,16 +10,16 @@ from functools import cache
 from typing import Any
 from uuid import UUID
 
-from konik.api.programs import tree, walker
+from konik.api.programs import tree
 from konik.api.programs.tree import Expression
 from konik.sdk.compiler import catalog, ir, zones
 from konik.sdk.compiler.constructs import comprehensions, tables
-from konik.sdk.compiler.constructs.arguments import arguments_of, keywords_of, saved
+from konik.sdk.compiler.constructs.arguments import keywords_of
 from konik.sdk.compiler.constructs.names import iterable_code
 from konik.sdk.compiler.constructs.operators import unpacking
 from konik.sdk.compiler.effects import DEQUE_MUTATORS, MUTATORS
 from konik.sdk.compiler.module import own_members
-from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, Scope, is_none, maker_of, type_of
+from konik.sdk.compiler.operands import NONE, Computed, Operand, Scope, is_none, maker_of, type_of
 from konik.sdk.compiler.source import bindings_of
 from konik.sdk.compiler.translator import MemberUse, Translator, expression
 from konik.sdk.compiler.types import Annotation, class_of, element_of, generic, item_of
@@ -303,56 +302,3 @@ def _method_type(owner: Annotation, name: str) -> Annotation:
     if name in ("copy", "model_copy", "_replace", "replace", "quantize"):
         return owner
     return str if name in _TEXT_METHODS else list[str] if name == "split" else None
-
-
-_FROM_ARGUMENT = -1
-_LEVELS = {
-    **{"debug": logging.DEBUG, "info": logging.INFO, "warning": logging.WARNING, "error": logging.ERROR},
-    **{"exception": logging.ERROR, "critical": logging.CRITICAL, "log": _FROM_ARGUMENT},
-}
-_KEYWORDS = frozenset({"exc_info", "extra", "stack_info", "stacklevel"})
-
-
-def log_level_of(called: Any) -> int | None:
-    """The level, if this is a logging function or such a method of a logger."""
-    name = getattr(called, "__name__", "")
-    is_method = isinstance(getattr(called, "__self__", None), logging.Logger | logging.LoggerAdapter)
-    return _LEVELS.get(name) if is_method or called is getattr(logging, name, None) else None
-
-
-def _looks_up_or_computes(operand: Operand) -> bool:
-    """Whether the operand has a subscript or an operator, which raise for ordinary data."""
-    return isinstance(operand, Computed) and walker.contains(operand.code, tree.Item, tree.BinaryOp)
-
-
-def log(level: int, node: ast.Call, to: Translator) -> Operand:
-    arguments = arguments_of(node, to)
-    for keyword in arguments.keywords.keys() - _KEYWORDS:
-        raise to.refuse(node, f"logging takes no argument {keyword!r}")
-    if "extra" in arguments.keywords:
-        to.warn(node, "a run's log does not keep extra=. Put the values into the message")
-    unused = arguments.keywords.values()
-    if to.has_effects(*unused) or any(map(_looks_up_or_computes, unused)):
-        arguments = saved(arguments, to)
-    to.use(Operation.TEXT, node, *map(type_of, arguments.positional), is_logged=True)
-    if level == _FROM_ARGUMENT and arguments.positional:
-        given = arguments.positional.pop(0)
-        if not isinstance(given, Known) or not isinstance(given.value, int):
-            raise to.refuse(node, "the level must be a constant. Choose between the calls with `if`")
-        level = given.value
-    if not arguments.positional:
-        raise to.refuse(node, "logging needs a message")
-    message, *values = (to.code(each, node) for each in arguments.positional)
-    if not values:
-        to.emit(tree.WriteLog(level, ir.call("str", message)))
-        return NONE
-    # As in Python, a message that does not fit its arguments does not fail the caller.
-    parts = to.temporary()
-    to.assign(parts, tree.TupleDisplay([ir.call("str", message), *values]))
-    template, only = tree.Item(parts, 0), tree.Item(parts, 1)
-    rest: Expression = tree.Item(parts, tree.SliceIndex(1, None, None))
-    if len(values) == 1:  # a single dict fills `%(name)s`
-        rest = tree.Choose(tree.AndOp([tree.IsInstance(only, ["dict"]), only]), only, rest)
-    fallback = ir.Handler(["Exception"], None, [tree.WriteLog(level, template)])
-    to.emit(ir.Try([tree.WriteLog(level, tree.BinaryOp("%", template, rest))], [fallback]))
-    return NONE

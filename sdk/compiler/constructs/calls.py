@@ -28,6 +28,7 @@ from konik.sdk.compiler.constructs import (
     exceptions,
     functions,
     initializers,
+    logs,
     members,
     names,
     permits,
@@ -68,6 +69,8 @@ _CONSTANT_CLASSES = (
 )
 """Calls of these with known arguments are evaluated at compile time."""
 
+_ANNOTATE = "Annotate its variable: `order: Order = …`"
+
 _DEPENDS_ON_MACHINE = frozenset({"astimezone", "timestamp", "now", "utcnow", "today", "fromtimestamp"})
 
 
@@ -86,6 +89,8 @@ def _(node: ast.Call, to: Translator) -> Operand:
         return initialized
     if isinstance(node.func, ast.Attribute):
         owner = expression(node.func.value, to)
+        if (library := logs.library_of(owner)) is not None:
+            return logs.call_method(library, owner, node.func.attr, node, to)
         if node.func.attr in tables.READERS and (read := _table_method(owner, node.func.attr, node, to)) is not None:
             return read
         if isinstance(owner, Computed) or to.module.is_data(owner.value):
@@ -130,12 +135,16 @@ def _call(called: Any, node: ast.Call, to: Translator) -> Operand:
         return permits.call(called, node, to)
     if isinstance(called, Closure):
         return functions.call_closure(called, arguments_of(node, to), node, to)
-    if (level := built_ins.log_level_of(called)) is not None:
-        return built_ins.log(level, node, to)
+    if logs.is_standard(called):
+        return logs.call_standard(called.__name__, node, to)
+    if logs.is_get_logger(called):
+        return logs.get_logger(node, to)
     if isinstance(called, operator.itemgetter | operator.attrgetter):
         return _getter(called, node, to)
     if (folded := _folded(called, node, to)) is not None:
         return folded
+    if called is dict and (table := _dict_of_objects(node, to)) is not None:
+        return table
     if (name := built_ins.name_of(called)) is not None:
         return built_ins.call_built_in(name, called, node, to)
     if inspect.ismethoddescriptor(called) and node.args and called.__name__ in catalog.METHODS:  # `str.lower(text)`
@@ -147,6 +156,16 @@ def _call(called: Any, node: ast.Call, to: Translator) -> Operand:
         arguments.positional[:0] = [] if function is called else [Known(receiver)]
         return functions.call_function(function, arguments, node, to)
     return _instantiate(typing.get_origin(called) or called, node, to)
+
+
+def _dict_of_objects(node: ast.Call, to: Translator) -> Operand | None:
+    """`dict(retry_on=[OSError])` is translated as a display, which can hold classes. None if it names none."""
+    values = [each.value for each in node.keywords]
+    items = (item for each in values if isinstance(each, ast.List | ast.Tuple) for item in each.elts)
+    if node.args or not any(is_exception_class(to.object_at(each)) for each in items):
+        return None
+    keys = [ast.copy_location(ast.Constant(each.arg), each) if each.arg else None for each in node.keywords]
+    return expression(ast.copy_location(ast.Dict(list(keys), values), node), to)
 
 
 def _instantiate(kind: Any, node: ast.Call, to: Translator) -> Operand:
@@ -173,7 +192,7 @@ def _method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Operan
     if isinstance(member, types.FunctionType):
         return _users_method(owner, member, node, to)
     if node is to.context.awaited:
-        raise to.refuse(node, f"the class of this value is not known, so .{name}() cannot be awaited. Annotate it")
+        raise to.refuse(node, f"the class of this value is not known, so .{name}() cannot be awaited. {_ANNOTATE}")
     if isinstance(owner, Known) and member is None and hasattr(owner.value, name):
         if (folded := _folded(getattr(owner.value, name), node, to)) is not None:
             return folded

@@ -30,7 +30,11 @@ def due(time: Operand, node: ast.AST, to: Translator) -> Expression:
     """The timestamp at which a wait ends, for a timedelta, a number of seconds or a datetime. None stays None."""
     kind = class_of(type_of(time))
     if kind is not None and not issubclass(kind, timedelta | datetime | int | float):
-        raise to.refuse(node, f"a wait takes a timedelta or a datetime, but this value has the type {kind.__name__}")
+        raise to.refuse(
+            node,
+            f"a wait takes a timedelta or a datetime, but this value has the type {kind.__name__}. "
+            "Write timedelta(seconds=…)",
+        )
     now, code = ir.call("datetime.datetime.now", to.code(Known(UTC), node)), to.code(time, node)
     if isinstance(time, Known):
         if isinstance(time.value, datetime) and time.value.tzinfo is None:

@@ -20,7 +20,7 @@ from konik.sdk.compiler.module import unique
 from konik.sdk.compiler.operands import Closure, Computed, Known, Operand, Scope, type_of
 from konik.sdk.compiler.source import Source, bindings_of, body_of, parameters_of, signature_of, source_of
 from konik.sdk.compiler.translator import Activation, Context, NeedsInlining, Translator, expression
-from konik.sdk.compiler.types import IMMUTABLE, Annotation
+from konik.sdk.compiler.types import IMMUTABLE, Annotation, is_logger
 from konik.sdk.errors import WorkflowError
 from konik.sdk.source_files import Definition
 
@@ -88,7 +88,8 @@ def call_function(function: FunctionType, arguments: Arguments, node: ast.AST, t
     has_closure = any(isinstance(each.value, Closure) for each in static.values())
     # Only an inlined function knows which of its parameters stand for refused code.
     has_unknown = any(isinstance(each, Computed) and to.omissions.is_unknown(each.code) for each in bound.values())
-    id = None if has_closure or (has_unknown and to.context.thread) else function_id(source, static, to)
+    has_logger = any(is_logger(type_of(each)) for each in bound.values())
+    id = None if has_closure or has_logger or (has_unknown and to.context.thread) else function_id(source, static, to)
     if id is None:
         return _inline(source, source.tree, None, bound, hints, node, to)
     codes = {name: to.code(each, node) for name, each in bound.items() if name not in static}
@@ -158,7 +159,7 @@ def _inline(
         variable = scope.variable(name)
         variable.type = type_of(operand)
         variable.assigned_types.append(variable.type)
-        if name in hints:
+        if name in hints and not is_logger(variable.type):
             declare(variable, hints[name], to, function)
         to.assign(variable, to.code(operand, node))
     if others := [scope.prefix + name for name in scope.bindings if name not in bound]:

@@ -266,7 +266,8 @@ def method_id(kind: type, member: Any, to: Translator) -> str:
             each.name: to.module.constant(each.default) for each in parameters if each.default is not each.empty
         }
     except NotData as error:
-        raise WorkflowError(f"a default of {function.__qualname__} is {error}, which a run cannot store") from None
+        problem = f"a default of {function.__qualname__} is {error}, which a run cannot store"
+        raise WorkflowError(f"{problem}. Use it in the method's body instead") from None
     to.module.functions[id] = tree.FunctionDefinition(entry.parameters, entry.body, defaults)
     if member is function:
         return id
@@ -297,7 +298,8 @@ def _check(use: MemberUse, to: Translator) -> None:
         return
     spelled = f".{use.name}" if use.keywords is None else f".{use.name}()"
     if owner is not None and is_record(owner) and owner in to.module.class_ids and not hasattr(owner, use.name):
-        raise use.source.error(use.node, f"{owner.__name__} has no attribute {use.name!r}")
+        fields = ", ".join(record_of(owner).fields) or "none"
+        raise use.source.error(use.node, f"{owner.__name__} has no attribute {use.name!r}. Its fields are: {fields}")
     if owner is not None and issubclass(owner, BaseExceptionGroup) and use.name in _OF_GROUPS:
         advice = "Catch each exception inside its coroutine, or use gather() with return_exceptions=True"
         raise use.source.error(
@@ -307,10 +309,15 @@ def _check(use: MemberUse, to: Translator) -> None:
         advice = "Use str(error) or error.args, catch a class that has it, or annotate it in that class"
         raise use.source.error(use.node, f"a workflow cannot read {spelled} of an exception. {advice}")
     subject = f"{spelled} of {owner.__name__}" if owner else spelled
-    raise use.source.error(use.node, f"a workflow does not support {subject}. {_MOVE}")
+    advice = _INSTEAD.get(use.name, _MOVE) if use.keywords is not None else _MOVE
+    raise use.source.error(use.node, f"a workflow does not support {subject}. {advice}")
 
 
 _MOVE = "Move this into a @task"
+_INSTEAD = dict.fromkeys(
+    ("bind", "debug", "info", "warning", "error", "critical"),
+    "If this is a logger, keep it in a variable of its own: `log = logger.bind(…)`. Otherwise move this into a @task",
+)
 _OF_GROUPS = ("exceptions", "split", "subgroup")
 
 

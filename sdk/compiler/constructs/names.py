@@ -33,7 +33,7 @@ def _(node: ast.Name, to: Translator) -> Operand:
     if scope is None:
         outside = to.context.scope.source.outside
         if node.id not in outside:
-            raise to.refuse(node, f"name {node.id!r} is not defined")
+            raise to.refuse(node, f"name {node.id!r} is not defined. Define it, or import it")
         return to.known(outside[node.id])
     if node.id in scope.expired:
         raise to.refuse(node, scope.expired[node.id])

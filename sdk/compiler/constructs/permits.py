@@ -85,7 +85,7 @@ def read(given: object, node: ast.AST, to: Translator) -> tuple[ir.Permit, ...]:
 
 def require_few(permits: Sequence[object], node: ast.AST, to: Translator) -> None:
     if len(permits) > LIMITS_PER_CALL_MAX:
-        raise to.refuse(node, f"a call or a `with` statement can have {LIMITS_PER_CALL_MAX} limits at most")
+        raise to.refuse(node, f"a call or a `with` statement can have {LIMITS_PER_CALL_MAX} limits at most. Remove one")
 
 
 @contextmanager
@@ -93,7 +93,9 @@ def block(permits: tuple[ir.Permit, ...], node: ast.AST, to: Translator) -> Gene
     """The steps that are emitted meanwhile hold the permits. One step takes them all, in an order without deadlocks."""
     require_few(permits, node, to)
     if len(to.context.blocks) == LIMITS_PER_CALL_MAX:
-        raise to.refuse(node, f"blocks with limits can be nested {LIMITS_PER_CALL_MAX} deep at most")
+        raise to.refuse(
+            node, f"blocks with limits can be nested {LIMITS_PER_CALL_MAX} deep at most. Join two: `with a, b:`"
+        )
     step = to.step("-".join(dict.fromkeys(each.limit for each in permits)), Node(acquire=AcquireNode()), node)
     to.request_permits(step, step.node.acquire.permits, permits)
     with to.within(blocks=(*to.context.blocks, permits)):

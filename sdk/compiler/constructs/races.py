@@ -151,7 +151,9 @@ def _lambda(node: ast.Lambda, own: frozenset[str], to: Translator) -> tuple[Know
     defaults = [(None, each) for each in given.defaults]
     keywords = [(name.arg, each) for name, each in zip(given.kwonlyargs, given.kw_defaults, strict=True) if each]
     if len(defaults) + len(keywords) != len(parameters_of(node)):
-        raise to.refuse(node, "first() passes no arguments, so each parameter of this lambda needs a default")
+        raise to.refuse(
+            node, "first() passes no arguments, so each parameter of this lambda needs a default: `lambda id=id: …`"
+        )
     if late := bound_calls.late_name(node, own):
         message = f"in Python, all these lambdas would see the last {late!r}. Write `lambda {late}={late}: …`"
         raise to.refuse(node, message)

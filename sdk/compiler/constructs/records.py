@@ -36,7 +36,7 @@ CUSTOM_CONSTRUCTION = frozenset({"__init__", "__new__", "__attrs_pre_init__", "m
 
 def lookup(kind: enum.EnumType, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
     if len(arguments.positional) != 1 or arguments.keywords:
-        raise to.refuse(node, f"{kind.__name__}() takes one value")
+        raise to.refuse(node, f"{kind.__name__}() takes one value. Write {kind.__name__}(value)")
     refuse_metaclass(kind, "__call__", node, to)
     if "_missing_" in dict(own_members(kind)) and not isinstance(arguments.positional[0], Known):
         raise to.refuse(
@@ -184,7 +184,7 @@ def _pydantic_dataclass(
         if name in given:
             continue
         if field.is_required:
-            raise to.refuse(node, f"{kind.__name__} needs a value for {name!r}")
+            raise to.refuse(node, f"{kind.__name__} needs a value for {name!r}. Pass {name}=…")
         if is_deferred and name in validation.field_validators:  # The worker cannot tell that it is a default.
             raise to.refuse(node, f"{problem}. Pass a value for {name!r}, or build it in a @task")
         codes[name] = default_of(kind, field, node, to)
@@ -264,14 +264,14 @@ def _given_to_model(
     if arguments.positional and by_keyword.keys() == {"root"}:
         arguments = Arguments(arguments.positional[1:], {"root": arguments.positional[0], **arguments.keywords})
     if arguments.positional:
-        raise to.refuse(node, f"{kind.__name__} takes keyword arguments only")
+        raise to.refuse(node, f"{kind.__name__} takes keyword arguments only. Write {kind.__name__}(field=…)")
     for keyword in arguments.keywords.keys() - by_keyword.keys():
         raise to.refuse(node, f"{kind.__name__} has no argument {keyword!r}. It takes {', '.join(by_keyword)}")
     given = {by_keyword[keyword]: each for keyword, each in arguments.keywords.items()}
     if len(given) < len(arguments.keywords):
         raise to.refuse(node, f"a field of {kind.__name__} is given under two of its names. Remove one")
     if missing := [each.name for each in fields if each.is_required and each.name not in given]:
-        raise to.refuse(node, f"{kind.__name__} needs a value for {missing[0]!r}")
+        raise to.refuse(node, f"{kind.__name__} needs a value for {missing[0]!r}. Pass {missing[0]}=…")
     return given
 
 

@@ -4,6 +4,7 @@ A reason must be true of the function itself. Most modules that do I/O also have
 standard library are listed by name, and a function that is not listed gets a reason that is true of all.
 """
 
+import asyncio
 from typing import Any
 
 from konik.sdk.language.tasks import RepeatedTask, TaskStart
@@ -13,10 +14,19 @@ ONLY_FOR_STARTS = (
     "a workflow, call sleep() to wait, and use `with timeout(…)` to give up. Its tasks get the headers of its start"
 )
 
+ONLY_LOG_CALLS = (
+    "is not supported. A workflow logs to its run's history, with `logging`, structlog or loguru, and keeps every "
+    "level. Write `log.info('paid', extra={…})`, or `log = logger.bind(order=…)` and `log.info('paid')`"
+)
+
+_LOGGING = ("logging", "structlog", "loguru")
+_LOCK = "Declare `lock = Limit('name', concurrent=1)` in the module, and write `with lock(run_id()):`"
 _IO = "does I/O, which a workflow cannot do. Move it into a @task, and call that task here"
 _IO_LIBRARY = "is part of a library that does I/O, which a workflow cannot do. Move it into a @task"
 _NOT_BUILT_IN = "is not supported in a workflow. Move it into a @task, and call that task here"
-_NOT_DATA = "is neither a dataclass, a model nor an enum, so a run cannot store it. Use it in a @task"
+_NOT_DATA = (
+    "is neither a dataclass, a model nor an enum, so a run cannot store it. Use it in a @task, or make it a @dataclass"
+)
 _PATTERN = (
     "uses a regular expression, whose running time a workflow cannot limit. Use string methods, or move it into a @task"
 )
@@ -58,17 +68,50 @@ _BY_NAME = {
     **_named(_SECRET, secrets="token_bytes token_hex token_urlsafe randbelow"),
     **_named(
         _CONCURRENT,
-        asyncio="create_task ensure_future as_completed shield to_thread run",
+        asyncio="create_task ensure_future as_completed",
         threading="Thread Timer",
         concurrent="ThreadPoolExecutor ProcessPoolExecutor as_completed wait",
     ),
+    **_named(f"is not supported. {_LOCK}", asyncio="Lock", threading="RLock", _thread="allocate_lock lock"),
+    **_named(
+        "is not supported. Set a variable, and write `wait_until(lambda: is_done)`",
+        asyncio="Event Condition Barrier",
+        _asyncio="Future",
+        threading="Event Condition",
+    ),
+    **_named(
+        "is not supported. Append to a list or a deque, and write `wait_until(lambda: items)`",
+        asyncio="Queue LifoQueue PriorityQueue",
+        queue="Queue",
+    ),
+    **_named(
+        "needs an event loop, and a run has none. Use datetime.now(UTC), sleep() or asyncio.gather()",
+        asyncio="current_task all_tasks",
+        _asyncio="get_event_loop get_running_loop current_task",
+    ),
+    **_named(
+        "needs a traceback, and a run has none. Write `except Exception as error:`, and use repr(error)",
+        traceback="format_exc print_exc format_exception",
+        sys="exc_info",
+    ),
+    "sys.exit": "would end a process. Write `return`, or raise an exception",
+    "asyncio.shield": "is not supported. Put the call into a `finally` block, whose steps are never cancelled",
+    "asyncio.to_thread": "is not supported. Make the function a @task, and call it",
+    "asyncio.run": "is not supported. Write `async def` for the workflow, and await the call",
+    "asyncio.timeout_at": "is not supported. Write `with timeout(…):`, which takes a datetime",
+    "collections.OrderedDict": "is not supported. Use a dict, which keeps its order",
+    "random.Random": "is not supported. Call the functions of the module, such as random.randint()",
     "builtins.print": "writes to a terminal, and a run has none. Use logging.info(), which shows in the run's history",
     "builtins.input": "reads from a terminal, and a run has none. Use ask() with a form",
-    **dict.fromkeys(("builtins.getattr", "builtins.setattr", "builtins.hasattr", "builtins.vars"), _REFLECTION),
+    **dict.fromkeys(("builtins.getattr", "builtins.setattr", "builtins.vars"), _REFLECTION),
     **dict.fromkeys(("builtins.hash", "builtins.id"), "differs between processes. Use hashlib in a @task"),
+    "builtins.hasattr": "is not supported. Test the class with isinstance(), or give the field a default of None",
     "builtins.super": "is not supported. Name the base class: `Base.method(self)`",
     "time.sleep": "would block a process. Write sleep(timedelta(seconds=…)), with sleep from konik.sdk",
-    "time.monotonic": "reads a clock of one machine. Subtract two values of datetime.now(UTC)",
+    **_named(
+        "reads a clock of one machine. Subtract two values of datetime.now(UTC)",
+        time="monotonic monotonic_ns perf_counter perf_counter_ns",
+    ),
     "datetime.utcnow": _NOW,
     "datetime.today": f"{_NOW}.date()",
     "os.getenv": "would be read at compile time. Read it into a constant of the module, or in a @task",
@@ -85,8 +128,25 @@ _BY_NAME = {
 _BY_PACKAGE = {
     **dict.fromkeys("requests httpx aiohttp boto3 botocore psycopg sqlalchemy redis".split(), _IO_LIBRARY),
     "itertools": "is not supported. Write a comprehension, or slice the list",
+    **dict.fromkeys(_LOGGING, ONLY_LOG_CALLS),
+    "temporalio": "belongs to Temporal. docs/guides/from-temporal.md has its counterpart",
     "pydantic": _VALIDATES,
 }
+
+
+def _package_of(called: Any) -> str:
+    receiver = getattr(called, "__self__", None)
+    owner = receiver if isinstance(receiver, type) else type(receiver)
+    return str(getattr(called, "__module__", None) or owner.__module__).partition(".")[0]
+
+
+def instead_of_block(manager: Any) -> str:
+    """What replaces a `with` statement. `manager` is the function that it calls, or the class of its object."""
+    if _package_of(manager) in _LOGGING:
+        return "To add fields to log lines, write `log = logger.bind(order=…)`"
+    if _package_of(manager) == "_thread" or manager is asyncio.Lock:
+        return _LOCK
+    return "Use try/finally, or do this in a @task"
 
 
 def refusal_of(called: Any, spelled: str) -> str:
@@ -94,10 +154,8 @@ def refusal_of(called: Any, spelled: str) -> str:
     if isinstance(called, TaskStart | RepeatedTask):
         return ONLY_FOR_STARTS
     if not callable(called):
-        return f"{spelled} is not callable"
-    receiver = getattr(called, "__self__", None)
-    owner = receiver if isinstance(receiver, type) else type(receiver)
-    package = str(getattr(called, "__module__", None) or owner.__module__).partition(".")[0]
+        return f"{spelled} is not callable. Remove the parentheses"
+    package = _package_of(called)
     reason = _BY_NAME.get(f"{package}.{getattr(called, '__name__', '')}") or _BY_PACKAGE.get(package)
     if reason is None and isinstance(called, type) and package != "builtins":
         reason = _NOT_DATA

@@ -5,10 +5,10 @@ import ast
 from konik.api.programs import tree
 from konik.api.programs.tree import Assignable, Expression
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.constructs import comprehensions, concurrency, names, operators, races, sharing
+from konik.sdk.compiler.constructs import comprehensions, concurrency, logs, names, operators, races, sharing
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, type_of
 from konik.sdk.compiler.translator import MODULE_STATE, Translator, expression, statement
-from konik.sdk.compiler.types import Annotation, class_of, is_immutable, item_of
+from konik.sdk.compiler.types import Annotation, class_of, is_immutable, is_logger, item_of
 
 
 @statement.register
@@ -35,6 +35,7 @@ def _(node: ast.Assign, to: Translator) -> None:
 
 def store(node: ast.expr, operand: Operand, value: ast.AST, to: Translator) -> None:
     """Assigns a value to a target."""
+    operand = logs.as_value(operand, value, to)
     if isinstance(node, ast.Name) and isinstance(operand, Known) and not to.module.is_data(operand.value):
         bind_known(node.id, operand, node, to)
         return
@@ -92,7 +93,8 @@ def bind_known(name: str, known: Known, node: ast.AST, to: Translator) -> None:
 def _(node: ast.AnnAssign, to: Translator) -> None:
     found = None if node.value is None else races.stored(node.value, to) or expression(node.value, to)
     is_known = isinstance(found, Known) and not to.module.is_data(found.value)
-    if isinstance(node.target, ast.Name) and not is_known and (annotation := names.evaluate(node.annotation, to)):
+    keeps_type = is_known or (found is not None and is_logger(type_of(found)))
+    if isinstance(node.target, ast.Name) and not keeps_type and (annotation := names.evaluate(node.annotation, to)):
         scope = to.context.scope.owner_of(node.target.id)
         assert scope is not None, "an annotated name is local"
         names.declare(scope.variable(node.target.id), annotation, to)
@@ -216,6 +218,10 @@ def _(node: ast.Return, to: Translator) -> None:
     # A request's handler is the second activation, after the workflow. A helper that it calls would be the third.
     elif len(to.context.calls) == 2 and to.context.thread is not None and to.context.thread.result is not None:
         to.check_type(found, activation.returns, node, "the request's reply")
+    if is_logger(type_of(found)):
+        to.require_thread()
+        if activation.result is not None:
+            activation.result.type = type_of(found)
     code = to.code(found, node.value or node)
     if activation.inlined is None:
         to.emit(tree.Return(code))

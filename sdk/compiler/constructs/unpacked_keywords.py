@@ -45,7 +45,7 @@ def construct(kind: type, node: ast.Call, to: Translator) -> Operand:
     if library_of(kind) != "pydantic":
         return _record(kind, positional, entries, node, to)
     if positional:
-        raise to.refuse(node, f"{kind.__name__} takes keyword arguments only")
+        raise to.refuse(node, f"{kind.__name__} takes keyword arguments only. Write {kind.__name__}(field=…)")
     return _model(kind, tree.Keywords(kind.__name__, entries, None), node, to)
 
 

@@ -1,0 +1,135 @@
+"""`logging`, structlog and loguru write to the run's history, with their fields."""
+
+import textwrap
+
+import pytest
+
+from konik.sdk import WorkflowSyntaxError
+from konik.testing import Cluster
+from tests.workflows.python import locally, module_of
+
+HEAD = """
+import asyncio, logging, pathlib, structlog
+from dataclasses import dataclass
+from typing import Annotated
+from loguru import logger
+from konik.sdk import Var, task, workflow
+
+plain, structured = logging.getLogger("shop"), structlog.get_logger()
+billing, shipping = structlog.get_logger(team="billing"), logger.bind(team="shipping")
+ROOT = pathlib.PurePosixPath("/data")
+
+@dataclass
+class Unprintable:
+    n: int
+    def __repr__(self):
+        return str(id(self))
+
+@task
+async def check(value: str) -> None:
+    if value != "ok":
+        raise ValueError(f"bad {value}")
+
+def logger_for(n: int) -> structlog.stdlib.BoundLogger:
+    return structlog.get_logger("shop").bind(n=n)
+
+def note(log: structlog.stdlib.BoundLogger) -> None:
+    log.info("noted")
+
+async def visit(log, item):
+    await check("ok")
+    log.info("visited", item=item)
+
+@workflow
+async def flow(n: int, pin: Annotated[str, Var(masked=True)]) -> None:
+"""
+
+CAUGHT = "try:\n await check('x')\nexcept ValueError as error:\n "
+FAILED = "failed exception=ValueError('bad x')"
+
+LINES = {
+    "plain.info('%s of %s', n, 3, extra={'to': 'Ada'}, stacklevel=2)": ["2 of 3 to='Ada'"],
+    "for more in ({'n': n}, None):\n logging.info('100%', extra=more)": ["100% n=2", "100%"],
+    "plain.info('a', extra={'root': ROOT, 'log': plain})": ["a root='/data' log='<Logger>'"],
+    "plain.info('a', extra={'it': Unprintable(n), 'n': n})": ["a it=… n=2"],
+    CAUGHT + "plain.exception('failed')\n plain.info('failed', exc_info=error)": [FAILED, FAILED],
+    CAUGHT + "for shown in (True, False):\n  plain.info('failed', exc_info=shown)": [FAILED, "failed"],
+    CAUGHT + "structured.exception('failed')\n logger.opt(exception=error).info('failed')": [FAILED, FAILED],
+    "structured.info('got %d', n, a=1, **{'b': [n]})\nawait billing.ainfo(event='b')": [
+        "got 2 a=1 b=[2]",
+        "b team='billing'",
+    ],
+    "log = structlog.get_logger(a=n)\nn += 1\nawait check('ok')\nlog.bind(b=n).info('x')\nlog.info('y', a=0)": [
+        "x a=2 b=3",
+        "y a=0",
+    ],
+    "log = billing\nfor i in range(n):\n if i:\n  log = log.bind(i=i)\n log.info('x')": [
+        "x team='billing'",
+        "x team='billing' i=1",
+    ],
+    "billing.bind(n=n).unbind('team').info('x')\nbilling.bind().new(a=1).info('y')": ["x n=2", "y a=1"],
+    "log: structlog.BoundLogger = logger_for(n)\nnote(log)\nnote(structured)": ["noted n=2", "noted"],
+    "log = logger_for(n)\nawait asyncio.gather(*(visit(log.bind(a=i), i) for i in [1]))": ["visited n=2 a=1 item=1"],
+    "logger.info('{} for {who:>4}', n, who='Ada')\nshipping.info('{a}')": [
+        "2 for  Ada who='Ada'",
+        "{a} team='shipping'",
+    ],
+    "logger.info('{.n} {rows[0]}', Unprintable(n), rows=[n])": ["2 2 rows=[2]"],
+}
+
+
+def flow_of(body):
+    return module_of(HEAD + textwrap.indent(body, "    ")).flow
+
+
+def logs_of(flow):
+    run = Cluster(flow).start(flow, 2, "s3cret")
+    assert run.result is None
+    return run.logs
+
+
+@pytest.mark.parametrize("body", LINES)
+def test_a_line_has_the_message_and_the_fields(body):
+    flow = flow_of(body)
+    assert [text for _, text in logs_of(flow)] == LINES[body]
+    assert locally(flow, 2, "") is None, "the library takes this call too"
+
+
+def test_each_method_has_its_level():
+    body = "structured.warn('a')\nstructured.log(10, 'a')\nlogger.success('a')\nlogger.log('ERROR', 'a')"
+    assert [level for level, _ in logs_of(flow_of(body))] == ["WARNING", "DEBUG", "INFO", "ERROR"]
+
+
+def test_a_message_that_does_not_fit_its_arguments_does_not_fail_the_run():
+    assert logs_of(flow_of("logger.info('{missing}', n=n)")) == [("INFO", "{missing} n=2")]
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "plain.info('a', extra={'pin': pin})",
+        "logger.info('{pin}', pin=pin)",
+        "log = structured.bind(pin=pin)\nawait check('ok')\nnote(log)",
+        "seen = []\nlog = logger.bind(seen=seen)\nseen.append(pin)\nawait check('ok')\nnote(log)",
+        "try:\n await check(pin)\nexcept ValueError:\n await check('ok')\n plain.exception('failed')",
+    ],
+)
+def test_a_masked_field_stays_masked(body):
+    flow = flow_of(body)
+    run = Cluster(flow).start(flow, 2, "s3cret")
+    assert run.logs and "s3cret" not in repr((run.logs, run.variables))
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "structlog.contextvars.bind_contextvars(n=n)",
+        "with logger.contextualize(n=n):\n pass",
+        "logger.add('file.log')",
+        "plain.isEnabledFor(10)",
+        "(structured.bind(), n)[n].info('a')",
+    ],
+)
+def test_any_other_use_of_a_logger_is_shown_the_form_that_works(body):
+    with pytest.raises(WorkflowSyntaxError, match=r"log = logger\.bind"):
+        flow_of(body).compile()
