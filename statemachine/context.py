@@ -220,7 +220,7 @@ class Reader:
         raw = self.txn.get(key)
         if raw is None:
             raw = self.txn.get(deleted_wf_spec_key(key))
-        return None if raw is None else self.plans.put(key, Plan(WF_SPECS.parse(raw)))
+        return None if raw is None else self.plans.put(key, Plan(WF_SPECS.parse(raw), version.active(self.txn)))
 
     def definition(self, table: Table[M], key: bytes) -> M | None:
         """Returns the definition under `key`, or None. It is shared, so do not change it."""

@@ -339,6 +339,8 @@ CALL_STATES: Final = Change(5)
 """Waiting calls are indexed and counted by their queue and state. A queue can be paused, aborted and moved."""
 DELIVERED_BATCHES: Final = Change(5)
 """A batch of events that is cut short reaches the code that reads it afterwards."""
+TYPED_ANALYSES: Final = Change(5)
+"""The analyses of programs follow the grammar, so they take no dict entry or list of arguments for an expression."""
 LATE_FAILURES: Final = Change(5)
 """An attempt that times out fails with the error that the token of an earlier attempt has brought meanwhile."""
 OPTIONAL_LOCKS: Final = Change(5)

@@ -40,10 +40,11 @@ def parse_argument(text: str) -> tree.Encode:
 
 def parse_functions(module: Json) -> dict[str, tree.FunctionDefinition]:
     """Returns the functions in a module's decoded JSON, by id."""
-    return {
-        function_id: _form(tree.FunctionDefinition, [entry["parameters"], entry["body"], entry.get("defaults", {})])
-        for function_id, entry in module.get("functions", {}).items()
-    }
+    return {function_id: parse_function(entry) for function_id, entry in module.get("functions", {}).items()}
+
+
+def parse_function(entry: Json) -> tree.FunctionDefinition:
+    return _form(tree.FunctionDefinition, [entry["parameters"], entry["body"], entry.get("defaults", {})])
 
 
 def dump(code: Code, lower: Callable[[Node], Node | Literal] | None = None) -> str:
@@ -98,7 +99,8 @@ def _block(nodes: Json) -> Block:
 
 def _pair(node: Json) -> tree.Pair:
     key = _expression(node[0])
-    return tree.Pair(key, None if isinstance(key, tree.Star) else _expression(node[1]))
+    is_unchecked = isinstance(key, tree.Star) and node[1] is not None  # The linker ignores the value after `**`.
+    return tree.Pair(key, tree.UnknownForm(node[1]) if is_unchecked else _expression(node[1]))
 
 
 def _model_field(entry: Json) -> tree.ModelField:

@@ -53,6 +53,14 @@ def raise_version(context: Context, request: RaiseVersion) -> Empty:
         return Empty()
     before = version.active(context.txn)
     context.txn.put(version.KEY, keys.number(request.version))
+    try:
+        _begin_changes(context, before)
+    finally:
+        context.plans.clear()  # A plan has the analyses of the version under which it was cached.
+    return Empty()
+
+
+def _begin_changes(context: Context, before: int) -> None:
     for letter in sorted(context.inactive_indexes - context.release.inactive_indexes(context.txn)):
         index_backfill.begin(context, letter)
     if version.INCIDENTS.is_active(context.txn) and not version.INCIDENTS.is_in(before):
@@ -65,7 +73,6 @@ def raise_version(context: Context, request: RaiseVersion) -> Empty:
         job_queue.restart_all(context)
     if version.PARTIAL_PAUSES.is_active(context.txn) and not version.PAUSED_LIMITS.is_in(before):
         limit_defs.keep_partial_pauses(context)
-    return Empty()
 
 
 @internal("konik.SetRandomSecret", SetRandomSecret, since=version.RANDOM_IDS)

@@ -1,11 +1,14 @@
 """Finds the names in which code stores a batch of events, and the graph nodes that read them later."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import zip_longest
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.statemachine.plan.dataflow import branches_of, lists_in, local_name, names_in, programs_of
+from konik.api.programs import tree
+from konik.api.programs.walker import Code, find, names_in, walk
+from konik.statemachine.plan.dataflow import branches_of, local_name
+from konik.statemachine.plan.node_code import code_of, ends_finally
 
 _VISITS_MAX: Final = 20_000
 """The search is not metered, so this bounds its time."""
@@ -37,8 +40,7 @@ def reads(spec: WfSpec, start: Start, names: Names, *, until: str = "") -> set[B
             continue
         seen.update(BatchRead(thread, at, name) for name in held)
         node, scan = spec.thread_specs[thread].nodes[at], _Scan(start.is_finally)
-        programs = list(programs_of(node))
-        scan.exits.append((0, scan.block(programs[0] if node.nop.program else programs, held)))
+        scan.exits.append((0, scan.block(code_of(node), held)))
         found.update(BatchRead(thread, at, name) for name in scan.read)
         for number, edge in enumerate(node.outgoing_edges):
             pending += ((thread, edge.sink_node_name, each) for taken, each in scan.exits if taken == number)
@@ -54,97 +56,100 @@ class _Scan:
     def __init__(self, is_finally: bool) -> None:
         self._is_finally, self.read, self.exits = is_finally, set[str](), list[tuple[int, Names]]()
 
-    def block(self, block: list[Any], held: Names) -> Names:
+    def block(self, block: Sequence[tree.Node], held: Names) -> Names:
         for statement in _without_logging(block):
             match statement:
-                case ["exit", edge]:
+                case tree.Exit(edge):
                     self.exits.append((edge, held))
                     return frozenset()
-                case ["raise", *parts]:
-                    self._evaluate(parts, held)
+                case tree.RaiseError():
+                    self._evaluate(statement, held)
                     return frozenset()
-                case ["if", ["compare", "==", _, -1], [*_, ["raise", ["var", _]]], []]:  # A `finally` clause ends.
+                case _ if ends_finally(statement):
                     held = frozenset() if self._is_finally else held
-                case ["if", test, then, otherwise]:
+                case tree.If(test, then, otherwise):
                     self._evaluate(test, held)
                     held = self.block(then, held) | self.block(otherwise, held)
-                case ["advance", target, iterator, exhausted]:
+                case tree.Advance(target, iterator, exhausted):
                     self._evaluate(iterator, held)
                     held = self.block(exhausted, held) | self._assign(target, held)
-                case ["assign", target, value]:
+                case tree.Assign(target, value):
                     self._evaluate(value, held)
                     held = self._assign(target, held)
-                case ["do", ["method", ["var", name], "clear", *_]]:
+                case tree.Do(tree.MethodCall(tree.Var(name), "clear")):
                     held -= {name}
                 case _:
                     self._evaluate(statement, held)
-                    self.exits += ((each[-1], held) for each in lists_in(statement) if each[:1] == ["exit"])
+                    self.exits += ((each.edge, held) for each in find(statement, tree.Exit))
         return held
 
-    def _evaluate(self, code: Any, held: Names) -> None:
+    def _evaluate(self, code: Code, held: Names) -> None:
         """The compiler reuses temporaries. A statement that assigns one does not read its earlier value."""
-        targets = names_in(each[1:2] for each in lists_in(code) if each[:1] in (["assign"], ["let"], ["for"]))
+        targets = names_in([each.target for each in walk(code) if isinstance(each, tree.Assign | tree.Let | tree.For)])
         reused = (each for each in targets if each.startswith("%") and not local_name(each))
-        self.read |= held.intersection(names_in([code])).difference(reused)
+        self.read |= held.intersection(names_in(code)).difference(reused)
 
-    def _assign(self, target: Any, held: Names) -> Names:
-        if target[0] in ("var", "unpack"):
-            return held.difference(names_in([target]))
+    def _assign(self, target: tree.Assignable, held: Names) -> Names:
+        if isinstance(target, tree.Var | tree.Unpack):
+            return held.difference(names_in(target))
         self._evaluate(target, held)
         return held
 
 
-def _without_logging(block: list[Any]) -> Iterator[Any]:
+def _without_logging(block: Sequence[tree.Node]) -> Iterator[tree.Node]:
     for statement, following in zip_longest(block, block[1:]):
         match statement, following:
-            case ["at" | "log", *_] | ["try", [["log", *_]], *_], _:
+            case tree.SetPlace() | tree.WriteLog() | tree.Try([tree.WriteLog()]), _:
                 pass
-            case ["assign", target, ["tuple", *_]], ["try", [["log", *_]], *_]:  # The arguments of a log line.
-                yield ["assign", target, None]
-            case ["if" | "for", *_, body, otherwise], _ if all(map(_has_no_effect, (body, otherwise))):
+            case tree.Assign(target, tree.TupleDisplay()), tree.Try([tree.WriteLog()]):  # The arguments of a log line.
+                yield tree.Assign(target, None)
+            case tree.If(_, body, other) | tree.For(_, _, body, other), _ if all(map(_has_no_effect, (body, other))):
                 pass
             case _:
                 yield statement
 
 
-def _has_no_effect(block: list[Any]) -> bool:
+def _has_no_effect(block: Sequence[tree.Node]) -> bool:
     return all(each not in block for each in _without_logging(block))
 
 
-def dependents(statements: Iterable[Any], names: Iterable[str]) -> tuple[set[str], set[str]]:
+def dependents(statements: Iterable[tree.Node], names: Iterable[str]) -> tuple[set[str], set[str]]:
     """Returns the names whose values depend on these after the statements, and those of them changed in place."""
     found, changed = set(names), set[str]()
     for statement in statements:
-        for part in () if found.isdisjoint(names_in([statement])) else lists_in(statement):
+        for part in () if found.isdisjoint(names_in(statement)) else walk(statement):
             match part:
-                case ["assign" | "let" | "for" | "advance", ["var" | "unpack", *_] as target, *_]:
-                    found.update(names_in([target]))
-                case ["assign" | "method", target, *_] | ["inplace", _, target, _]:
-                    changed.update(_owners(target))
-                case ["function", *arguments]:
-                    changed.update(names_in(arguments))
+                case (
+                    tree.Assign(tree.Item(owner) | tree.Attribute(owner))
+                    | tree.MethodCall(owner)
+                    | tree.InPlaceOp(_, owner)
+                ):
+                    changed.update(_owners(owner))
+                case tree.Assign(target) | tree.Let(target) | tree.For(target) | tree.Advance(target):
+                    found.update(names_in(target) if isinstance(target, tree.Var | tree.Unpack) else ())
+                case tree.FunctionCall():
+                    changed.update(names_in(part))
         found |= changed
     return found, changed
 
 
-def with_aliases(statements: Iterable[Any], names: Iterable[str]) -> Names:
+def with_aliases(assignments: Iterable[tree.Assign], names: Iterable[str]) -> Names:
     """Adds the names from which these have got their objects, such as the argument of an inlined function."""
     sources: dict[str, list[str]] = {}
-    for statement in statements:
-        match statement:
-            case ["assign", ["var", str(name)], value]:
-                sources.setdefault(name, []).extend(_owners(value))
+    for assignment in assignments:
+        if isinstance(assignment.target, tree.Var):
+            sources.setdefault(assignment.target.name, []).extend(_owners(assignment.value))
     found = list(names)
     for each in found:
         found += sources.pop(each, ())
     return frozenset(found)
 
 
-def _owners(code: Any) -> list[str]:
+def _owners(code: Code) -> list[str]:
     """Returns the name at the root of `a.b[c]`, if there is one."""
     match code:
-        case ["var", str(name)]:
+        case tree.Var(name):
             return [name]
-        case ["item" | "attribute" | "method", owner, *_] | ["let", _, owner]:
+        case tree.Item(owner) | tree.Attribute(owner) | tree.MethodCall(owner) | tree.Let(_, owner):
             return _owners(owner)
     return []

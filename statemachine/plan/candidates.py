@@ -25,7 +25,7 @@ def compiled(request: PutWfSpecRequest, id: WfSpecId, stored: Definitions, activ
     nodes = [node for thread in request.thread_specs.values() for node in thread.nodes.values()]
     spec = check(request, _Assumed(nodes, stored), active=active)
     spec.id.CopyFrom(id)
-    return Plan(spec)
+    return Plan(spec, active)
 
 
 class _Assumed:

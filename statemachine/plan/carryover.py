@@ -4,7 +4,6 @@ Variables keep their names. Temporaries (loop iterators, deadlines, locals of in
 code that assigned them. A plan under which the new code would misread a value is refused.
 """
 
-import json
 from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -12,20 +11,12 @@ from typing import Any, Final
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node
+from konik.api.programs import tree
+from konik.api.programs.serialization import dump, parse_argument
 from konik.statemachine.plan.annotations import clear_annotations
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.dataflow import (
-    INPUT,
-    OUTCOME,
-    UNASSIGNED,
-    Dataflow,
-    Preamble,
-    lists_in,
-    local_name,
-    names_in,
-    programs_of,
-    step_label,
-)
+from konik.statemachine.plan.dataflow import INPUT, OUTCOME, UNASSIGNED, Dataflow, Preamble, local_name, step_label
+from konik.statemachine.plan.node_code import code_of
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.values.walk import walk
 
@@ -137,7 +128,7 @@ class _Matcher:
             has_same_timer=step_label(self._source) == step_label(self._target)
             and self._computes_alike(*(Node(timeout=each.timeout, sleep=each.sleep) for each in steps)),
             has_same_deadline=self._computes_alike(*(Node(deadline=each.deadline) for each in steps)),
-            arguments=frozenset(names_in(programs_of(arrives.node))),
+            arguments=frozenset(self._after.search.names_in(code_of(arrives.node))),
             live=self._live,
         )
 
@@ -145,7 +136,7 @@ class _Matcher:
         """Compares parts of the two steps, and the assignments of the temporaries that they read."""
 
         def meaning(part: Node, flow: Dataflow, step: str) -> Any:
-            read = (name for name in names_in(programs_of(part)) if name in flow.temporaries)
+            read = (name for name in flow.search.names_in(code_of(part)) if name in flow.temporaries)
             return _definition(part, flow), [flow.origins(step, name) for name in read]
 
         return bool(meaning(old, self._before, self._source) == meaning(new, self._after, self._target))
@@ -153,14 +144,14 @@ class _Matcher:
     def _arguments_consume(self, step: Node) -> bool:
         """Whether computing the old step's arguments can have had an effect, which the new step would repeat."""
         preamble = self._before.preamble(self._source)
-        arguments = list(programs_of(step)) if step.WhichOneof("node") in WAITS - {"wait_for_condition"} else []
+        arguments = code_of(step) if step.WhichOneof("node") in WAITS - {"wait_for_condition"} else []
         classes = self._old.programs.module.definitions.classes.values()
         methods = {"pop", "popitem", *(name for each in classes for name in each.methods)}
-        for part in lists_in([arguments, preamble.statements if preamble else []]):
+        for part in self._before.search.walk([arguments, preamble.statements if preamble else []]):
             match part:
-                case ["function", *_] | ["call", "next", *_] | ["let", ["var", _], _]:
+                case tree.FunctionCall() | tree.BuiltInCall("next") | tree.Let(tree.Var()):
                     return True
-                case ["method", _, str(name), *_] if name in methods:
+                case tree.MethodCall(_, name) if name in methods:
                     return True
         return False
 
@@ -237,5 +228,5 @@ def _definition(node: Node, flow: Dataflow) -> Any:
         step.ClearField(field)
     for _, part in walk(step, ""):
         if isinstance(part, VariableAssignment) and part.program:
-            part.program = json.dumps(flow.anonymous(json.loads(part.program)))
+            part.program = dump(flow.anonymous(parse_argument(part.program)))
     return node.WhichOneof("node"), step

@@ -1,14 +1,16 @@
 """The `try` statements around the nodes of a thread, as its failure edges show them."""
 
-import re
 from collections.abc import Iterator
 from functools import cached_property
 from typing import Final
 
 from konik.api.pb.wf_spec_pb2 import FailureEdge, Node, ThreadSpec
+from konik.api.programs import tree
+from konik.api.programs.serialization import parse_block
+from konik.api.programs.walker import Code, find
 
-_UNDO: Final = re.compile(r'\["method",\["var","%undo-[^"]*"\],"append",')
-"""The call that the compiler writes for `undo`."""
+UNDO_STACK: Final = "%undo-"
+"""The prefix of the compiler's names for the lists of compensations."""
 
 
 class Clauses:
@@ -17,6 +19,7 @@ class Clauses:
     def __init__(self, thread: ThreadSpec) -> None:
         self._nodes = thread.nodes
         self._around: dict[str, list[FailureEdge]] = {}
+        self._has_undo: dict[str, bool] = {}
 
     def around(self, node: str) -> list[FailureEdge]:
         """Returns the edges to the `except` clauses of all `try` statements that contain the node, innermost first."""
@@ -48,7 +51,9 @@ class Clauses:
         return found
 
     def registers_undo(self, node: str) -> bool:
-        return _UNDO.search(self._nodes[node].nop.program) is not None
+        if node not in self._has_undo:
+            self._has_undo[node] = any(undo_calls(parse_block(self._nodes[node].nop.program)))
+        return self._has_undo[node]
 
     def reacts(self, node: str, classes: frozenset[str]) -> bool:
         """Returns whether a failure with these classes at the node would run an `except` or `finally` clause."""
@@ -85,6 +90,13 @@ class Clauses:
             unreached -= following
             pending += following
         return frozenset(name for name in unreached if not self._nodes[name].HasField("exit"))
+
+
+def undo_calls(code: Code) -> Iterator[tree.MethodCall]:
+    """Yields the calls that the compiler writes for `undo`."""
+    for call in find(code, tree.MethodCall):
+        if call.name == "append" and isinstance(call.receiver, tree.Var) and call.receiver.name.startswith(UNDO_STACK):
+            yield call
 
 
 def _is_passed(node: Node) -> bool:

@@ -13,12 +13,13 @@ from konik.api.pb.retention_pb2 import Retention
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import TypeDefinition
 from konik.api.pb.wf_spec_pb2 import Edge, LegacyEdgeCondition, Node, ThreadSpec, ThreadVarDef, WfSpec
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.names import is_task_name
 from konik.statemachine.plan.batches import CollectCall, batches_of
 from konik.statemachine.plan.checks.references import node_outputs_used
 from konik.statemachine.plan.programs import Programs
 from konik.statemachine.plan.task_options import POLICY
+from konik.statemachine.released.untyped.programs import UntypedPrograms
 
 
 class EdgePlan(NamedTuple):
@@ -139,7 +140,7 @@ PYTHON: Final = Semantics(
 class Plan:
     """A registered WfSpec, compiled."""
 
-    def __init__(self, spec: WfSpec) -> None:
+    def __init__(self, spec: WfSpec, active: int = version.KNOWN) -> None:
         self.spec = spec
         self.name = spec.id.name
         self.is_task = is_task_name(self.name)
@@ -182,12 +183,12 @@ class Plan:
         self.restarts = any(node.node.exit.HasField("restart") for node in self.entrypoint.nodes.values())
         self.drops_history = bool(self.steps_kept) or self.restarts
         self.semantics = PYTHON if spec.module else LITTLEHORSE
-        self.programs = Programs(spec)
+        self.programs = Programs(spec) if version.TYPED_ANALYSES.is_in(active) else UntypedPrograms(spec)
 
     @cached_property
     def batches(self) -> dict[str, dict[str, CollectCall]]:
         """By the names of the ThreadSpec and of a wait."""
-        return {name: batches_of(self.spec, name, self.programs.clauses[name]) for name in self.threads}
+        return {name: batches_of(self.spec, name, self.programs) for name in self.threads}
 
 
 def _is_indexed_document(variable: ThreadVarDef) -> bool:

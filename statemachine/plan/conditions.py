@@ -8,10 +8,13 @@ import json
 from collections import defaultdict
 from collections.abc import Collection, Iterator
 from functools import cached_property
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from konik.api.pb.wf_spec_pb2 import Node, ThreadSpec, WfSpec
-from konik.statemachine.plan.dataflow import lists_in, programs_of
+from konik.api.programs import tree
+from konik.api.programs.serialization import parse_functions
+from konik.api.programs.walker import Code, children, contains, find, names_in, walk
+from konik.statemachine.plan.node_code import code_of
 from konik.statemachine.plan.structure import leading_to
 
 Place = tuple[str, str]
@@ -105,21 +108,21 @@ class Conditions:
 
     def _of(self, place: Place) -> _Effects:
         if place not in self._effects:
-            self._effects[place] = _effects(self._with_functions(list(programs_of(self._node(place)))))
+            self._effects[place] = self._analyse(self._node(place))
         return self._effects[place]
 
-    def _with_functions(self, programs: list[Any]) -> list[Any]:
-        """Adds the functions that the programs call, directly or not. They can use the names of the thread too."""
-        seen = set[str]()
+    def _analyse(self, node: Node) -> _Effects:
+        """Includes the functions that the node calls, directly or not. They can use the names of the thread too."""
+        programs, seen = list[Code]([code_of(node)]), set[str]()
         for code in programs:  # The loop appends the functions.
-            programs += [self._functions[name] for name in _named("function", code) - seen if name in self._functions]
-            seen |= _named("function", code)
-        return programs
+            called = {each.function_id for each in find(code, tree.FunctionCall)} - seen
+            programs += [self._functions[name] for name in called]
+            seen |= called
+        return _effects(programs)
 
     @cached_property
-    def _functions(self) -> dict[str, Any]:
-        functions: dict[str, Any] = json.loads(self._spec.module).get("functions", {})
-        return functions
+    def _functions(self) -> dict[str, tree.FunctionDefinition]:
+        return parse_functions(json.loads(self._spec.module))
 
 
 def _near_loops(thread: ThreadSpec) -> set[str]:
@@ -141,29 +144,25 @@ def _near_loops(thread: ThreadSpec) -> set[str]:
     return remaining
 
 
-def _effects(code: Any) -> _Effects:
-    effects, targets = _Effects(_named("var", code), set(), set()), []
-    for part in lists_in(code):
+def _effects(code: Code) -> _Effects:
+    effects, targets = _Effects(set(names_in(code)), set(), set()), list[tree.Node]()
+    for part in walk(code):
         match part:
-            case ["assign" | "let" | "for" | "advance" | "delete", target, *_]:
-                targets.append(target)
-            case ["method", changed, str(method), *_] if method in _MUTATORS:
+            case tree.Assign() | tree.Let() | tree.For() | tree.Advance() | tree.Delete():
+                targets.append(part.target)
+            case tree.MethodCall(changed, method) if method in _MUTATORS:
                 effects.mutated.update(_names(changed))
-    while targets:
-        match targets.pop():
-            case ["var", str(name)]:
+    for target in targets:  # The loop appends the parts of each.
+        match target:
+            case tree.Var(name):
                 effects.assigned.add(name)
-            case ["unpack" | "star", *parts]:
-                targets += parts
-            case ["item" | "attribute" | "slice", changed, *_]:
+            case tree.Unpack() | tree.StarTarget():
+                targets += children(target)
+            case tree.Item(changed) | tree.Attribute(changed):
                 effects.mutated.update(_names(changed))
     return effects
 
 
-def _names(code: Any) -> set[str]:
+def _names(code: tree.Expression) -> list[str]:
     """Returns the names in an expression. All locals of functions and comprehensions have the empty name."""
-    return _named("var", code) | ({""} if _named("local", code) else set())
-
-
-def _named(kind: str, code: Any) -> set[str]:
-    return {part[1] for part in lists_in(code) if len(part) > 1 and part[0] == kind and isinstance(part[1], str)}
+    return names_in(code) + ([""] if contains(code, tree.Local) else [])

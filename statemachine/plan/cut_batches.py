@@ -8,12 +8,13 @@ other code must take over: it passes the events to a step if the skipped code do
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
+from konik.api.programs import tree
+from konik.api.programs.walker import find, names_in
 from konik.statemachine.plan.batch_reads import BatchRead, Names, Start, dependents, reads, with_aliases
-from konik.statemachine.plan.batch_uses import receivers
 from konik.statemachine.plan.batches import CollectCall
 from konik.statemachine.plan.clauses import is_finally
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.dataflow import lists_in, names_in, programs_of
+from konik.statemachine.plan.node_code import code_of
 
 _TIMED_OUT: Final = frozenset(("NotInTime", "TaskFailed", "TimeoutError", "OSError", "Exception", "BaseException"))
 """The classes of the exception that a `timeout` block raises."""
@@ -32,7 +33,7 @@ class Raise(NamedTuple):
 
 def is_read(plan: Plan, batch: CollectCall, passed: Sequence[str], raised: Sequence[Raise]) -> bool:
     """The programs `passed` run first. Then the batch's thread raises, and after it each thread above that branch."""
-    spec, thread = plan.spec, raised[0].thread
+    spec, thread, receivers = plan.spec, raised[0].thread, plan.programs.batch_uses.receivers
     stored, whole = _stored(batch, passed)
     around = plan.programs.clauses[thread].edges(batch.first)
     clauses = [Start(thread, edge.sink_node_name, True) for edge in around if is_finally(edge)]
@@ -64,8 +65,8 @@ def is_read(plan: Plan, batch: CollectCall, passed: Sequence[str], raised: Seque
 def _stored(batch: CollectCall, passed: Sequence[str]) -> tuple[Names, Names]:
     """Returns the names that depend on the batch after these programs, and those that have all its events."""
     found, changed = dependents((each for name in passed for each in batch.code(name)), batch.names)
-    stored = with_aliases(batch.statements, changed) | found
-    return stored, with_aliases(batch.statements, changed & batch.holders) | (found & batch.holders)
+    stored = with_aliases(batch.assignments, changed) | found
+    return stored, with_aliases(batch.assignments, changed & batch.holders) | (found & batch.holders)
 
 
 def _clauses(plan: Plan, raised: Raise) -> Iterator[Start]:
@@ -86,9 +87,10 @@ def _clauses(plan: Plan, raised: Raise) -> Iterator[Start]:
 
 def _raises_again(plan: Plan, clause: Start) -> bool:
     nodes = plan.spec.thread_specs[clause.thread].nodes
-    statements = list(lists_in(list(programs_of(nodes[clause.node]))))
-    caught = [each[1] for each in statements if each[:1] == ["assign"] and each[2:] == [["caught"]]]
+    statements = code_of(nodes[clause.node])
+    caught = [each.target for each in find(statements, tree.Assign) if isinstance(each.value, tree.Caught)]
     for edge in nodes[clause.node].outgoing_edges:
         for read in reads(plan.spec, Start(clause.thread, edge.sink_node_name), frozenset(names_in(caught))):
-            statements += lists_in(list(programs_of(plan.spec.thread_specs[read.thread].nodes[read.node])))
-    return any(["raise", each] in statements for each in caught)
+            statements += code_of(plan.spec.thread_specs[read.thread].nodes[read.node])
+    raised = find(statements, tree.RaiseError)
+    return any(isinstance(each.error, tree.Assignable) and each.error in caught for each in raised if not each.cause)

@@ -6,26 +6,29 @@ temporary holds. A migration unbinds the temporaries that are not live, so a rea
 with UnboundLocalError and never sees a wrong value.
 """
 
-import json
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from itertools import zip_longest
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
-from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node, WfSpec
+from konik.api.programs import tree
+from konik.api.programs.serialization import dump, parse_block
+from konik.api.programs.walker import Code, children, contains, find, names_in
+from konik.statemachine.plan.node_code import CodeSearch, code_of, ends_finally
 from konik.statemachine.rejection import failed_precondition
-from konik.statemachine.values.walk import walk
 
 OUTCOME: Final = ""
-"""The name under which a step assigns its output or failure, which `["output"]` and `["caught"]` read."""
+"""The name under which a step assigns its output or failure, which `StepOutput` and `Caught` read."""
 CLOCK: Final = "now()"
 """The name of the time from which a sleep counts. A rewind changes it, as `set` changes a variable."""
 INPUT: Final = "input"
 """The origin of a value that the run was started with."""
 UNASSIGNED: Final = "unassigned"
 """The origin of a name that has no value on some path."""
+ANONYMOUS: Final = "%."
+"""In anonymous code, a temporary has this prefix and its local name."""
 
 _VISITS_MAX: Final = 500_000
 """The analysis is not metered, so this bounds its time."""
@@ -39,6 +42,9 @@ class NameWrite(NamedTuple):
     name: str
     origin: str
     is_certain: bool = True
+    assignment: tuple[Code, Code] | None = None
+    """The anonymous target and value, if a program assigns the name."""
+    reads_output: bool = False
 
 
 @dataclass(eq=False, slots=True)
@@ -50,7 +56,7 @@ class _Point:
     """The names that it reads other than for a log line or an unused variable. Only those can reach its writes."""
     writes: list[NameWrite] = field(default_factory=list)
     successors: list["_Point"] = field(default_factory=list)
-    statement: Any = None
+    statement: tree.Assign | None = None
     """Set for a plain assignment to an unnamed temporary, as are its source location and its mask."""
     place: list[str] = field(default_factory=list)
     is_masked: bool = False
@@ -68,52 +74,13 @@ class Preamble:
 
     position: str
     """Stands for their start where `Dataflow` takes the name of a node."""
-    statements: list[Any]
+    statements: list[tree.Assign]
     is_masked: bool
 
-    def after_change(self, names: Iterable[str]) -> "Preamble | None":
-        """Returns the assignments that depend on these names, if running only those again gives the right arguments."""
-        changed, targets, statements = set(names), [each[1][1] for each in self.statements], []
-        for number, statement in enumerate(self.statements):
-            parts = [part for part in lists_in(statement[2]) if part and isinstance(part[0], str)]
-            reads = {part[1] for part in parts if part[0] == "var" and len(part) > 1 and isinstance(part[1], str)}
-            if not changed.isdisjoint(reads):
-                needs_outcome = any(part[0] in ("output", "caught") for part in parts)
-                # Running it again would need a step's result, or would read a value that these statements have
-                # overwritten.
-                if needs_outcome or not reads.isdisjoint(targets[number:]) or targets.count(targets[number]) > 1:
-                    return None
-                changed.add(targets[number])
-                statements.append(statement)
-        return Preamble(self.position, statements, self.is_masked) if statements else None
-
-
-def programs_of(node: Node) -> Iterator[Any]:
-    """Yields the parsed program of a program node, or the arguments of a step."""
-    if node.nop.program:
-        yield json.loads(node.nop.program)
-    for _, part in walk(node, ""):
-        if isinstance(part, VariableAssignment) and part.program:
-            yield json.loads(part.program)
-
-
-def lists_in(code: Any) -> Iterator[list[Any]]:
-    """Yields every list in a program, which includes all its statements and expressions."""
-    pending = [code]
-    while pending:
-        part = pending.pop()
-        if type(part) is list:
-            yield part
-            pending += part
-        elif type(part) is dict:
-            pending += part.values()
-
-
-def names_in(programs: Iterable[Any]) -> list[str]:
-    """Returns the names of threads that the programs use."""
-    return [
-        part[1] for part in lists_in(list(programs)) if len(part) == 2 and part[0] == "var" and type(part[1]) is str
-    ]
+    @property
+    def targets(self) -> list[str]:
+        """The temporary that each statement assigns."""
+        return names_in([each.target for each in self.statements])
 
 
 def branches_of(node: Node) -> list[str]:
@@ -135,6 +102,8 @@ def step_label(node_name: str) -> str:
 class Dataflow:
     """Raises FAILED_PRECONDITION for a thread that is too complex to analyse."""
 
+    search = CodeSearch()
+
     def __init__(self, spec: WfSpec, inputs: Iterable[str], thread: str = "") -> None:
         self._spec = spec
         self._thread = spec.thread_specs[thread or spec.entrypoint_thread_name]
@@ -147,14 +116,14 @@ class Dataflow:
         self._entries = {name: _Point() for name in self._thread.nodes}
         self._steps: dict[str, _Point] = {}
         self._summaries: dict[str, _Point] = {}
-        self._exits = defaultdict[_Point, list[list[tuple[_Point, Any]]]](list)
+        self._exits = defaultdict[_Point, list[list[tuple[_Point, tree.Assign]]]](list)
         """For the entry of a node, the assignments to temporaries that precede each `exit` to it."""
         self._predecessors = defaultdict[str, list[Node]](list)
         self._derived: dict[str, int] = {}
         self._computations: dict[str, list[_Point]] = {}
         self._visits = 0
-        programs = [list(programs_of(node)) for each in spec.thread_specs.values() for node in each.nodes.values()]
-        self._mentions = Counter(names_in(programs))
+        programs = [code_of(node) for each in spec.thread_specs.values() for node in each.nodes.values()]
+        self._mentions = Counter(self.search.names_in(programs))
         self._handlers_read = set[str]().union(
             *(self._thread_summary(each.handler_spec_name).reads for each in self._thread.interrupt_defs)
         )
@@ -175,12 +144,15 @@ class Dataflow:
     def live_during(self, node_name: str) -> list[str]:
         """Like `live`, for a step that has started, and so does not compute its arguments again."""
         step, node = self._steps[node_name], self._thread.nodes[node_name]
-        limits = names_in(programs_of(Node(deadline=node.deadline, shielded_if=node.shielded_if)))
+        limits = self._read_by(Node(deadline=node.deadline, shielded_if=node.shielded_if))
         reads = self._handlers_read.union(limits, *(self._summaries[name].reads for name in branches_of(node)))
         live = sum(self._bits.get(name, 0) for name in reads)
         for successor in step.successors:
             live |= successor.live & ~step.assigned
         return self._in_order(node_name, live)
+
+    def _read_by(self, step: Node) -> list[str]:
+        return self.search.names_in(code_of(step))
 
     def _in_order(self, node_name: str, bits: int) -> list[str]:
         names = [self._names[number] for number in _numbers(bits)]
@@ -188,7 +160,16 @@ class Dataflow:
 
     def origins(self, node_name: str, name: str) -> frozenset[str]:
         """Describes the assignments that can have given the name its value on arrival at the node."""
-        return self._origins(self._entries[node_name], name)
+        return frozenset(self._origins(self._entries[node_name], name))
+
+    def assignments(self, node_name: str, name: str) -> list[tuple[Code, Code]]:
+        """Returns the anonymous target and value of each of those origins that is a statement."""
+        return [each.assignment for each in self._origins(self._entries[node_name], name).values() if each.assignment]
+
+    def omissions(self, node_name: str, name: str) -> tuple[bool, bool]:
+        """Returns whether those origins call a function, and whether they use other unnamed temporaries."""
+        found = self.assignments(node_name, name)
+        return contains(found, tree.FunctionCall), any(names_in(each).count(ANONYMOUS) > 1 for each in found)
 
     def preamble(self, node_name: str) -> Preamble | None:
         """Returns None if the step has no preamble, or can be reached in several ways."""
@@ -208,7 +189,7 @@ class Dataflow:
         """Returns the assignments that compute those operands from these names. None if another input is gone."""
         entry, given, found = self._entries[step], frozenset(names), list[_Point]()
         changed = set(given)
-        ends = names_in(programs_of(Node(sleep=self._thread.nodes[step].sleep))) if CLOCK in given else []
+        ends = self._read_by(Node(sleep=self._thread.nodes[step].sleep)) if CLOCK in given else []
         for point in self._computation(step):
             if not changed.isdisjoint(point.reads) or point.writes[-1].name in ends:
                 is_intact = all(self._reaching(point, n) == self._reaching(entry, n) for n in point.reads - given)
@@ -219,7 +200,8 @@ class Dataflow:
                     return None
                 changed.add(point.writes[-1].name)
                 found.append(point)
-        return Preamble(step, [point.statement for point in found], any(point.is_masked for point in found))
+        statements = [point.statement for point in found if point.statement]
+        return Preamble(step, statements, any(point.is_masked for point in found))
 
     def is_read_early(self, step: str, name: str) -> bool:
         """Returns whether the statement reads the name before another of its steps, as in `f(name, g())`."""
@@ -235,7 +217,7 @@ class Dataflow:
 
         The step's own operands do not count.
         """
-        own = {each.statement[1][1] for each in self._computation(node_name) if each.statement}
+        own = {each.writes[-1].name for each in self._computation(node_name) if each.statement}
         others, derived = sorted(set(among) - own - {name, OUTCOME}), self._derived_from(name)
         return [each for each in others if self._reaching(self._entries[node_name], each) & derived]
 
@@ -253,13 +235,17 @@ class Dataflow:
     def _operands(self, step: str) -> set[str]:
         """Returns the names in a step's arguments, and those saved for after it, such as `total` in `total += f()`."""
         node, preamble = self._thread.nodes[step], self.preamble(step)
-        found = set(names_in(programs_of(node))) - set(names_in(programs_of(Node(deadline=node.deadline))))
-        saved = {each[1][1] for each in preamble.statements} if preamble else set()
+        found = set(self._read_by(node)) - set(self._read_by(Node(deadline=node.deadline)))
+        saved = preamble.targets if preamble else []
         for name in filter(self._is_unnamed, self.live(step)):
             writers = self._writers(self._reaching(self._entries[step], name))
-            if name in saved or all(each.place == node.places[:1] and _is_operand(each.statement) for each in writers):
+            if name in saved or all(each.place == node.places[:1] and self._is_operand(each) for each in writers):
                 found.add(name)
         return found
+
+    def _is_operand(self, point: _Point) -> bool:
+        """The iterator of a comprehension is none: a new one would repeat the earlier items."""
+        return point.statement is not None and not self.search.calls(point.statement, "iter")
 
     def _computation(self, step: str) -> list[_Point]:
         """Returns the statements that lead to the operands through unnamed temporaries, in the order of execution."""
@@ -278,29 +264,27 @@ class Dataflow:
         return list(dict.fromkeys(self._writes[number][0] for number in _numbers(writes)))
 
     def _is_unnamed(self, name: str) -> bool:
-        return name in self.temporaries and not local_name(name) and name not in self.stacks
+        return self._is_slot(name) and name not in self.stacks
 
-    def anonymous(self, code: Any) -> Any:
+    def _is_slot(self, name: str) -> bool:
+        return name in self.temporaries and not local_name(name)
+
+    def anonymous(self, code: Code) -> Code:
         """Returns the code without the numbers of its temporaries."""
-        match code:
-            case ["var", str(name)] if name in self.temporaries:
-                return ["temporary", local_name(name)]
-            case list():
-                return [self.anonymous(part) for part in code]
-            case dict():
-                return {key: self.anonymous(part) for key, part in code.items()}
-        return code
+        return self.search.renamed(
+            code, lambda name: ANONYMOUS + local_name(name) if name in self.temporaries else name
+        )
 
     def _reaching(self, point: _Point, name: str) -> int:
         return point.reaching & self._writes_of.get(name, 0)
 
-    def _origins(self, point: _Point, name: str) -> frozenset[str]:
-        found = set()
+    def _origins(self, point: _Point, name: str) -> dict[str, NameWrite]:
+        found = {}
         for number in _numbers(self._reaching(point, name)):
             writer, write = self._writes[number]
-            steps = self._origins(writer, OUTCOME) if name != OUTCOME and '["output"' in write.origin else ()
-            found.add(" ".join((write.origin, *sorted(steps))))
-        return frozenset(found)
+            steps = self._origins(writer, OUTCOME) if name != OUTCOME and write.reads_output else ()
+            found[" ".join((write.origin, *sorted(steps)))] = write
+        return found
 
     # The graph
 
@@ -313,7 +297,7 @@ class Dataflow:
         failed.writes.append(NameWrite(OUTCOME, "failure"))
         entry.successors.append(failed)
         if node.HasField("nop"):
-            tails = self._add_block(node, json.loads(node.nop.program or "[]"), [entry], sinks, failed)
+            tails = self._add_block(node, parse_block(node.nop.program), [entry], sinks, failed)
         else:
             step = self._steps[name] = self._node_summary(node)
             step.reads |= self._handlers_read
@@ -326,55 +310,58 @@ class Dataflow:
             tail.successors += sinks[:1]
 
     def _add_block(
-        self, node: Node, block: list[Any], tails: list[_Point], sinks: list[_Point], failed: _Point
+        self, node: Node, block: tree.Block, tails: list[_Point], sinks: list[_Point], failed: _Point
     ) -> list[_Point]:
         """Adds statements after `tails`, and returns the points from which the next statement is reached."""
-        saved: list[tuple[_Point, Any]] = []
+        saved: list[tuple[_Point, tree.Assign]] = []
         place: list[str] = []
         for statement in block:
-            if statement[0] == "at":
-                place = node.places[statement[1] : statement[1] + 1] if type(statement[1]) is int else []
+            if isinstance(statement, tree.SetPlace):
+                place = node.places[statement.place : statement.place + 1] if isinstance(statement.place, int) else []
                 continue
             preamble, saved = saved, []
             match statement:
-                case ["exit", int(edge)]:
+                case tree.Exit(edge):
                     self._exits[sinks[edge]].append(preamble)
                     _append(_Point(successors=[sinks[edge]]), tails, failed)
                     tails = []
-                case ["if", ["compare", "==", _, -1], [*_, ["raise", ["var", _]]], []]:
+                case _ if ends_finally(statement):
                     pass  # The end of a `finally` clause reads the exception only if one was caught for it.
-                case ["if", test, then, otherwise]:
+                case tree.If(test, then, otherwise):
                     tails = _append(self._summary(test), tails, failed)
                     tails = [
                         end for part in (then, otherwise) for end in self._add_block(node, part, tails, sinks, failed)
                     ]
                     tails = _append(_Point(), tails, failed)
-                case ["advance", target, iterator, exhausted]:
+                case tree.Advance(target, iterator, exhausted):
                     tails = _append(self._summary(iterator), tails, failed)
-                    advanced = _append(self._assignment(target, ["next", iterator]), tails, failed)
+                    advanced = _append(self._assignment(target, self._next_of(iterator)), tails, failed)
                     tails = advanced + self._add_block(node, exhausted, tails, sinks, failed)
-                case ["assign", target, value]:
+                case tree.Assign(target, value):
                     tails = _append(self._assignment(target, value), tails, failed)
-                    if self.anonymous(target) == ["temporary", ""] and OUTCOME not in tails[0].reads:
+                    if isinstance(target, tree.Var) and self._is_slot(target.name) and OUTCOME not in tails[0].reads:
                         tails[0].statement, tails[0].place, tails[0].is_masked = statement, place, node.nop.masked
                         preamble.append((tails[0], statement))
                         saved = preamble
-                case ["forget", *names]:
+                case tree.Forget(names):
                     tails = _append(_Point(writes=[NameWrite(name, UNASSIGNED) for name in names]), tails, failed)
                 case _:
                     tails = _append(self._summary(statement), tails, failed)
-                    exits = [part[1] for part in lists_in(statement) if len(part) == 2 and part[0] == "exit"]
-                    tails[0].successors += [sinks[n] for n in exits if type(n) is int and 0 <= n < len(sinks)]
-                    tails = [] if statement[0] == "raise" else tails
+                    exits = self.search.find(statement, tree.Exit)
+                    tails[0].successors += [sinks[each.edge] for each in exits if 0 <= each.edge < len(sinks)]
+                    tails = [] if isinstance(statement, tree.RaiseError) else tails
         return tails
 
-    def _assignment(self, target: Any, value: Any) -> _Point:
+    def _next_of(self, iterator: tree.Expression) -> Code:
+        return tree.BuiltInCall("next", [iterator])
+
+    def _assignment(self, target: tree.Assignable, value: Code) -> _Point:
         point = self._summary(value)
         self._scan_target(target, value, point)
         return point
 
     def _node_summary(self, node: Node) -> _Point:
-        point = self._summary(list(programs_of(node)))
+        point = self._summary(code_of(node))
         for member in map(self._thread_summary, branches_of(node)):
             self._merge(member, point)
         return point
@@ -394,60 +381,67 @@ class Dataflow:
         point.passed_on |= part.passed_on
         point.writes += part.writes
 
-    def _summary(self, code: Any) -> _Point:
+    def _summary(self, code: Code) -> _Point:
         """Treats code as one statement. It assigns a slot before it reads it, but may skip any other assignment."""
         point = _Point()
         self._scan(code, point)
-        slots = {write.name for write in point.writes if write.name in self.temporaries and not local_name(write.name)}
+        slots = {write.name for write in point.writes if self._is_slot(write.name)}
         point.reads -= slots
         point.writes = [write._replace(is_certain=write.name in slots) for write in point.writes]
         return point
 
-    def _scan(self, code: Any, point: _Point) -> None:
+    def _scan(self, code: Code, point: _Point) -> None:
         match code:
-            case ["var", str(name)]:
+            case tree.Var(name):
                 point.reads.add(name)
                 point.passed_on.add(name)
-            case ["output", _] | ["caught"]:
+            case tree.StepOutput() | tree.Caught():
                 point.reads.add(OUTCOME)
-            case ["assign" | "let" | "for" | "advance", target, value, *rest]:
+            case (
+                tree.Assign(target, value)
+                | tree.Let(target, value)
+                | tree.For(target, value)
+                | tree.Advance(target, value)
+            ):
                 self._scan_target(target, value, point)
-                self._scan([value, rest], point)
-            case ["try", body, list(handlers), otherwise, final] if all(type(each) is list for each in handlers):
-                self._scan([body, [["let", *each[1:]] for each in handlers], otherwise, final], point)
-            case dict():
-                for part in code.values():
-                    self._scan(part, point)
-            case list():
-                for part, following in zip_longest(code, code[1:]):
+                self._scan(children(code)[1:], point)
+            case tree.ExceptClause(_, tree.Assignable() as target, body):
+                self._scan_target(target, body, point)
+                self._scan(body, point)
+            case _:
+                parts = children(code)
+                for part, following in zip_longest(parts, parts[1:]):
                     # The other point shares the reads and the writes, and discards what is passed on.
-                    self._scan(
-                        part, _Point(point.reads, set(), point.writes) if self._is_dead_end(part, following) else point
-                    )
+                    is_dead_end = self._is_dead_end(part, following)
+                    self._scan(part, _Point(point.reads, set(), point.writes) if is_dead_end else point)
 
-    def _is_dead_end(self, statement: Any, following: Any) -> bool:
+    def _is_dead_end(self, statement: Code, following: Code) -> bool:
         """A log line with arguments is two statements, of which the first saves them in a temporary."""
         match statement, following:
-            case (["log", *_], _) | (["assign", _, ["tuple", *_]], ["try", [["log", _, ["binary", "%", *_]]], *_]):
+            case tree.WriteLog(), _:
                 pass
-            case ["assign", ["var", str(name)], _], _ if self._mentions[name] == 1:
+            case tree.Assign(_, tree.TupleDisplay()), tree.Try([tree.WriteLog(_, tree.BinaryOp("%"))]):
+                pass
+            case tree.Assign(tree.Var(name)), _ if self._mentions[name] == 1:
                 pass
             case _:
                 return False
-        return not any(part[:1] in (["let"], ["method"], ["function"]) for part in lists_in(statement))
+        return not contains(statement, tree.Let, tree.MethodCall, tree.FunctionCall)
 
-    def _scan_target(self, target: Any, value: Any, point: _Point) -> None:
-        names, pending = [], [target]
+    def _scan_target(self, target: tree.Assignable, value: Code, point: _Point) -> None:
+        names, pending = [], list[tree.Node]([target])
         while pending:
-            match pending.pop():
-                case ["var", str(name)]:
+            match part := pending.pop():
+                case tree.Var(name):
                     names.append(name)
-                case ["unpack" | "star", *parts]:
-                    pending += parts
-                case other:
-                    self._scan(other, point)
-        origin = json.dumps(self.anonymous([target, value])) if names else ""
-        point.writes += [NameWrite(name, origin) for name in names]
+                case tree.Unpack() | tree.StarTarget():
+                    pending += children(part)
+                case _:
+                    self._scan(part, point)
+        if names:
+            assignment = self.anonymous(target), self.anonymous(value)
+            origin, reads_output = dump(assignment), contains(assignment, tree.StepOutput)
+            point.writes += [NameWrite(name, origin, True, assignment, reads_output) for name in names]
 
     # The equations
 
@@ -490,11 +484,6 @@ class Dataflow:
             raise failed_precondition(f"WfSpec {self._spec.id.name} is too complex to migrate; let its runs finish")
 
 
-def _is_operand(assignment: Any) -> bool:
-    """The iterator of a comprehension is none: a new one would repeat the earlier items."""
-    return assignment is not None and not any(part[:2] == ["call", "iter"] for part in lists_in(assignment))
-
-
 def _flags(nodes: Iterable[Node]) -> set[str]:
     return {edge.only_if for node in nodes for edge in node.failure_edges}
 
@@ -503,9 +492,9 @@ def _compensations(spec: WfSpec) -> set[tuple[str, int]]:
     """Returns the key and the length of each kind of entry that any thread pushes on a compensation stack."""
     nodes = [node for thread in spec.thread_specs.values() for node in thread.nodes.values()]
     stacks, found = _flags(nodes), set()
-    for part in lists_in([list(programs_of(node)) for node in nodes]):
+    for part in find(list(map(code_of, nodes)), tree.MethodCall):
         match part:
-            case ["method", ["var", str(name)], "append", [["tuple", str(key), *rest]], *_] if name in stacks:
+            case tree.MethodCall(tree.Var(name), "append", [tree.TupleDisplay([str(key), *rest])]) if name in stacks:
                 found.add((key, len(rest)))
     return found
 

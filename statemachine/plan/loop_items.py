@@ -3,13 +3,13 @@
 An item is the target of a `for`, a counter, a value taken out of a collection, or one that another item selects.
 """
 
-import json
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Any
 
+from konik.api.programs import tree
+from konik.api.programs.walker import Code, walk
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.dataflow import Dataflow, lists_in, local_name
+from konik.statemachine.plan.dataflow import ANONYMOUS, local_name
 from konik.statemachine.plan.reachability import Position
 
 
@@ -21,7 +21,7 @@ class LoopItems:
         self._flows, self._reads, self._items = flows, dict[str, set[str]](), set[str]()
         self._locals = defaultdict[str, list[str]](list)
         for name in (name for flow, _ in flows for name in flow.temporaries if local_name(name)):
-            self._locals[local_name(name)].append(name)
+            self._locals[ANONYMOUS + local_name(name)].append(name)
         self.visits = 0
         """The caller charges fuel for them."""
 
@@ -41,25 +41,24 @@ class LoopItems:
         while pending:
             if (name := pending.pop()) in self._reads:
                 continue
-            values = [value for flow, node in self._flows for value in _assigned_values(flow, node, name)]
+            values = [value for flow, node in self._flows for _, value in flow.assignments(node, name)]
             self._reads[name] = self._names(values)
             pending += self._reads[name]
             for each in self._reads[name]:
                 readers[each].append(name)
-            for part in lists_in(values):
+            for part in self._parts(values):
                 match part:
                     case (
-                        ["next", _]
-                        | ["index"]
-                        | ["call", "next", *_]
-                        | ["method", _, "pop" | "popleft" | "popitem", *_]
+                        tree.BranchIndex()
+                        | tree.BuiltInCall("next")
+                        | tree.MethodCall(_, "pop" | "popleft" | "popitem")
                     ):
                         self._items.add(name)
-                    case ["inplace" | "binary", "+" | "-", counter, 1 | -1] if name in self._names(counter):
-                        self._items.add(name)
-                    case ["binary", "-", _, ["var" | "temporary", _] as index]:  # Such as `last - index`.
-                        mirrored += [(name, each) for each in self._names(index)]
-                    case ["item", _, index]:
+                    case tree.InPlaceOp("+" | "-", counter, 1 | -1) | tree.BinaryOp("+" | "-", counter, 1 | -1):
+                        self._items |= {name} & self._names(counter)
+                    case tree.BinaryOp("-", _, tree.Var() as offset):  # Such as `last - index`.
+                        mirrored += [(name, each) for each in self._names(offset)]
+                    case tree.Item(_, index):
                         for each in self._names(index):
                             selected[each].append(name)
         self._items |= {name for name, index in mirrored if index in self._items}
@@ -68,18 +67,13 @@ class LoopItems:
             self._items.update(selected[name := varying.pop()])
             varying += readers.pop(name, ())
 
-    def _names(self, code: Any) -> set[str]:
+    def _parts(self, code: Code) -> Iterator[tree.Node]:
+        return walk(code)
+
+    def _names(self, code: Code) -> set[str]:
         found = set[str]()
-        for part in lists_in(code):
+        for part in self._parts(code):
             self.visits += 1
-            match part:
-                case ["var", str(name)]:
-                    found.add(name)
-                case ["temporary", str(name)]:
-                    found.update(self._locals[name])
+            if isinstance(part, tree.Var):
+                found.update(self._locals[part.name] if part.name.startswith(ANONYMOUS) else [part.name])
         return found
-
-
-def _assigned_values(flow: Dataflow, node: str, name: str) -> Iterator[Any]:
-    """The origin of an assignment begins with the JSON of its target and its value."""
-    return (json.JSONDecoder().raw_decode(each)[0][1] for each in flow.origins(node, name) if each.startswith("[["))

@@ -1,11 +1,11 @@
 """Finds the fields and enum members that one version has written, and that another would read as something else."""
 
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import chain
 
+from konik.api.programs import tree
 from konik.statemachine.plan import reachability
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.dataflow import lists_in, programs_of
+from konik.statemachine.plan.node_code import code_of
 from konik.statemachine.programs import class_changes
 
 
@@ -21,8 +21,8 @@ def of_result(child: Plan, parent: Plan) -> set[str]:
     """Returns the fields and enum members of the child's result that would not arrive as themselves."""
     if not (child.semantics.can_be_retraced and parent.semantics.can_be_retraced):
         return set()
-    exits = (each.node for each in child.entrypoint.nodes.values() if each.kind == "exit")
-    return of_types(child, chain.from_iterable(map(programs_of, exits)), parent, ["wait_for_child_wf"])
+    exits = [code_of(each.node) for each in child.entrypoint.nodes.values() if each.kind == "exit"]
+    return of_types(child, map(_types_of, child.programs.search.walk(exits)), parent, ["wait_for_child_wf"])
 
 
 def of_types(writer: Plan, types: Iterable[object], reader: Plan, kinds: Sequence[str]) -> set[str]:
@@ -47,18 +47,28 @@ def output_types(plan: Plan, steps: Iterable[reachability.Position]) -> Iterator
     for spec, name in steps:
         nodes = plan.threads[spec].nodes
         for edge in nodes[name].edges:
-            yield from (each for each in lists_in([*programs_of(nodes[edge.sink].node)]) if each[:1] == ["output"])
+            outputs = plan.programs.search.find(code_of(nodes[edge.sink].node), tree.StepOutput)
+            yield from (each.described for each in outputs)
 
 
-def classes_in(plan: Plan, code: Iterable[object]) -> set[str]:
-    """Returns the ids of the classes that the types in the code name, also through fields."""
-    classes, found, pending = plan.programs.document.get("classes", {}), set[str](), list(code)
-    while pending:
-        for part in lists_in(pending.pop()):
-            match part:
-                case ["record" | "enum", str(id), *_] if id in classes and id not in found:
-                    found.add(id)
-                    pending.append(classes[id].get("fields"))
+def _types_of(node: tree.Node) -> tree.Json:
+    if isinstance(node, tree.Encode | tree.StepOutput | tree.EncodedConstant):
+        return node.described
+    return node.field_types if isinstance(node, tree.Validate) else None
+
+
+def classes_in(plan: Plan, types: Iterable[object]) -> set[str]:
+    """Returns the ids of the classes that the descriptions of types name, also through fields."""
+    classes, found, pending = plan.programs.document.get("classes", {}), set[str](), list(types)
+    for part in pending:
+        match part:
+            case ["record" | "enum", str(id), *options] if id in classes and id not in found:
+                found.add(id)
+                pending += classes[id].get("fields"), *options
+            case list():
+                pending += part
+            case dict():
+                pending += part.values()
     return found
 
 

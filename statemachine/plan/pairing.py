@@ -53,7 +53,7 @@ class Branches(NamedTuple):
 
 def same_branches(old: Plan, source: str, new: Plan, target: str) -> Branches | None:
     """Returns None unless the branches of the two steps differ only in the numbers that the compiler has assigned."""
-    before, after = Structure(old.spec), Structure(new.spec)
+    before, after = (Structure(each.spec, each.programs.search) for each in (old, new))
     before.add_group(old.entrypoint.nodes[source].node)
     after.add_group(new.entrypoint.nodes[target].node)
     if before.parts != after.parts:

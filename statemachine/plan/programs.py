@@ -1,19 +1,23 @@
 """The linked programs of a WfSpec that has a module."""
 
 import json
-import re
 from collections import Counter
 from collections.abc import Callable
 from functools import cached_property, lru_cache, partial
 from typing import Any, Final
 
 from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.api.programs import tree
+from konik.api.programs.serialization import dump, parse_block
+from konik.api.programs.walker import find, rewrite
 from konik.statemachine import version
-from konik.statemachine.plan.clauses import Clauses
+from konik.statemachine.plan.batch_uses import BatchUses
+from konik.statemachine.plan.clauses import UNDO_STACK, Clauses
 from konik.statemachine.plan.conditions import Conditions
 from konik.statemachine.plan.dataflow import Dataflow
 from konik.statemachine.plan.fixed_values import FixedValues
 from konik.statemachine.plan.labels import Label, label
+from konik.statemachine.plan.node_code import CodeSearch
 from konik.statemachine.plan.restart_arguments import RestartArguments
 from konik.statemachine.plan.structure import WorkflowStructure
 from konik.statemachine.plan.usages import Usages
@@ -26,15 +30,19 @@ from konik.statemachine.rejection import Rejection
 from konik.statemachine.values.walk import walk
 
 _SETS_OF_HANDLERS_KEPT: Final = 16
-_HANDOVER: Final = re.compile(
-    r'\["do",\["method",\["var","%undo-[^"]*"\],"extend",\[(\["var","%undo-[^"]*"\])\],\{\}\]\],'
-    r'\["do",\["method",\1,"clear",\[\],\{\}\]\],'
-)
-"""The statements with which a compiled branch gives its compensations to its parent, directly before its EXIT."""
 
 
 class Programs:
     """Links each program on first use and keeps it. Linking raises InvalidProgram, but not for a registered WfSpec."""
+
+    # `released/untyped/` replaces these for the entries of earlier versions.
+    search = CodeSearch()
+    batch_uses = BatchUses()
+    _clauses_class: type[Clauses] = Clauses
+    _conditions_class: type[Conditions] = Conditions
+    _dataflow_class: type[Dataflow] = Dataflow
+    _flows_class: type[ValueFlows] = ValueFlows
+    _usages_class: type[Usages] = Usages
 
     def __init__(self, spec: WfSpec, active: int = version.KNOWN) -> None:
         self._spec = spec
@@ -65,13 +73,13 @@ class Programs:
     @cached_property
     def dataflow(self) -> Dataflow:
         """Only migrations need it. Raises FAILED_PRECONDITION."""
-        return Dataflow(self._spec, self.module.definitions.inputs)
+        return self._dataflow_class(self._spec, self.module.definitions.inputs)
 
     def dataflow_of(self, thread: str) -> Dataflow | None:
         """Returns None for a ThreadSpec that is too complex to analyse."""
         if thread not in self._dataflows:
             try:
-                self._dataflows[thread] = Dataflow(self._spec, self.module.definitions.inputs, thread)
+                self._dataflows[thread] = self._dataflow_class(self._spec, self.module.definitions.inputs, thread)
             except Rejection:
                 self._dataflows[thread] = None
         return self._dataflows[thread]
@@ -84,11 +92,11 @@ class Programs:
     @cached_property
     def restart_arguments(self) -> Callable[[frozenset[str] | None, bool], RestartArguments]:
         """A cached function that analyses the restarts, given the events that a run handled before its last one."""
-        return lru_cache(_SETS_OF_HANDLERS_KEPT)(partial(RestartArguments, self._spec, self.document))
+        return lru_cache(_SETS_OF_HANDLERS_KEPT)(partial(RestartArguments, self._spec, self.document, self.search))
 
     @cached_property
     def structure(self) -> WorkflowStructure:
-        return WorkflowStructure(self._spec, self.document)
+        return WorkflowStructure(self._spec, self.document, self.search)
 
     @cached_property
     def fixed_values(self) -> FixedValues:
@@ -96,12 +104,12 @@ class Programs:
 
     @cached_property
     def usages(self) -> Usages:
-        return Usages(self._spec)
+        return self._usages_class(self._spec)
 
     @cached_property
     def flows(self) -> ValueFlows:
         """Only migrations need it. Raises FAILED_PRECONDITION."""
-        return ValueFlows(self._spec, self.module.definitions.inputs)
+        return self._flows_class(self._spec, self.module.definitions.inputs)
 
     @cached_property
     def has_masks(self) -> bool:
@@ -109,12 +117,12 @@ class Programs:
 
     @cached_property
     def conditions(self) -> Conditions:
-        return Conditions(self._spec, self.owned[self._spec.entrypoint_thread_name])
+        return self._conditions_class(self._spec, self.owned[self._spec.entrypoint_thread_name])
 
     @cached_property
     def clauses(self) -> dict[str, Clauses]:
         """The `try` statements of each thread, by the name of its ThreadSpec."""
-        return {name: Clauses(thread) for name, thread in self._spec.thread_specs.items()}
+        return {name: self._clauses_class(thread) for name, thread in self._spec.thread_specs.items()}
 
     @cached_property
     def statements_of_steps(self) -> Counter[tuple[Label, str]]:
@@ -131,9 +139,20 @@ class Programs:
     def without_handover(self, text: str) -> Program:
         """Links a program for a branch that keeps its compensations, because its result is discarded."""
         if text not in self._without_handover:
-            kept, removed = _HANDOVER.subn("", text)
-            self._without_handover[text] = self.module.statements(kept) if removed else self.statements(text)
+            self._without_handover[text] = self.module.statements(self._cut_handover(text))
         return self._without_handover[text]
+
+    def _cut_handover(self, text: str) -> str:
+        """Removes the statements with which a branch gives its compensations to its parent, before its EXIT."""
+        block, handover = parse_block(text), set[tree.Node]()
+        for call in find(block, tree.MethodCall):
+            match call:
+                case tree.MethodCall(tree.Var(parent), "extend", [tree.Var(own) as stack]):
+                    if parent.startswith(UNDO_STACK) and own.startswith(UNDO_STACK):
+                        handover |= {tree.Do(call), tree.Do(tree.MethodCall(stack, "clear"))}
+        if not handover:
+            return text or "[]"
+        return dump(rewrite(block, lambda node: None if isinstance(node, tree.Do) and node in handover else node))
 
     def expression(self, text: str) -> Expression:
         if text not in self._expressions:

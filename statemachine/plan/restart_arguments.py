@@ -1,11 +1,13 @@
 """Decides whether two versions restart alike, in arguments and time. See `sdk/compiler/restart_digests.py`."""
 
+import json
 from collections.abc import Container
 from typing import Any
 
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.statemachine.plan.dataflow import programs_of
+from konik.api.programs.serialization import dump
 from konik.statemachine.plan.early_code import early_code, is_guarded
+from konik.statemachine.plan.node_code import CodeSearch, code_of
 from konik.statemachine.plan.structure import WorkflowStructure
 from konik.statemachine.released.restart_slices import sliced
 
@@ -13,7 +15,9 @@ from konik.statemachine.released.restart_slices import sliced
 class RestartArguments:
     """An argument is the same if the code that can run before a restart is, or the compiler's digest for it."""
 
-    def __init__(self, spec: WfSpec, module: dict[str, Any], handled: frozenset[str] | None, is_sliced: bool) -> None:
+    def __init__(
+        self, spec: WfSpec, module: dict[str, Any], search: CodeSearch, handled: frozenset[str] | None, is_sliced: bool
+    ) -> None:
         """`handled` has the events whose handlers the run has started before a restart. None means any."""
         body = spec.thread_specs[spec.entrypoint_thread_name]
         self._passed = {name for node in body.nodes.values() for name in node.exit.restart.inputs}
@@ -25,11 +29,13 @@ class RestartArguments:
         early = early_code(spec, handled)
         if is_sliced:
             early = sliced(early, module)
-        used = WorkflowStructure(early, module | {"inputs": []}).temporaries
+        used = WorkflowStructure(early, module | {"inputs": []}, search).temporaries
         # A parameter that this code neither uses nor passes has its default after a restart, in any version.
         while self._parameters and self._parameters[-1] not in used:
             self._parameters.pop()
-        self._code = WorkflowStructure(early, module | _definitions(early, module) | {"inputs": self._parameters})
+        self._code = WorkflowStructure(
+            early, module | _definitions(early, module) | {"inputs": self._parameters}, search
+        )
 
     def _is_kept_by(self, new: "RestartArguments") -> bool:
         """The structure knows parameters by position, but a value stays with a name that both versions have."""
@@ -62,7 +68,7 @@ def _definitions(spec: WfSpec, module: dict[str, Any]) -> dict[str, Any]:
     types = module.get("variables", {})
     pending: list[Any] = [*module.get("inputs", ())]
     nodes = [node for each in spec.thread_specs.values() for node in each.nodes.values()]
-    pending += (code for node in nodes for code in programs_of(node))
+    pending += json.loads(dump(list(map(code_of, nodes))))
     # A task's error can get a class that no program names.
     only_if_named = ("record",) if any(map(is_guarded, nodes)) else ("record", "exception")
     pending += (id for id, each in classes.items() if each.get("kind") not in only_if_named)

@@ -7,9 +7,12 @@ from typing import Any
 
 from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node, ThreadSpec, WfSpec
+from konik.api.programs.serialization import dump, parse_argument, parse_block, parse_functions
+from konik.api.programs.walker import Code
 from konik.statemachine.plan.annotations import clear_annotations
 from konik.statemachine.plan.dataflow import branches_of
 from konik.statemachine.plan.labels import label
+from konik.statemachine.plan.node_code import CodeSearch
 from konik.statemachine.programs import language
 from konik.statemachine.values.walk import walk
 
@@ -29,7 +32,8 @@ def leading_to(thread: ThreadSpec, targets: Iterable[str]) -> set[str]:
 class Structure:
     """Some threads of a WfSpec, with threads, nodes and temporaries numbered in the order of their first use."""
 
-    def __init__(self, spec: WfSpec) -> None:
+    def __init__(self, spec: WfSpec, search: CodeSearch) -> None:
+        self._search = search
         self.threads: dict[str, int] = {}
         self.nodes: dict[tuple[str, str], int] = {}
         self.temporaries: dict[str, int] = {}
@@ -87,9 +91,9 @@ class Structure:
                 if field in part.DESCRIPTOR.fields_by_name:
                     part.ClearField(field)
             if isinstance(part, VariableAssignment) and part.program:
-                part.program = json.dumps(self._code(json.loads(part.program)))
+                part.program = self._text(parse_argument(part.program))
         if node.HasField("nop"):
-            node.nop.program, node.nop.source = json.dumps(self._code(json.loads(node.nop.program or "[]"))), ""
+            node.nop.program, node.nop.source = self._text(parse_block(node.nop.program)), ""
         elif node.HasField("wait_for_child_wf"):
             node.wait_for_child_wf.Clear()
         elif branches := [str(self._thread(name)) for name in branches_of(node)]:
@@ -97,15 +101,8 @@ class Structure:
             node.start_multiple_threads.group.branches[:] = branches
         return node
 
-    def _code(self, code: Any) -> Any:
-        match code:
-            case ["var" | "forget" as kind, *names] if all(type(name) is str for name in names):
-                return [kind, *map(self._name, names)]
-            case list():
-                return list(map(self._code, code))
-            case dict():
-                return {key: self._code(part) for key, part in code.items()}
-        return code
+    def _text(self, code: Code) -> str:
+        return dump(self._search.renamed(code, self._name))
 
     def _name(self, name: str) -> str:
         if name not in self._owners:
@@ -119,8 +116,8 @@ class WorkflowStructure(Structure):
     Parameters are numbered by their positions.
     """
 
-    def __init__(self, spec: WfSpec, module: dict[str, Any]) -> None:
-        super().__init__(spec)
+    def __init__(self, spec: WfSpec, module: dict[str, Any], search: CodeSearch) -> None:
+        super().__init__(spec, search)
         self._calls = list[tuple[list[bytes], int]]()
         self._masked = set[object]()
         for name, thread in sorted(spec.thread_specs.items()):
@@ -133,8 +130,8 @@ class WorkflowStructure(Structure):
         for it in body.interrupt_defs:
             self.parts.append([it.external_event_def_id, it.replies, it.concurrent, self._thread(it.handler_spec_name)])
         self._add_pending()
-        functions = {id: each for id, each in module.get("functions", {}).items() if id != language.FUNCTION}
-        self.parts.append(json.dumps([self._code(functions), module.get("classes"), module.get("decimal")]))
+        functions = {id: each for id, each in parse_functions(module).items() if id != language.FUNCTION}
+        self.parts.append(json.dumps([self._text(functions), module.get("classes"), module.get("decimal")]))
         declared = (it.var_def for _, each in sorted(spec.thread_specs.items()) for it in each.variable_defs)
         self._masked |= {self.temporaries.get(each.name) for each in declared if each.type_def.masked}
 

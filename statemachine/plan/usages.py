@@ -1,31 +1,38 @@
 """Recognises a renamed variable of a workflow's body: the same statements use it in the same positions."""
 
-import json
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from hashlib import blake2b
-from typing import Any
+
+from msgspec.structs import replace
 
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.statemachine.plan.dataflow import lists_in, names_in, programs_of
+from konik.api.programs import tree
+from konik.api.programs.serialization import dump
+from konik.api.programs.walker import Code, names_in, rewrite
 from konik.statemachine.plan.labels import label
+from konik.statemachine.plan.node_code import code_of
 
 
 class Usages:
     def __init__(self, spec: WfSpec) -> None:
         uses = defaultdict[str, Counter[tuple[bytes, int]]](Counter)
         for node in (node for thread in spec.thread_specs.values() for node in thread.nodes.values()):
-            programs = list(programs_of(node))
-            for statement in _statements(programs) if node.HasField("nop") else [[label(node).name, programs]]:
-                names = names_in([statement])
-                for part in lists_in(statement):
-                    if part[:1] in (["var"], ["local"], ["at"], ["exit"]):
-                        del part[1:]
-                shape = blake2b(json.dumps(statement).encode(), digest_size=16).digest()
+            code = code_of(node)
+            for statement in _statements(code) if node.HasField("nop") else [[label(node).name, code]]:
+                names, anonymous = self._split(statement)
+                shape = blake2b(dump(anonymous).encode(), digest_size=16).digest()
                 for position, name in enumerate(names):
                     uses[name][shape, position] += 1
         declared = spec.thread_specs[spec.entrypoint_thread_name].variable_defs
         self._uses = {each.var_def.name: frozenset(uses[each.var_def.name].items()) for each in declared}
+
+    def _split(self, statement: Code) -> tuple[list[str], Code]:
+        """Returns the names in a statement, and the statement without its names and numbers."""
+        numbered = tree.Var, tree.Local, tree.SetPlace, tree.Exit
+        return names_in(statement), rewrite(
+            statement, lambda it: it.with_parts([""]) if isinstance(it, numbered) else it
+        )
 
     def is_used(self, name: str) -> bool:
         return bool(self._uses.get(name))
@@ -38,9 +45,18 @@ class Usages:
         return min(after - before) if len(after - before) == len(before - after) == 1 else name
 
 
-def _statements(blocks: Iterable[Any]) -> Iterator[Any]:
+def _statements(block: Iterable[tree.Node]) -> Iterator[Code]:
     """Yields the head of a condition or a loop apart from its blocks."""
-    for statement in (statement for block in blocks for statement in block):
-        head = {"if": 2, "while": 2, "for": 3, "advance": 3}.get(statement[0], len(statement))
-        yield statement[:head]
-        yield from _statements(statement[head:])
+    for statement in block:
+        match statement:
+            case tree.If(_, then, otherwise):
+                yield replace(statement, then=(), otherwise=())
+                yield from _statements([*then, *otherwise])
+            case tree.While() | tree.For():
+                yield replace(statement, body=(), otherwise=())
+                yield from _statements([*statement.body, *statement.otherwise])
+            case tree.Advance():
+                yield replace(statement, exhausted=())
+                yield from _statements(statement.exhausted)
+            case _:
+                yield statement

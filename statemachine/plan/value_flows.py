@@ -6,13 +6,16 @@ The compiler reuses temporaries, so they are followed along the edges. A variabl
 
 import json
 from collections import defaultdict
-from collections.abc import Iterable
-from typing import Any, Final, Literal, NamedTuple, TypeAlias
+from collections.abc import Callable, Iterable
+from typing import Final, Literal, NamedTuple, TypeAlias
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node, WfSpec
+from konik.api.programs import tree, walker
+from konik.api.programs.serialization import parse_argument, parse_block, parse_functions, stored
+from konik.api.programs.walker import Code, children
 from konik.statemachine.plan import mask_tables
-from konik.statemachine.plan.dataflow import OUTCOME, branches_of, lists_in, local_name
+from konik.statemachine.plan.dataflow import OUTCOME, branches_of, local_name
 from konik.statemachine.plan.labels import label
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.values.walk import walk
@@ -54,12 +57,12 @@ class ValueFlows:
         """The expressions that give readers a value, each after its step or variable, if it has one."""
         self._spec, self._visits, threads = spec, 0, sorted(spec.thread_specs.items())
         self.is_masked = {v.var_def.name: v.var_def.type_def.masked for _, each in threads for v in each.variable_defs}
-        self._drawing = set[str]()
-        self._find_drawing(module.get("functions", {}))
+        self._drawing, self._programs = set[str](), dict[str, Code]()
+        self._find_drawing(parse_functions(module))
         self._contents = dict.fromkeys(self.is_masked, _NOTHING)
         self._arriving = defaultdict[tuple[str, str], dict[str, _Parts]](dict)
         for name in sorted(inputs):
-            self._assign(["var", name], frozenset([(Source("input", name), "")]), {})
+            self._assign(tree.Var(name), frozenset([(Source("input", name), "")]), {})
         nodes = [(thread, name) for thread, each in threads for name in each.nodes]
         # In the order of the source, few rounds are needed.
         nodes.sort(key=lambda at: (at[1].find("-"), at[1].partition("-")[0], self._node_at(at).HasField("nop"), at))
@@ -93,7 +96,7 @@ class ValueFlows:
         if kind == "nop":
             if node.nop.masked:
                 self.masked_code[at] = node.nop.program
-            self._read(json.loads(node.nop.program or "[]"), held)
+            self._read(self._parsed(node.nop.program, parse_block), held)
         else:
             self._read_arguments(at, kind, name, held)
             held[OUTCOME] = frozenset([(Source("result", name, at), "")])
@@ -106,84 +109,103 @@ class ValueFlows:
         for edge in node.failure_edges:
             error: _Parts = frozenset([(Source("error", name, at), "")])
             self._merge(self._arriving[at] | held | {OUTCOME: error}, self._arriving[at[0], edge.sink_node_name])
-        self._read(["exit", 0], held)
+        self._read(tree.Exit(0), held)
 
     def _read_arguments(self, at: tuple[str, str], kind: str, step: str, held: dict[str, _Parts]) -> None:
         is_result = self._thread == self._spec.entrypoint_thread_name and self._node.exit.HasField("return_content")
         for path, argument in walk(getattr(self._node, kind), ""):
             if isinstance(argument, VariableAssignment) and argument.program:
-                parts = self._read(json.loads(argument.program), held)
+                parts = self._read(code := self._parsed(argument.program, parse_argument), held)
                 for source, _ in parts:
                     self.steps[source].add(step)
                 # A result, a published event and a form are meant to be read, so they do not count as showing a secret.
                 if argument.masked or "variables[" in path or not (is_result or kind in _MEANT_TO_BE_READ):
                     self._reach(parts, argument.masked)
-                    self._note(step, json.loads(argument.program), argument.masked)
+                    self._note(step, code, argument.masked)
                 if argument.masked:
                     self.masked_code[(*at, path)] = argument.program
 
-    def _read(self, code: Any, held: dict[str, _Parts]) -> _Parts:
+    def _parsed(self, text: str, parse: Callable[[str], Code]) -> Code:
+        if text not in self._programs:
+            self._programs[text] = parse(text)
+        return self._programs[text]
+
+    def _read(self, code: Code, held: dict[str, _Parts]) -> _Parts:
         """Returns what an expression is computed from, and applies the code's assignments to `held`."""
         found = _NOTHING
         match code:
-            case ["var" | "local", str(name)]:
+            case tree.Var(name) | tree.Local(name):
                 found = self._contents.get(name) or held.get(name, _NOTHING)
-            case ["output", _] | ["caught"]:
+            case tree.StepOutput() | tree.Caught():
                 found = held.get(OUTCOME, _NOTHING)
-            case ["attribute", owner, str(name)]:
+            case tree.Attribute(owner, name):
                 found = frozenset((source, name) for source, _ in self._read(owner, held))
-            case ["at", int(number)]:
+            case tree.SetPlace(int(number)):
                 self._place = "".join(self._node.places[number : number + 1])
-            case ["exit", int(number)]:
+            case tree.Exit(number):
                 for edge in self._node.outgoing_edges[number : number + 1]:
                     self._merge(held, self._arriving[self._thread, edge.sink_node_name])
                 held.clear()
-            case ["if", test, then, otherwise]:
+            case tree.If(test, then, otherwise):
                 self._use(test, held)
                 self._read(then, other := dict(held))
                 self._read(otherwise, held)
                 self._merge(other, held)
-            case ["assign" | "let" | "for" | "advance", target, value, *blocks]:
+            case tree.Assign(target, value) | tree.Let(target, value):
                 self._assign(target, found := self._use(value, held), held)
                 _alias(target, value, held)
-                self._read(["try", *blocks], held)
-            case ["try" | "while", *blocks]:
-                for block in blocks:
-                    self._read(block, other := dict(held))
-                    self._merge(other, held)
-            case ["log", *parts]:
-                self._reach(self._read(parts, held), self._node.nop.masked)
+            case tree.For(target, value, body, otherwise):
+                self._read(tree.Assign(target, value), held)
+                self._read_optional([body, otherwise], held)
+            case tree.Advance(target, value, exhausted):
+                self._read(tree.Assign(target, value), held)
+                self._read_optional([exhausted], held)
+            case tree.While(test, body, otherwise):
+                self._read_optional([test, body, otherwise], held)
+            case tree.Try(body, handlers, otherwise, final):
+                self._read_optional([body, handlers, otherwise, final], held)
+            case tree.WriteLog(_, message):
+                self._reach(self._read(message, held), self._node.nop.masked)
                 self._note("", code, self._node.nop.masked)
-            case ["do" | "raise" | "assert", *parts]:
-                self._use(parts, held)
-            case ["method", owner, name, *arguments] if name in _STORING_METHODS:
-                self._assign(["item", owner, None], self._read(arguments, held), held)
+            case tree.Do(value):
+                self._use([value], held)
+            case tree.RaiseError(error, cause):
+                self._use([error, *cause], held)
+            case tree.MethodCall(owner, name, arguments, keywords) if name in _STORING_METHODS:
+                self._assign(owner, self._read([arguments, keywords], held), held, is_added=True)
                 found = self._read(owner, held)
-            case list() | dict():
-                found = found.union(
-                    *(self._read(each, held) for each in (code.values() if type(code) is dict else code))
-                )
+            case _:
+                found = found.union(*(self._read(each, held) for each in children(code)))
                 found |= {(Source("draw", self._place), "")} if self._may_draw(code) else _NOTHING
         self._spend(1 + len(found))
         return found
 
-    def _find_drawing(self, functions: dict[str, Any]) -> None:
-        parts = [(id, part) for id, each in functions.items() for part in lists_in(each)]
+    def _read_optional(self, blocks: Iterable[Code], held: dict[str, _Parts]) -> None:
+        """Reads code that may not run, or not to its end."""
+        for block in blocks:
+            self._read(block, other := dict(held))
+            self._merge(other, held)
+
+    def _parts_of(self, function: tree.FunctionDefinition) -> Iterable[Code]:
+        return walker.walk(function)
+
+    def _find_drawing(self, functions: dict[str, tree.FunctionDefinition]) -> None:
+        parts = [(id, part) for id, each in functions.items() for part in self._parts_of(each)]
         while found := {id for id, part in parts if id not in self._drawing and self._may_draw(part)}:
             self._drawing |= found
             self._spend(len(parts) * len(self._drawing))
 
-    def _may_draw(self, code: Any) -> bool:
+    def _may_draw(self, code: Code) -> bool:
         match code:
-            case ["call", str(name), *_]:
+            case tree.BuiltInCall(name):
                 return name.startswith(_DRAWS)
-            case ["function", str(id), *_]:
+            case tree.FunctionCall(id):
                 return id in self._drawing
-            case ["method", _, str(name), *_]:
+            case tree.MethodCall(_, name):
                 return any(id.endswith(f".{name}") for id in self._drawing)
         return False
 
-    def _use(self, code: Any, held: dict[str, _Parts]) -> _Parts:
+    def _use(self, code: Code, held: dict[str, _Parts]) -> _Parts:
         """An unmasked program can quote a value in an error. A failure that it raises again keeps its own mask."""
         parts = self._read(code, held)
         if self._node.HasField("nop") and not self._node.nop.masked:
@@ -191,31 +213,31 @@ class ValueFlows:
             self._note("", code, is_masked=False)
         return parts
 
-    def _note(self, reader: str, code: Any, is_masked: bool) -> None:
+    def _note(self, reader: str, code: Code, is_masked: bool) -> None:
         if not is_masked:
-            self.unmasked_code.add((reader, json.dumps(code)))
+            self.unmasked_code.add((reader, json.dumps(code, default=stored)))
 
-    def _assign(self, target: Any, parts: _Parts, held: dict[str, _Parts], is_added: bool = False) -> None:
+    def _assign(self, target: Code, parts: _Parts, held: dict[str, _Parts], is_added: bool = False) -> None:
         match target:
-            case ["var", str(name)] if name in self._contents:
+            case tree.Var(name) if name in self._contents:
                 self._reach(parts, is_masked := self.is_masked[name])
                 self._note(name, target, is_masked)
                 self._contents[name] |= {(source, None if is_masked else field) for source, field in parts}
                 for source, _ in parts:
                     self.variables[source][name] = None
-            case ["var" | "local", str(name)]:
+            case tree.Var(name) | tree.Local(name):
                 held[name] = parts | held.get(name, _NOTHING) if is_added else parts
                 for source, _ in parts if local_name(name) else ():
                     if source.kind == "error" and not self.has_masked_arguments(source):
                         self.fields[source] = {"": False}
                 for owner, _ in sorted(held.get(f"&{name}", ())) if is_added else ():
                     if not parts <= held.get(owner.name, _NOTHING):
-                        self._assign(["var", owner.name], parts, held, is_added=True)
-            case ["unpack" | "star", *targets]:
-                for each in targets:
+                        self._assign(tree.Var(owner.name), parts, held, is_added=True)
+            case tree.Unpack() | tree.StarTarget():
+                for each in children(target):
                     self._assign(each, parts, held)
-            case ["item" | "attribute" | "method", owner, key, *_]:
-                self._assign(owner, parts | self._read(key, held), held, is_added=True)
+            case tree.Item(whole, key) | tree.Attribute(whole, key) | tree.MethodCall(whole, key):
+                self._assign(whole, parts | self._read(key, held), held, is_added=True)
 
     def _reach(self, parts: _Parts, is_masked: bool) -> None:
         for source, field in parts:
@@ -240,12 +262,12 @@ def _size(*tables: dict[str, _Parts]) -> int:
     return sum(len(parts) for each in tables for parts in each.values())
 
 
-def _alias(target: Any, value: Any, held: dict[str, _Parts]) -> None:
+def _alias(target: Code, value: Code, held: dict[str, _Parts]) -> None:
     """Notes under `&x` the name that holds the object of `x`, and so gets whatever is stored in that object."""
     match target, value:
-        case _, ["item" | "attribute" | "method", owner, *_]:
-            _alias(target, owner, held)
-        case ["var", str(name)], ["var", str(owner)]:
+        case _, tree.Item(whole) | tree.Attribute(whole) | tree.MethodCall(whole):
+            _alias(target, whole, held)
+        case tree.Var(name), tree.Var(owner):
             held[f"&{name}"] = frozenset([(Source("name", owner), None)])
-        case ["var", str(name)], _:
+        case tree.Var(name), _:
             held.pop(f"&{name}", None)

@@ -4,17 +4,21 @@ A record is adapted when it is next loaded: it loses removed fields and gets the
 class was removed or renamed raises Unsupported when it is used.
 """
 
-import json
 import re
 from collections.abc import Iterator
 from datetime import timedelta
 from typing import Any, Final, NamedTuple
 
+from konik.api.programs import tree
+from konik.api.programs.serialization import parse_function
+from konik.api.programs.walker import find, rewrite
+from konik.statemachine import version
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.values.classes import Classes, EnumClass, EnumMember, RecordClass
 from konik.statemachine.programs.values.kinds import Record, Sequence
 from konik.statemachine.programs.values.mappings import Dict, HashTable
+from konik.statemachine.released.untyped.lists import factory_texts
 
 _CONTAINERS: Final = ("list", "set", "frozenset", "vartuple", "tuple", "dict", "counter")
 
@@ -70,7 +74,7 @@ class Doubt(NamedTuple):
         return self.keys <= document.keys() and all(document[key] == value for key, value in self.only_if.items())
 
 
-def doubts(old: Any, new: Any) -> Iterator[Doubt]:
+def doubts(old: Any, new: Any, active: int = version.KNOWN) -> Iterator[Doubt]:
     """Finds renamed fields and changed defaults in the JSON of two modules. A new class may be a renamed one."""
     before, after = (
         {
@@ -88,11 +92,12 @@ def doubts(old: Any, new: Any) -> Iterator[Doubt]:
         successors = dict(zip(positions, heir, strict=False))
         for key, entry in fields.items():
             name, only_if = f"{cls['name']}.{entry['name']}", {}
+            default = _default(entry, old, active)
             if successors.get(key, key) != key:
                 text = f", whose position the new code gives to `{successors[key]}`"
             elif key not in heir and (added := [each for each in heir if each not in fields]):
                 text = f", which the new field `{added[0]}` would not get"
-            elif (default := _default(entry, old)) is None or _default(heir.get(key, {}), new) in (None, default):
+            elif default is None or _default(heir.get(key, {}), new, active) in (None, default):
                 continue
             elif "default" in entry:
                 text, only_if = " with the old default", {key: entry["default"]}
@@ -125,15 +130,17 @@ def may_encode(text: str, member: EnumMember) -> bool:
     return text == str(member.value) or bool(is_combination)
 
 
-def _default(field: dict[str, Any], module: Any) -> object:
+def _default(field: dict[str, Any], module: Any, active: int) -> object:
     """Returns the constant, or the code of the factory and of the functions that it calls. None if it has neither."""
     if "default" in field or "factory" not in field:
         return [field["default"]] if "default" in field else field.get("digest")
-    ids, texts = [field["factory"]], []
+    if not version.TYPED_ANALYSES.is_in(active):
+        return factory_texts(field, module)
+    ids, functions = [field["factory"]], []
     for id in ids:
-        texts.append(re.sub(r'\["at", \d+\]', "", json.dumps(module["functions"].get(id), ensure_ascii=False)))
-        ids.extend(each for each in re.findall(r'\["function", "([^"]*)"', texts[-1]) if each not in ids)
-    return tuple(texts)
+        functions.append(parse_function(module["functions"][id]))
+        ids.extend(each.function_id for each in find(functions[-1], tree.FunctionCall) if each.function_id not in ids)
+    return rewrite(functions, lambda node: None if isinstance(node, tree.SetPlace) else node)
 
 
 def includes(wider: Any, narrower: Any) -> bool:

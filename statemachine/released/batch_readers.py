@@ -3,7 +3,6 @@
 from collections.abc import Collection
 from functools import cache
 
-from konik.statemachine.plan.batch_uses import receivers
 from konik.statemachine.plan.batches import CollectCall
 from konik.statemachine.plan.clauses import is_finally
 from konik.statemachine.runs import failures
@@ -41,7 +40,7 @@ def _is_read(at: At, batch: CollectCall, steps: list[str] | None, classes: Colle
 
     @cache
     def passes_on(clause: str, in_finally: bool) -> bool:
-        return any(receivers(plan.spec, thread, clause, batch.holders, in_finally=in_finally))
+        return any(plan.programs.batch_uses.receivers(plan.spec, thread, clause, batch.holders, in_finally=in_finally))
 
     def is_read_after(step: str) -> bool:
         for edge in edges(step):

@@ -4,8 +4,8 @@ import json
 import re
 from typing import Final
 
-from konik.statemachine.plan.dataflow import names_in
 from konik.statemachine.plan.programs import Programs
+from konik.statemachine.released.untyped.lists import names_in
 
 _HELPER: Final = re.compile(r'\["var","%[^"]*\.|\["function","[^%]')
 """A helper's variable, or a call. The functions that start with `%` are the compiler's own, and have no masks."""

@@ -10,9 +10,10 @@ from itertools import count
 from typing import Any, Final
 
 from konik.api.pb.wf_spec_pb2 import Node, ThreadSpec, WfSpec
-from konik.statemachine.plan.dataflow import OUTCOME, lists_in, names_in, programs_of
+from konik.statemachine.plan.dataflow import OUTCOME
 from konik.statemachine.plan.early_code import LATE, early_code, is_guarded, replace_nodes
 from konik.statemachine.plan.structure import leading_to
+from konik.statemachine.released.untyped.lists import lists_in, names_in, programs_of
 
 _CALLS: Final = ("task", "throw_event", "user_task")
 _CLOCKS: Final = ("datetime.datetime.now", "time.time")
@@ -79,7 +80,8 @@ class _Splitter:
     def _add(self, statement: Any, *sinks: str) -> str:
         self.statements[name := f"%{next(self._numbers)}"] = statement
         edges = [{"sink_node_name": each} for each in sinks]
-        self._body.nodes[name].CopyFrom(Node(nop={"program": json.dumps([statement])}, outgoing_edges=edges))
+        whole = [*statement, []] if statement[0] in ("if", "advance") else statement
+        self._body.nodes[name].CopyFrom(Node(nop={"program": json.dumps([whole])}, outgoing_edges=edges))
         return name
 
 

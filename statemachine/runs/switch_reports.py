@@ -9,7 +9,6 @@ from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.rounds import periods
 from konik.statemachine.plan.rounds.carry import LoopVerdict, Remark
 from konik.statemachine.plan.rounds.comparison import compare
-from konik.statemachine.plan.structure import WorkflowStructure
 
 
 def of_family(old: periods.Family, new: periods.Family, accept: Collection[str]) -> VersionSwitch:
@@ -61,8 +60,7 @@ def _has_same_body(old: Plan, new: Plan) -> bool:
     """The source shows the options of calls, and the structure shows the values of constants."""
     if [each.text for each in old.spec.sources] != [each.text for each in new.spec.sources]:
         return False
-    before, after = (WorkflowStructure(each.spec, each.programs.document) for each in (old, new))
-    return before.is_kept_by(after)
+    return old.programs.structure.is_kept_by(new.programs.structure)
 
 
 def of_loop(loop: LoopVerdict, accept: Collection[str]) -> Verdict:

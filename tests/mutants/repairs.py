@@ -23,7 +23,7 @@ MUTANTS = (
     Mutant(
         "a retry keeps the iterator of its comprehension",
         "konik.statemachine.plan.dataflow",
-        'part[:2] == ["call", "iter"]',
+        'self.search.calls(point.statement, "iter")',
         "False",
         TESTS + "test_assignments.py::test_a_comprehension_finishes_its_old_sequence",
     ),

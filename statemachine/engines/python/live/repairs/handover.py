@@ -20,7 +20,8 @@ from konik.statemachine.engines.python.live.steps import task
 from konik.statemachine.plan import pairing
 from konik.statemachine.plan.carryover import WAITS, Carryover, Mismatch, carryover, carryover_during
 from konik.statemachine.plan.compiled import NodePlan, Plan
-from konik.statemachine.plan.dataflow import UNASSIGNED, names_in, programs_of
+from konik.statemachine.plan.dataflow import UNASSIGNED
+from konik.statemachine.plan.node_code import code_of
 from konik.statemachine.plan.programs import Programs
 from konik.statemachine.programs import class_changes
 from konik.statemachine.programs.session import Session
@@ -74,9 +75,11 @@ def _computed_options(at: At, plan: Plan, target: NodePlan) -> dict[str, str]:
     """Returns the old name of each temporary that the call's options read. Both versions must compute it alike."""
     old, new, kept = at.run.plan.programs, plan.programs, {}
     held = {
-        _computation(old, at.plan, name): name for name in _read_by_options(at.plan) if name in old.dataflow.temporaries
+        _computation(old, at.plan, name): name
+        for name in _read_by_options(old, at.plan)
+        if name in old.dataflow.temporaries
     }
-    for name in _read_by_options(target):
+    for name in _read_by_options(new, target):
         if name not in new.dataflow.temporaries:
             if (
                 not old.dataflow.origins(at.plan.name, name) - {UNASSIGNED}
@@ -92,17 +95,16 @@ def _computed_options(at: At, plan: Plan, target: NodePlan) -> dict[str, str]:
     return kept
 
 
-def _read_by_options(call: NodePlan) -> list[str]:
+def _read_by_options(programs: Programs, call: NodePlan) -> list[str]:
     options = Node(task=call.node.task)
     options.task.ClearField("variables")
-    return names_in(programs_of(options))
+    return programs.search.names_in(code_of(options))
 
 
 def _computation(programs: Programs, call: NodePlan, name: str) -> tuple[object, ...]:
     """Origins omit the code of functions and of other temporaries, so all functions or the whole statement count."""
     origins = programs.dataflow.origins(call.name, name)
-    has_call = any('["function",' in each for each in origins)
-    has_parts = any(each.count('["temporary", ""]') > 1 for each in origins)
+    has_call, has_parts = programs.dataflow.omissions(call.name, name)
     return origins, has_call and str(programs.document["functions"]), has_parts and call.node.source
 
 

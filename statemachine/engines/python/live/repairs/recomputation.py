@@ -1,17 +1,18 @@
 """Computes the arguments of a step again, after an operator or a handler has changed variables that they depend on."""
 
-import json
 from collections.abc import Iterable, Mapping
 
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.retracing_pb2 import KeptRepair
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.serialization import dump, parse_argument
+from konik.api.programs.walker import names_in
 from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.live.sessions import recording
 from konik.statemachine.engines.python.live.sessions.host import RunHost
 from konik.statemachine.plan.clauses import is_finally
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.dataflow import Preamble, lists_in, names_in
+from konik.statemachine.plan.dataflow import Preamble
 from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.programs.session import ProgramFailed
 from konik.statemachine.runs.wf_runs import Run
@@ -35,6 +36,7 @@ class Recomputation:
     def __init__(self, run: Run, plan: Plan, thread_spec: str, step: str, changed: Iterable[str]) -> None:
         self._run, self._module, flow = run, plan.programs.module, plan.programs.dataflow_of(thread_spec)
         self._programs, self._flow, self._step = plan.programs, flow, plan.threads[thread_spec].nodes[step]
+        self._search = plan.programs.search
         names = {recording.name_in(plan, run, name) for name in changed}
         self.names = sorted(names if flow is None else names & flow.sources(step))
         """The changed variables that the step depends on."""
@@ -45,11 +47,11 @@ class Recomputation:
         if self.preamble is None or not (statements := self.preamble.statements):
             return self.preamble is not None or not self.names
         trial = trial or ProbingSession(self._module, RunHost(self._run))
-        read = sorted(set(names_in(statements)) - {each[1][1] for each in statements})
+        read = sorted(set(self._search.names_in(statements)) - set(self.preamble.targets))
         try:
             before = [trial.show(thread, name) for name in read]
-            trial.run(self._module.statements(json.dumps(statements)), thread)
-            advances = None in before and any(part[:2] == ["call", "next"] for part in lists_in(statements))
+            trial.run(self._module.statements(dump(statements)), thread)
+            advances = None in before and self._search.calls(statements, "next")
             return not advances and before == [trial.show(thread, name) for name in read]
         except ProgramFailed:
             return False
@@ -91,14 +93,15 @@ class Recomputation:
         is_known = True
         try:
             for statement in self.preamble.statements if self.preamble else ():
-                host.is_volatile = not volatile.isdisjoint(names_in([statement]))
-                trial.run(self._module.statements(json.dumps([statement])), thread)
-                dependent.add(statement[1][1])
+                host.is_volatile = not volatile.isdisjoint(self._search.names_in(statement))
+                trial.run(self._module.statements(dump([statement])), thread)
+                dependent.update(names_in(statement.target))
                 if host.is_volatile:
-                    volatile.add(statement[1][1])
+                    volatile.update(names_in(statement.target))
             passed = (each.value for each in earlier.input_variables)
             for argument in self._step.node.task.variables:
-                old, read = next(passed, None), names_in([json.loads(argument.program or "null")])
+                old = next(passed, None)
+                read = self._search.names_in(argument.program and parse_argument(argument.program))
                 if not dependent.isdisjoint(read):
                     host.is_volatile = not volatile.isdisjoint(read)
                     if trial.evaluate(self._programs.expression(argument.program), thread) != old:
@@ -115,7 +118,7 @@ class Recomputation:
             for name, value in values.items():
                 trial.assign(0, name, value, is_strict=True)
             if self.preamble is not None:
-                trial.run(self._module.statements(json.dumps(self.preamble.statements)), thread)
+                trial.run(self._module.statements(dump(self.preamble.statements)), thread)
             programs = [each.program for each in requests.given(self._step) if each.program]
             return [trial.evaluate(self._programs.expression(each), thread) for each in programs]
         finally:

@@ -1,12 +1,12 @@
 """Runs the programs of one WfRun within one step, and accounts for their fuel, logs and writes."""
 
-import json
 from collections.abc import Iterable, Mapping
 from typing import Self
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.node_run_pb2 import Failure, LogLine, NodeRun
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.serialization import dump
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.scheduling import wakeups
 from konik.statemachine.engines.python.live.sessions import mirror, seeds
@@ -103,9 +103,7 @@ class Evaluator:
         """Computes the arguments of the step at which a migrated run continues."""
         masked = preamble.is_masked or self._run.wf_run.masked
         try:
-            self._session.run(
-                self._programs.module.statements(json.dumps(preamble.statements, separators=(",", ":"))), self._thread
-            )
+            self._session.run(self._programs.module.statements(dump(preamble.statements)), self._thread)
         except ProgramFailed as error:
             raise _raised(self._run, error, masked=masked) from None
         finally:

@@ -17,6 +17,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.plan.dataflow import Preamble
 from konik.statemachine.rejection import Rejection
+from konik.statemachine.released.untyped.dataflow import after_change
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
@@ -151,4 +152,4 @@ def preamble(plan: Plan, thread: ThreadRun, step: NodePlan, names: Sequence[str]
         found = plan.programs.dataflow.preamble(step.name)
     except Rejection:
         return None
-    return None if found is None else found.after_change(names)
+    return None if found is None else after_change(found, names)

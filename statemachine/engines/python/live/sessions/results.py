@@ -1,15 +1,15 @@
 """Reads a task's result as the code after its step will. A TaskDef does not describe the inside of a JSON value."""
 
-import json
-
 from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs import tree
+from konik.api.programs.serialization import dump
+from konik.api.programs.walker import find
 from konik.statemachine import limits
 from konik.statemachine.engines.python.live.sessions.inputs import GivenInputs
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.dataflow import programs_of
-from konik.statemachine.plan.rounds.code import forms_in, parse
+from konik.statemachine.plan.node_code import code_of
 from konik.statemachine.programs.meter import FUEL_MAX
 from konik.statemachine.programs.session import ProgramFailed, Session
 from konik.statemachine.runs.wf_runs import Run
@@ -43,7 +43,7 @@ def _reread(run: Run, step: NodeRunId, values: list[VariableValue], fuel: int) -
         return values
     session = Session(module := plan.programs.module, GivenInputs(run.context, {}))
     session.meter.refill(fuel)
-    typed = module.expression(json.dumps(["encode", None, _type_after(plan, node_run)]))
+    typed = module.expression(dump(tree.Encode(None, _type_after(plan, node_run))))
     try:
         return [session.reread(typed, each) for each in values]
     finally:
@@ -54,5 +54,4 @@ def _type_after(plan: Plan, step: NodeRun) -> object:
     """The next node reads the result, unless nothing uses it."""
     nodes = plan.threads[step.thread_spec_name].nodes
     following = nodes[nodes[step.node_name].edges[0].sink]
-    programs = [parse(each, "l" if following.kind == "nop" else "e") for each in programs_of(following.node)]
-    return next((form[1] for form in forms_in(programs) if form[0] == "output"), "any")
+    return next((each.described for each in find(code_of(following.node), tree.StepOutput)), "any")

@@ -4,12 +4,12 @@ If later code reads the batch, the wait times out, and the failure is raised at 
 wait itself raises it, and the events return to their queue. The thread then continues as if the first wait had failed.
 """
 
-import json
 from collections.abc import Iterator
-from typing import Any
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.node_run_pb2 import Failure, NodeRun
+from konik.api.programs import tree
+from konik.api.programs.serialization import dump
 from konik.statemachine import version
 from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.live.control import abort, handler_failures
@@ -186,5 +186,5 @@ def _expired(at: At, batch: CollectCall) -> str | None:
     return next((clause for clause, test in batch.time_limits() if test is None or not _holds(at, test)), None)
 
 
-def _holds(at: At, test: Any) -> bool:
-    return evaluate(VariableAssignment(program=json.dumps(["encode", test, "bool"])), Scope(at.run, at.thread)).bool
+def _holds(at: At, test: tree.Expression) -> bool:
+    return evaluate(VariableAssignment(program=dump(tree.Encode(test, "bool"))), Scope(at.run, at.thread)).bool

@@ -17,7 +17,7 @@ from konik.statemachine.engines.python.retrace.tracing import findings, history,
 from konik.statemachine.engines.python.retrace.tracing.history import Incomplete
 from konik.statemachine.plan import misreadings, reachability
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.dataflow import names_in, programs_of
+from konik.statemachine.plan.node_code import code_of
 from konik.statemachine.plan.value_flows import Source
 from konik.statemachine.programs import class_changes
 from konik.statemachine.programs.codec.messages import document_of
@@ -179,7 +179,7 @@ def _displaced(name: str, before: Plan, after: Plan) -> str | None:
 
     def uses(plan: Plan) -> list[str]:
         nodes = (node for _, each in sorted(plan.spec.thread_specs.items()) for _, node in sorted(each.nodes.items()))
-        return list(filter(pair, names_in(code for node in nodes for code in programs_of(node))))
+        return list(filter(pair, plan.programs.search.names_in(list(map(code_of, nodes)))))
 
     is_reordered = list(filter(pair, old)) != list(filter(pair, new))
     is_alike = before.entrypoint.types[name] == before.entrypoint.types[other]
@@ -198,8 +198,9 @@ class FieldChanges:
         """`writer` is the version that has received the value. The doubts of the run's own version were accepted."""
         if (key := (writer.spec.id.major_version, writer.spec.id.revision)) not in self._doubts:
             first, own, new = (each.programs.document for each in (writer, self._run.plan, self._plan))
-            accepted = list(class_changes.doubts(first, own))
-            self._doubts[key] = [each for each in class_changes.doubts(first, new) if each not in accepted]
+            active = version.active(self._run.context.txn)
+            accepted = list(class_changes.doubts(first, own, active))
+            self._doubts[key] = [each for each in class_changes.doubts(first, new, active) if each not in accepted]
         if not self._doubts[key]:
             return
         try:

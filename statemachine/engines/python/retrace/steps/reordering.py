@@ -5,7 +5,6 @@ The next steps are computed and compared exactly. For the rest of the future, th
 is unchecked, unless the changed argument cannot get its old value again.
 """
 
-import json
 from collections.abc import Iterator
 from contextlib import suppress
 from copy import copy, deepcopy
@@ -18,8 +17,7 @@ from konik.api.pb.retracing_pb2 import RetracingProgress
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
 from konik.api.programs import tree
-from konik.api.programs.serialization import parse_argument, parse_block
-from konik.api.programs.walker import find
+from konik.api.programs.serialization import parse_argument
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.kernel.requests import Request
@@ -28,9 +26,11 @@ from konik.statemachine.engines.python.retrace.tracing.history import Untraceabl
 from konik.statemachine.engines.python.retrace.tracing.tracer import BEFORE_STEP, FAILED, Tracer
 from konik.statemachine.plan import reachability
 from konik.statemachine.plan.compiled import NodePlan, Plan
-from konik.statemachine.plan.dataflow import branches_of, lists_in, names_in, programs_of
+from konik.statemachine.plan.dataflow import branches_of
 from konik.statemachine.plan.labels import label
 from konik.statemachine.plan.loop_items import LoopItems
+from konik.statemachine.plan.node_code import code_of
+from konik.statemachine.released.untyped.loop_items import UntypedLoopItems
 
 _HORIZON: Final = 200
 """How many past differences are kept, and how many future steps are computed.
@@ -60,8 +60,8 @@ def note(
     items = _items(own, thread, changed)
     is_displaced = bool(items and items - _items(new, thread, changed)) or _has_moved(own, new, thread.number)
     if is_displaced or not is_full:
-        following = [program for edge in step.edges for program in programs_of(nodes[edge.sink].node)]
-        is_read = step.kind == "run_child_wf" or any(each[:1] == ["output"] for each in lists_in(following))
+        following = [code_of(nodes[edge.sink].node) for edge in step.edges]
+        is_read = step.kind == "run_child_wf" or any(new.plan.programs.search.find(following, tree.StepOutput))
         progress.mismatches.add(name=name, made=before, asked=after, is_read=is_read, is_displaced=is_displaced)
 
 
@@ -83,7 +83,7 @@ def _expressions(plan: Plan, spec: str, step: NodePlan) -> list[tree.Expression]
     """Returns the step's arguments. One that was just saved in a temporary is replaced by its computation."""
     flow = plan.programs.dataflow_of(spec)
     preamble = flow.preamble(step.name) if flow else None
-    statements = find(parse_block(json.dumps(preamble.statements)), tree.Assign) if preamble else []
+    statements = preamble.statements if preamble else []
     saved = {each.target: each.value for each in statements}
     given = (parse_argument(each.program).value if each.program else None for each in requests.given(step))
     return [saved.get(each, each) if isinstance(each, tree.Var) else each for each in given]
@@ -99,8 +99,8 @@ def _can_become(plan: Plan, code: tree.Expression, past: object) -> bool:
     return not plan.programs.fixed_values.is_fixed(code)
 
 
-def _arguments(step: NodePlan) -> list[object]:
-    return [json.loads(each.program or "null") for each in requests.given(step)]
+def _arguments(step: NodePlan) -> list[tree.Encode | None]:
+    return [parse_argument(each.program) if each.program else None for each in requests.given(step)]
 
 
 def _items(tracer: Tracer, thread: ThreadRun, indexes: list[int]) -> set[bytes]:
@@ -109,9 +109,10 @@ def _items(tracer: Tracer, thread: ThreadRun, indexes: list[int]) -> set[bytes]:
     while lineage[-1].type == CHILD:
         lineage.append(tracer.run.thread(lineage[-1].parent_thread_id))
     cursors = [tracer.cursors[each.number] for each in lineage]
-    items = LoopItems(tracer.plan, [(each.thread_spec, each.node) for each in cursors])
+    analysis = LoopItems if version.TYPED_ANALYSES.is_active(tracer.run.context.txn) else UntypedLoopItems
+    items = analysis(tracer.plan, [(each.thread_spec, each.node) for each in cursors])
     arguments = [each for index, each in enumerate(_arguments(tracer.node(cursors[0]))) if index in indexes]
-    names = items.nearest(names_in(arguments))
+    names = items.nearest(tracer.plan.programs.search.names_in(arguments))
     tracer.run.context.fuel += items.visits
     if not names:
         return set()
@@ -136,7 +137,8 @@ def _has_moved(own: Tracer, new: Tracer, thread: int) -> bool:
             if node.kind == step.kind and label(node.node) == step and (flow := tracer.plan.programs.dataflow_of(spec)):
                 tracer.run.context.fuel += limits.FUEL_PER_PROGRAM
                 code = _arguments(node)
-                found[spec, node.name] = flow.anonymous(code), [flow.origins(node.name, it) for it in names_in(code)]
+                origins = [flow.origins(node.name, each) for each in flow.search.names_in(code)]
+                found[spec, node.name] = flow.anonymous(code), origins
         return found
 
     before, after = statements(own), statements(new)

@@ -2,13 +2,16 @@
 
 from collections import Counter
 from collections.abc import Iterator
-from typing import Any, Final
+from typing import Final
 
 from konik.api.pb.retracing_pb2 import RetracingProgress
+from konik.api.programs import tree
+from konik.api.programs.serialization import parse_block
+from konik.api.programs.walker import Code, find
 from konik.statemachine.engines.python.retrace.steps import open_steps
 from konik.statemachine.engines.python.retrace.tracing.history import Untraceable
 from konik.statemachine.engines.python.retrace.tracing.tracer import Tracer
-from konik.statemachine.plan.dataflow import lists_in, programs_of
+from konik.statemachine.plan.clauses import undo_calls
 
 COULD_COMPENSATE: Final = "a new `undo` could compensate a step that it has not taken"
 
@@ -23,18 +26,18 @@ def check_undos_ahead(progress: RetracingProgress, own: Tracer, new: Tracer) -> 
     # If both versions have the skipped step, its condition has changed, and that may also guard its `undo`.
     known = {f"skip:{step.name}" for step, _ in own.plan.programs.statements_of_steps}
     is_conditional = any(each.consent in known for each in progress.findings)
-    if is_conditional and any(_undos([part for part in lists_in(after) if part[:1] == ["if"]])):
+    if is_conditional and any(_undos(find(after, tree.If))):
         raise Untraceable("a conditional `undo` could compensate a step that it has not taken")
 
 
-def _code_ahead(tracer: Tracer) -> list[Any]:
+def _code_ahead(tracer: Tracer) -> Code:
     nodes = (tracer.plan.threads[spec].nodes[name] for spec, name in open_steps.positions_ahead(tracer))
-    return [program for each in nodes if each.kind == "nop" for program in programs_of(each.node)]
+    return [parse_block(each.program) for each in nodes]
 
 
-def _undos(code: list[Any]) -> Iterator[str]:
+def _undos(code: Code) -> Iterator[str]:
     """Yields the key of the task of each `undo`."""
-    for part in lists_in(code):
-        match part:
-            case ["method", ["var", str(stack)], "append", [["tuple", str(key), *_]], *_] if stack.startswith("%undo-"):
+    for call in undo_calls(code):
+        match call.arguments:
+            case [tree.TupleDisplay([str(key), *_])]:
                 yield key
