@@ -371,6 +371,8 @@ DIGESTED_RESTARTS: Final = Change(5)
 """The server does not slice the code before a restart if both versions have the compiler's digests."""
 FIXED_ARGUMENTS: Final = Change(5)
 """A move does not warn of a repeated step whose changed argument cannot get its old value again."""
+EXACT_WATCHES: Final = Change(5)
+"""A change of the heap's size wakes only the conditions that read the clock or a random value."""
 EXPLAINED_EXPIRY: Final = Change(5)
 """The timeout of a wait says if the event can have expired while the run was on its way there."""
 

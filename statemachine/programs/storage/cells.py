@@ -32,7 +32,7 @@ _LENT: Final = b"-"
 NAMES: Final = b"n"
 """The prefix of the cells of names."""
 _CLASS_TABLES: Final = b"k"
-_HEADER_KEY: Final = b"h"
+HEADER_KEY: Final = b"h"
 _SEPARATOR: Final = ord("|")
 _READ_COST: Final = 50
 """Reading a cell, and checking at commit whether it has changed."""
@@ -141,7 +141,7 @@ class Cells:
     def __init__(self, storage: Storage, meter: Meter) -> None:
         self._storage = storage
         self._meter = meter
-        stored = storage.get(_HEADER_KEY)
+        stored = storage.get(HEADER_KEY)
         self.header = header = Header() if stored is None else _decode_header(b"[" + stored.replace(b" ", b",") + b"]")
         self._stored_header = replace(header)
         self._last_stored_address = header.last_address
@@ -245,7 +245,7 @@ class Cells:
         if self._meter.has_hashed_records:
             header.record_keys = 1
         if header != self._stored_header:  # So a heap that has never stored anything has none.
-            self._storage.put(_HEADER_KEY, _encode(header)[1:-1].replace(b",", b" "))
+            self._storage.put(HEADER_KEY, _encode(header)[1:-1].replace(b",", b" "))
 
     def _store_counts(self) -> list[_Job]:
         """Returns a job for each object whose count has reached 0. Most counts are 1, so that count is not stored."""

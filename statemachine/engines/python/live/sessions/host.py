@@ -78,6 +78,8 @@ class RunHost(ReadOnlyHost):
 
     waited_ms = 0
     """See `At.waited_ms`. The wait's arguments are computed as of its original start."""
+    is_volatile = False
+    """Whether a program has read the clock or drawn a random value."""
 
     def __init__(self, run: Run) -> None:
         self._run, self._reader, self._prefix = run, run.context, run.prefix
@@ -131,12 +133,14 @@ class RunHost(ReadOnlyHost):
         return self._run.thread(thread).group_index
 
     def now_ms(self) -> int:
+        self.is_volatile = True
         return self._reader.now_ms - self.waited_ms
 
     def run_id(self) -> str:
         return keys.wf_run_text(self._run.wf_run.id)
 
     def seed(self, draw: int) -> bytes:
+        self.is_volatile = True
         return self._seed
 
     @cached_property

@@ -11,6 +11,7 @@ from konik.statemachine.engines.python.live.scheduling import external_events, r
 from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
 from konik.statemachine.engines.python.live.steps import answers, batches
 from konik.statemachine.engines.python.live.steps.step import StepType
+from konik.statemachine.programs.storage.cells import HEADER_KEY
 from konik.statemachine.runs import user_tasks, wf_runs
 from konik.statemachine.runs.events import external_events as events
 from konik.statemachine.runs.events import remote_waits
@@ -220,6 +221,8 @@ def _holds(at: At) -> bool:
         read = programs.host.read = {}
         if condition(at.plan.node.wait_for_condition.condition, Scope(at.run, at.thread)):
             return True
+    if not programs.host.is_volatile and version.EXACT_WATCHES.is_active(at.run.context.txn):
+        read.pop(HEADER_KEY, None)  # Every session reads it, and nearly every write changes it.
     watched = [wakeups.WATCHING_ALL] if len(read) > limits.WATCHED_KEYS_MAX else list(map(wakeups.watching, read))
     wakeups.watch(at.run, watched, at.thread.number)
     return False
