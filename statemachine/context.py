@@ -57,6 +57,12 @@ class Sendable(Protocol[M]):
     request: type[M]
 
 
+class Analyser(Protocol):
+    """Returns the result of a slow, pure function. A node's may instead raise, and repeat the query with the result."""
+
+    def __call__(self, function: Callable[..., T], /, *arguments: Hashable) -> T: ...
+
+
 class Sent(NamedTuple):
     """A message that waits for delivery within a tenant. `kind` is its key in `messages.KINDS`."""
 
@@ -133,6 +139,8 @@ class Plans:
 class Reader:
     """The context of a query: read-only access to the state."""
 
+    analyse: Analyser | None = None
+    """Only a query has it."""
     lag_ms = 0
     """For a query: how far the node's clock is ahead of `now_ms`, which stands still while no entry is applied."""
 
@@ -187,6 +195,7 @@ class Reader:
     def as_context(self) -> Iterator["Context"]:
         """Provides a context over the same state for code that needs one. It must not be committed."""
         context = Context(self.txn, self.plans, self.tenant, self.principal, self.now_ms, 0, 0, self.release)
+        context.analyse = self.analyse
         try:
             yield context
         finally:

@@ -8,6 +8,7 @@ order, and `execution/` runs them.
 """
 
 import importlib
+import operator
 import pkgutil
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -15,7 +16,7 @@ from collections.abc import Callable, Iterator
 from konik.statemachine import budget, commands, dedup, engines, limits, meta, metrics, queries, runs, version
 from konik.statemachine.commands import security
 from konik.statemachine.commands.reviews import rounds
-from konik.statemachine.context import Reader
+from konik.statemachine.context import Analyser, Reader
 from konik.statemachine.entry import (
     Batch,
     Command,
@@ -230,6 +231,7 @@ class Machine:
         share: bool = False,
         is_overdue: Callable[[], bool] = lambda: False,
         clock_ms: int = 0,
+        analyse: Analyser = operator.call,
     ) -> Result:
         """Authorises a query, and answers it from the current state. The name of a command stands for its survey.
 
@@ -250,7 +252,7 @@ class Machine:
                 last_first=last_first,
                 is_overdue=is_overdue,
             )
-            reader.lag_ms = max(0, clock_ms - reader.now_ms)
+            reader.lag_ms, reader.analyse = max(0, clock_ms - reader.now_ms), analyse
             return self._calls.query(method, request, reader, share=share)
         except Rejection as rejection:
             return rejected(rejection)

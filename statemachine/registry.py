@@ -123,9 +123,11 @@ def query(name: str, request: type[Message], permission: Permission, about: str 
     return _register(Kind.QUERY, name, request, permission, about)
 
 
-def internal(name: str, request: type[Message], since: Change | None = None) -> Callable[[Handler], Handler]:
+def internal(
+    name: str, request: type[Message], since: Change | None = None, traits: Traits = _PLAIN
+) -> Callable[[Handler], Handler]:
     """Registers a command that only nodes send."""
-    return _register(Kind.INTERNAL, name, request, None, "", since)
+    return _register(Kind.INTERNAL, name, request, None, "", since, traits)
 
 
 def stream(name: str, request: type[Message], permission: Permission, about: str = "") -> None:

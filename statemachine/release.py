@@ -156,6 +156,9 @@ _ADDED_IN_4: Final = {
 }
 
 _ADDED_IN_5: Final = {
+    "PutSwitchPlan": "migrate wf_run_id is_for_rule plan",
+    "SwitchPlan": "old new fingerprints comparison",
+    "SwitchRule": "has_plans",
     "BulkRetention": "wf_spec_name retention",
     "CreateBulkJobRequest": "bulk_retention",
     "PutRetentionRequest": "wf_spec_name retention",

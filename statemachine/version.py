@@ -345,6 +345,8 @@ LATE_FAILURES: Final = Change(5)
 """An attempt that times out fails with the error that the token of an earlier attempt has brought meanwhile."""
 OPTIONAL_LOCKS: Final = Change(5)
 """A limit of one can be declared as no lock, and the incident of a lost lock says so."""
+SWITCH_PLANS: Final = Change(5)
+"""The plan of a switch is computed before the log, from compiled code alone, and is stored."""
 LONG_LOG: Final = Change(5)
 """Replicas keep hours of log. A follower of an earlier release would load all of it into memory."""
 INDEXED_ARGUMENTS: Final = Change(5)

@@ -11,6 +11,7 @@ from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_SUCCESS
 from konik.api.pb.internal_pb2 import OfferTickets
 from konik.api.pb.task_requests_pb2 import PollTaskResponse, ReportTaskRun, ScheduledTask
 from konik.statemachine import admission, meta, version
+from konik.statemachine.commands import switch_plans
 from konik.statemachine.entry import Batch, ClientId, Command, CommandId, Delivery, Effect, Result, rejected
 from konik.statemachine.machine import Machine
 from konik.statemachine.registry import METHODS, Kind
@@ -154,8 +155,21 @@ class Engine:
             request = _admitted(method, request)
         except Rejection as rejection:
             return rejected(rejection)
+        if refusal := self._store_plans(method, request, **at):
+            return refusal
         (result,) = self.apply(self.command(method, request, client_id, **at))
         return result
+
+    def _store_plans(self, method: str, request: Message, **at: Any) -> Result | None:
+        """Stores the plans of the switches that the command needs, as a gateway does. Returns its refusal, if any."""
+        if (survey := switch_plans.survey_before(method, request)) is None or len(self.machine.routing.partitions) > 1:
+            return None
+        tenant, principal = at.get("tenant", self.tenant), at.get("principal", self.principal)
+        while (answer := self.machine.query(switch_plans.METHOD, tenant, principal, survey.SerializeToString())).body:
+            (stored,) = self.apply(self.command(switch_plans.METHOD, survey.FromString(answer.body), tenant=tenant))
+            if stored.code is not Code.OK:
+                return stored
+        return answer if switch_plans.refuses(survey, answer.code) else None
 
     def call(
         self, method: str, request: Message, response: type[Message] | None = None, client_id: ClientId | None = None

@@ -72,12 +72,14 @@ class MigrationPreview(_message.Message):
     def __init__(self, report: _Optional[_Union[MigrationReport, _Mapping]] = ..., bookmark: _Optional[bytes] = ..., switches: _Optional[_Iterable[_Union[VersionSwitch, _Mapping]]] = ..., rule: _Optional[_Union[SwitchRule, _Mapping]] = ...) -> None: ...
 
 class SwitchRule(_message.Message):
-    __slots__ = ("wf_spec_id", "accept")
+    __slots__ = ("wf_spec_id", "accept", "has_plans")
     WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
     ACCEPT_FIELD_NUMBER: _ClassVar[int]
+    HAS_PLANS_FIELD_NUMBER: _ClassVar[int]
     wf_spec_id: _ids_pb2.WfSpecId
     accept: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., accept: _Optional[_Iterable[str]] = ...) -> None: ...
+    has_plans: bool
+    def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., accept: _Optional[_Iterable[str]] = ..., has_plans: bool = ...) -> None: ...
 
 class VersionSwitch(_message.Message):
     __slots__ = ("wf_spec_id", "wf_runs", "has_more", "loops", "verdict", "short_children", "refusals")

@@ -786,20 +786,46 @@ class EventReceipt(_message.Message):
     def __init__(self, sender: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., incarnation: _Optional[str] = ..., refusal: _Optional[str] = ..., id: _Optional[str] = ..., time_ms: _Optional[int] = ..., event: _Optional[str] = ...) -> None: ...
 
 class SwitchOrigin(_message.Message):
-    __slots__ = ("head", "pinned", "inputs", "time_ms", "sequence", "has_heap")
+    __slots__ = ("head", "pinned", "inputs", "time_ms", "sequence", "has_heap", "plan")
     HEAD_FIELD_NUMBER: _ClassVar[int]
     PINNED_FIELD_NUMBER: _ClassVar[int]
     INPUTS_FIELD_NUMBER: _ClassVar[int]
     TIME_MS_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
     HAS_HEAP_FIELD_NUMBER: _ClassVar[int]
+    PLAN_FIELD_NUMBER: _ClassVar[int]
     head: str
     pinned: _containers.RepeatedScalarFieldContainer[str]
     inputs: _containers.RepeatedScalarFieldContainer[str]
     time_ms: int
     sequence: int
     has_heap: bool
-    def __init__(self, head: _Optional[str] = ..., pinned: _Optional[_Iterable[str]] = ..., inputs: _Optional[_Iterable[str]] = ..., time_ms: _Optional[int] = ..., sequence: _Optional[int] = ..., has_heap: bool = ...) -> None: ...
+    plan: SwitchPlan
+    def __init__(self, head: _Optional[str] = ..., pinned: _Optional[_Iterable[str]] = ..., inputs: _Optional[_Iterable[str]] = ..., time_ms: _Optional[int] = ..., sequence: _Optional[int] = ..., has_heap: bool = ..., plan: _Optional[_Union[SwitchPlan, _Mapping]] = ...) -> None: ...
+
+class SwitchPlan(_message.Message):
+    __slots__ = ("old", "new", "fingerprints", "comparison")
+    OLD_FIELD_NUMBER: _ClassVar[int]
+    NEW_FIELD_NUMBER: _ClassVar[int]
+    FINGERPRINTS_FIELD_NUMBER: _ClassVar[int]
+    COMPARISON_FIELD_NUMBER: _ClassVar[int]
+    old: _ids_pb2.WfSpecId
+    new: _ids_pb2.WfSpecId
+    fingerprints: _containers.RepeatedScalarFieldContainer[str]
+    comparison: bytes
+    def __init__(self, old: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., new: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., fingerprints: _Optional[_Iterable[str]] = ..., comparison: _Optional[bytes] = ...) -> None: ...
+
+class PutSwitchPlan(_message.Message):
+    __slots__ = ("migrate", "wf_run_id", "is_for_rule", "plan")
+    MIGRATE_FIELD_NUMBER: _ClassVar[int]
+    WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    IS_FOR_RULE_FIELD_NUMBER: _ClassVar[int]
+    PLAN_FIELD_NUMBER: _ClassVar[int]
+    migrate: _repairs_pb2.RepairAction.Migrate
+    wf_run_id: _ids_pb2.WfRunId
+    is_for_rule: bool
+    plan: SwitchPlan
+    def __init__(self, migrate: _Optional[_Union[_repairs_pb2.RepairAction.Migrate, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., is_for_rule: bool = ..., plan: _Optional[_Union[SwitchPlan, _Mapping]] = ...) -> None: ...
 
 class BatchedEvent(_message.Message):
     __slots__ = ("event", "for_run", "number")

@@ -1,5 +1,6 @@
 """Reads the locally applied state for callers: permission checks, limits and queries. Nothing here needs an entry."""
 
+import operator
 from collections.abc import Callable
 
 from konik.cluster.callers.barrier import Barrier
@@ -8,6 +9,7 @@ from konik.cluster.callers.quotas import Quotas
 from konik.cluster.callers.watches import ReadTracker, Watches
 from konik.cluster.clock import Clock
 from konik.cluster.store.errors import StoreError
+from konik.statemachine.context import Analyser
 from konik.statemachine.entry import Result, rejected
 from konik.statemachine.machine import Machine
 from konik.statemachine.rejection import Rejection
@@ -98,7 +100,15 @@ class StateReader:
             return self._barrier.refusal(method)
 
     def query(
-        self, method: str, tenant: str, principal: str, request: bytes, *, last_first: bool = False, share: bool = False
+        self,
+        method: str,
+        tenant: str,
+        principal: str,
+        request: bytes,
+        *,
+        last_first: bool = False,
+        share: bool = False,
+        analyse: Analyser = operator.call,
     ) -> Result:
         """Answers a query from the current local state."""
         started = self._clock.monotonic()
@@ -114,6 +124,7 @@ class StateReader:
                 request,
                 last_first=last_first,
                 share=share,
+                analyse=analyse,
                 is_overdue=is_overdue,
                 clock_ms=int(self._clock.wall() * 1000),
             )
@@ -130,6 +141,7 @@ class StateReader:
         *,
         last_first: bool = False,
         share: bool = False,
+        analyse: Analyser = operator.call,
     ) -> tuple[Result, int]:
         """Like `query`, but also calls `then` once the answer may have changed.
 
@@ -145,6 +157,7 @@ class StateReader:
                 tracker,
                 last_first=last_first,
                 share=share,
+                analyse=analyse,
                 clock_ms=int(self._clock.wall() * 1000),
             )
         return result, self._watches.follow(tracker.prefixes, then)

@@ -16,7 +16,7 @@ from typing import Final
 from konik.cluster.callers.fairness import Capacity
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, QUEUE_FULL, UNKNOWN_OUTCOME, Done
 from konik.cluster.config.resources import DEFAULT_MEMORY, Memory
-from konik.cluster.gateway import addresses, merging, starts
+from konik.cluster.gateway import addresses, merging, planning, starts
 from konik.cluster.links.failover import INVITE_RETRY
 from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.maintenance.replica_time import LAG_MS_MAX
@@ -27,6 +27,7 @@ from konik.cluster.replica.frontend import DRAINING, HELD_CALL_BYTES, Call
 from konik.cluster.replica.replica import DRAIN_SECONDS_MAX, POLL_SECONDS
 from konik.cluster.streams.exchange import Exchange
 from konik.cluster.tickets.sources import TaskSources
+from konik.statemachine.commands import switch_plans
 from konik.statemachine.entry import DONE, ClientId, Result, refused
 from konik.statemachine.registry import METHODS, SURVEYS, traits_of
 from konik.statemachine.rejection import Code, RefusalCause
@@ -126,6 +127,12 @@ class Router:
 
     async def command(self, call: Call, request: bytes, deadline_s: float | None) -> Result:
         """Runs a command exactly once and returns its result. The command may run even if the caller is cancelled."""
+        if call.method in switch_plans.SURVEY_BEFORE:
+            started = monotonic()
+            with self._place(call, request) as refusal:
+                if refusal := refusal or await planning.store_plans(self.partitions, call, request, deadline_s):
+                    return refusal
+            deadline_s = _left(deadline_s, started)
         if self.direct is not None:
             result = await self.direct.command(call, request, deadline_s)
             if result.code is Code.OK or refused_slot(result) is None:

@@ -1,11 +1,12 @@
 """The interface of a replica for the API server: commands and queries as coroutines, and permission checks."""
 
 import asyncio
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Hashable
 from functools import partial
 from time import monotonic
 from typing import NamedTuple
 
+from konik.cluster.callers.analyses import Analyses, AnalysisNeeded
 from konik.cluster.callers.cancellations import Cancellations
 from konik.cluster.callers.fairness import Capacity
 from konik.cluster.callers.polls import Polls
@@ -57,6 +58,7 @@ class Frontend:
         self._services = services
         self._reader = services.callers.reader
         self._held_bytes = 0
+        self._analysed: dict[Hashable, object] = {}
         self._queries = 0
         """The sequence number of the latest query."""
         self._current_for = 0
@@ -174,10 +176,14 @@ class Frontend:
 
     async def _read(self, call: Call, request: bytes, deadline_s: float | None, *, is_current: bool) -> Result:
         """Answers from the local state once it is sound. Catches up with the leader first, unless `is_current`."""
-        late = await self._ready(deadline_s, is_current=is_current)
-        return late or self._reader.query(
-            call.method, call.tenant, call.principal, request, last_first=call.last_first, share=call.share
-        )
+        query = partial(self._reader.query, call.method, call.tenant, call.principal, request)
+        analyses = Analyses(self._analysed)
+        while (late := await self._ready(deadline_s, is_current=is_current)) is None:
+            try:
+                return query(last_first=call.last_first, share=call.share, analyse=analyses)
+            except AnalysisNeeded as needed:
+                await analyses.run(needed)
+        return late
 
     async def _ready(self, deadline_s: float | None, *, is_current: bool) -> Result | None:
         """Waits until the state is current and sound. Returns a refusal on timeout."""
@@ -193,7 +199,7 @@ class Frontend:
         The stream ends with the first refusal. The pause between answers grows with the number of watches, so that all
         of them together take at most a tenth of the replica's time.
         """
-        watches, is_current = self._services.callers.watches, call.stale
+        watches, is_current, analyses = self._services.callers.watches, call.stale, Analyses(self._analysed)
         while True:
             changed = asyncio.get_running_loop().create_future()
             async with self._query_scheduler.turn(self._reader.payer(call.method, call.tenant)):
@@ -201,15 +207,20 @@ class Frontend:
                 if late is None:
                     started = monotonic()
                     then = partial(resolve, changed, True)
-                    result, number = self._reader.follow(
-                        call.method,
-                        call.tenant,
-                        call.principal,
-                        request,
-                        then,
-                        last_first=call.last_first,
-                        share=call.share,
-                    )
+                    try:
+                        result, number = self._reader.follow(
+                            call.method,
+                            call.tenant,
+                            call.principal,
+                            request,
+                            then,
+                            last_first=call.last_first,
+                            share=call.share,
+                            analyse=analyses,
+                        )
+                    except AnalysisNeeded as needed:
+                        await analyses.run(needed)
+                        continue
                     rest_s = max(FOLLOW_SECONDS_MIN, 10 * len(watches) * (monotonic() - started))
             if late is not None:
                 yield late
@@ -221,7 +232,7 @@ class Frontend:
                 await changed
             finally:
                 watches.forget(number)
-            is_current = True
+            is_current, analyses = True, Analyses(self._analysed)
             await asyncio.sleep(rest_s)
             if self.draining:
                 yield DRAINING

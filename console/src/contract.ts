@@ -2655,6 +2655,7 @@ export interface Switch {
 export interface SwitchRule {
   wfSpecId?: WfSpecId;
   accept?: string[];
+  hasPlans?: boolean;
 }
 
 export interface TaskAttempt {
@@ -3426,6 +3427,7 @@ export interface WfRun {
   hasEarlierHeap?: boolean;
   passedInputs?: Record<string, boolean>;
   switchPosition?: number;
+  switchedFrom?: WfSpecId;
   threadsBeforeSwitch?: number;
   switchedRoundMs?: string;
   pendingSwitch?: PendingSwitch;

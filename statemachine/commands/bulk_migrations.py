@@ -32,15 +32,15 @@ def migrate_wf_runs(context: Context, request: MigrateWfRunsRequest) -> BulkJob:
 def _check_rule(reader: Reader, request: SwitchRule) -> None:
     plan = migration_reports.target(reader, request.wf_spec_id)
     bulk_migration.require_current(reader, RepairAction.Migrate(wf_spec_id=plan.spec.id, if_current=True))
-    if (refusal := switch_previews.first_refusal(reader, plan, request.accept)) is not None:
-        raise failed_precondition(f"{plan.name}: {refusal.text}. Roll it back, or accept {refusal.consent}")
+    if not version.SWITCH_PLANS.is_active(reader.txn):
+        switch_previews.require_consents(reader, plan, request.accept)
 
 
 @command("PutSwitchRule", SwitchRule, (ACL_WORKFLOW, REPAIR), "wf_spec_id", since=version.SWITCHES)
 def put_switch_rule(context: Context, request: SwitchRule) -> SwitchRule:
-    """Raises NOT_FOUND, or FAILED_PRECONDITION if the version has no module, is not the latest, or needs a consent."""
+    """Raises NOT_FOUND or FAILED_PRECONDITION. `switch_plans.py` has stored its plans, and checked its consents."""
     _check_rule(context, request)
     id = migration_reports.target(context, request.wf_spec_id).spec.id
-    rule = SwitchRule(wf_spec_id=id, accept=request.accept)
+    rule = SwitchRule(wf_spec_id=id, accept=request.accept, has_plans=version.SWITCH_PLANS.is_active(context.txn))
     context.save(SWITCH_RULES, switch_rule_key(context.tenant, id.name), rule)
-    return rule
+    return SwitchRule(wf_spec_id=id, accept=request.accept)

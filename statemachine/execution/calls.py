@@ -64,7 +64,7 @@ class CallRunner:
         parsed = self._read(registered, request, self._transactions.view)
         if share:
             return ok(merges.share_of(registered, parsed, reader, self._transactions.view).SerializeToString())
-        run = SURVEYS[method] if registered.kind is Kind.COMMAND else registered.run
+        run = registered.run if registered.kind is Kind.QUERY else SURVEYS[method]
         answer = run(reader, parsed)
         if answer is None:
             return ok()

@@ -80,6 +80,7 @@ _METRIC_WINDOW: Final = b"\x12"
 _PRINCIPAL: Final = b"\x13"
 _PRINCIPAL_BY_TENANT: Final = b"\x14"
 _WF_RUN_BY_INPUT: Final = b"\x20"
+_WF_RUN_BY_SWITCH: Final = b"\x28"
 _WF_SPEC_BY_FINGERPRINT: Final = b"\x30"
 _WF_SPEC_WITH_MODULE: Final = b"\x31"
 
@@ -133,6 +134,11 @@ def wf_runs(
     if is_task_name(name):
         major = revision = None
     return under(tenant, _WF_RUN_BY_SPEC, name) + optional(major) + optional(revision) + optional(status)
+
+
+def switched_wf_runs(tenant: str, name: str, major: int, revision: int, status: int) -> bytes:
+    """WfRuns by `switched_from`. It needs no backfill, because no WfRun had that field before version 5."""
+    return under(tenant, _WF_RUN_BY_SWITCH, name) + version(major, revision) + optional(status)
 
 
 def all_wf_runs(tenant: str, status: int | None = None) -> bytes:
@@ -271,15 +277,18 @@ def _version_of(spec: WfSpecId) -> tuple[str, int, int]:
 def _wf_run_facts(context: IndexedContext, wf_run: WfRun) -> Facts:
     id = wf_run.id
     parent = keys.wf_run_text(id.parent_wf_run_id) if id.HasField("parent_wf_run_id") else None
-    return _version_of(wf_run.wf_spec_id), parent, wf_run.status
+    origin = _version_of(wf_run.switched_from) if wf_run.HasField("switched_from") else None
+    return _version_of(wf_run.wf_spec_id), parent, origin, wf_run.status
 
 
 @lru_cache(maxsize=CACHED_GROUPS)
 def _wf_run_groups(tenant: str, facts: Facts) -> tuple[bytes, ...]:
-    (name, *version), parent, status = facts
+    (name, *version), parent, origin, status = facts
     known = [(None, None)] if is_task_name(name) else [(None, None), (version[0], None), version]
     groups = [wf_runs(tenant, name, major, revision, end) for major, revision in known for end in (None, status)]
     groups += [all_wf_runs(tenant), all_wf_runs(tenant, status)]
+    if origin is not None:
+        groups.append(switched_wf_runs(tenant, name, origin[1], origin[2], status))
     if parent is not None:
         groups.append(under(tenant, _WF_RUN_BY_PARENT, parent))
     return tuple(groups)

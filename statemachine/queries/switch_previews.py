@@ -1,13 +1,14 @@
 """Says how the WfRuns of each version would switch to another, and which WfRun has yet to."""
 
 from collections.abc import Iterable, Iterator, Sequence
+from copy import deepcopy
 from itertools import chain, islice
 from typing import Final
 
-from konik.api.pb.bulk_migration_pb2 import MigrationPreview, PreviewMigrationRequest, VersionSwitch
+from konik.api.pb.bulk_migration_pb2 import MigrationPreview, PreviewMigrationRequest, SwitchRule, VersionSwitch
 from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
-from konik.api.pb.repairs_pb2 import Finding, RepairAction
+from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, WRITE_METADATA
 from konik.api.pb.wf_run_pb2 import PendingSwitch, WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
@@ -17,10 +18,11 @@ from konik.statemachine.definitions import StoredDefinitions, latest_key, versio
 from konik.statemachine.indexing import indexes
 from konik.statemachine.plan import candidates
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.rounds.comparison import compare
+from konik.statemachine.plan.rounds.carry import LoopComparison
 from konik.statemachine.plan.rounds.periods import Family
-from konik.statemachine.rejection import Rejection
-from konik.statemachine.runs import lost_values, migration_reports, switch_reports, switch_rules
+from konik.statemachine.rejection import Rejection, failed_precondition
+from konik.statemachine.released.rounds import comparison as released
+from konik.statemachine.runs import lost_values, migration_reports, switch_plans, switch_reports, switch_rules
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import wf_spec_key
 
@@ -34,14 +36,18 @@ def preview(
     name, most = plan.spec.id.name, 1 if request.verdicts_only else limits.WF_RUNS_COUNTED_MAX + 1
     counts = _counts(reader, name, most) if only is None else [(only.wf_spec_id, 1)]
     switches = _switches(reader, plan, request, counts)
-    return added_up([MigrationPreview(rule=switch_rules.find(reader, name), switches=switches)])
+    rule = switch_rules.find(reader, name)
+    return added_up(
+        [MigrationPreview(rule=rule and SwitchRule(wf_spec_id=rule.wf_spec_id, accept=rule.accept), switches=switches)]
+    )
 
 
-def first_refusal(reader: Reader, plan: Plan, accept: Sequence[str]) -> Finding | None:
-    """Returns one of the `refusals` that a preview would have, without counting the WfRuns."""
+def require_consents(reader: Reader, plan: Plan, accept: Sequence[str]) -> None:
+    """Raises FAILED_PRECONDITION for the first of the `refusals` that a preview would have."""
     request = PreviewMigrationRequest(migrate=RepairAction.Migrate(accept=accept))
-    switches = _switches(reader, plan, request, _counts(reader, plan.name, 1))
-    return next((refusal for each in switches for refusal in each.refusals), None)
+    for each in _switches(reader, plan, request, _counts(reader, plan.name, 1)):
+        for refusal in each.refusals:
+            raise failed_precondition(f"{plan.name}: {refusal.text}. Roll it back, or accept {refusal.consent}")
 
 
 def _switches(
@@ -51,10 +57,28 @@ def _switches(
     for id, count in counts:
         if not switch_rules.has_same_code(old := _plan(reader, id), plan):
             new = new or Family(plan, _children(reader, source, request.child_candidates))
-            found = switch_reports.of_family(Family(old, _children(reader, old.spec)), new, request.migrate.accept)
+            found, compared = _report(reader, Family(old, _children(reader, old.spec)), new, request.migrate.accept)
             found.wf_runs, found.has_more = min(count, limits.WF_RUNS_COUNTED_MAX), count > limits.WF_RUNS_COUNTED_MAX
-            found.verdict.findings.extend(lost_values.notes(old, plan, _before(reader, id), request.migrate.accept))
+            found.verdict.findings.extend(lost_values.notes(old, compared, _before(reader, id), request.migrate.accept))
             yield found
+
+
+def _report(reader: Reader, old: Family, new: Family, accept: Sequence[str]) -> tuple[VersionSwitch, LoopComparison]:
+    if not version.SWITCH_PLANS.is_active(reader.txn):
+        return switch_reports.of_family(old, new, accept, released.compare), released.compare(old.plan, new.plan)
+    assert reader.analyse is not None, "`apply` computes a report"
+    families = (tuple(map(switch_plans.serialized, (each.plan, *each.children.values()))) for each in (old, new))
+    report, compared = reader.analyse(_report_on_copies, *families, tuple(accept))
+    return deepcopy(report), compared
+
+
+def _report_on_copies(
+    olds: tuple[bytes, ...], news: tuple[bytes, ...], accept: tuple[str, ...]
+) -> tuple[VersionSwitch, LoopComparison]:
+    """Each family is a parent, followed by its children."""
+    copies = (map(switch_plans.copy_from, each) for each in (olds, news))
+    old, new = (Family(parent, {each.name: each for each in children}) for parent, *children in copies)
+    return switch_reports.of_family(old, new, accept, switch_plans.compare), switch_plans.compare(old.plan, new.plan)
 
 
 def _before(reader: Reader, id: WfSpecId) -> Iterator[Plan]:
@@ -121,8 +145,9 @@ def show_pending(reader: Reader, wf_run: WfRun) -> None:
         wf_run.ClearField("pending_switch")
         return
     old, new = _plan(reader, wf_run.wf_spec_id), switch_rules.target(reader, rule)
-    report = switch_reports.of_version(old, new, rule.accept)
-    is_short_child = wf_run.HasField("parent_trigger") and compare(old, new).has_no_loop
+    compared = switch_plans.followed(reader, old, new)
+    report = switch_reports.of_version(old, new, compared, rule.accept)
+    is_short_child = wf_run.HasField("parent_trigger") and compared.has_no_loop
     if is_short_child or not (report.loops or switch_reports.obstacles(report.verdict, rule.accept)):
         wf_run.ClearField("pending_switch")  # It needs no switch.
         return

@@ -5,9 +5,8 @@ from itertools import takewhile
 
 from konik.api.pb.repairs_pb2 import Finding, Verdict
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.rounds.carry import Carry
+from konik.statemachine.plan.rounds.carry import Carry, LoopComparison
 from konik.statemachine.plan.rounds.code import plain_name
-from konik.statemachine.plan.rounds.comparison import compare
 from konik.statemachine.programs.values.classes import RecordClass
 from konik.statemachine.runs import switch_reports, switch_rules
 
@@ -29,9 +28,9 @@ def consents(carry: Carry, old: Plan, earlier: Iterable[Plan]) -> list[Finding]:
     ]
 
 
-def notes(old: Plan, new: Plan, earlier: Iterable[Plan], accept: Collection[str]) -> list[Finding]:
+def notes(old: Plan, compared: LoopComparison, earlier: Iterable[Plan], accept: Collection[str]) -> list[Finding]:
     """Returns the consents as notes. A report reads no run, so it cannot know which had the `earlier` versions."""
-    carries = [each.carry for each in compare(old, new).loops.values() if each.carry and each.carry.starting]
+    carries = [each.carry for each in compared.loops.values() if each.carry and each.carry.starting]
     plans = list(earlier) if carries else []
     found = {each.consent: each for carry in carries for each in consents(carry, old, plans)}
     return [

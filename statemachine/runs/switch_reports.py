@@ -1,19 +1,21 @@
 """Turns the comparison of two versions' loops into the messages that clients get."""
 
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable
 
 from konik.api.pb.bulk_migration_pb2 import VersionSwitch
 from konik.api.pb.repairs_pb2 import Finding, Verdict
 from konik.statemachine.plan import reachability
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.rounds import periods
-from konik.statemachine.plan.rounds.carry import LoopVerdict, Remark
-from konik.statemachine.plan.rounds.comparison import compare
+from konik.statemachine.plan.rounds.carry import LoopComparison, LoopVerdict, Remark
+from konik.statemachine.plan.rounds.compensations import policy_of
 
 
-def of_family(old: periods.Family, new: periods.Family, accept: Collection[str]) -> VersionSwitch:
+def of_family(
+    old: periods.Family, new: periods.Family, accept: Collection[str], compare: Callable[[Plan, Plan], LoopComparison]
+) -> VersionSwitch:
     """Adds to `of_version` what follows from child workflows and restarts."""
-    report = of_version(old.plan, new.plan, accept)
+    report = of_version(old.plan, new.plan, compare(old.plan, new.plan), accept)
     crossed = _verdict((), periods.crossings(old, new, compare(old.plan, new.plan)), ())
     report.verdict.findings.extend(crossed.findings)
     report.refusals.extend(obstacles(crossed, accept))
@@ -25,9 +27,8 @@ def of_family(old: periods.Family, new: periods.Family, accept: Collection[str])
     return report
 
 
-def of_version(old: Plan, new: Plan, accept: Collection[str]) -> VersionSwitch:
+def of_version(old: Plan, new: Plan, compared: LoopComparison, accept: Collection[str]) -> VersionSwitch:
     """It has no count of runs yet."""
-    compared = compare(old, new)
     if compared.has_no_loop and old.restarts:
         return VersionSwitch(wf_spec_id=old.spec.id, verdict=Verdict(kind=Verdict.SAME, moves=True))
     if compared.has_no_loop and _has_same_body(old, new):
@@ -57,10 +58,11 @@ def of_version(old: Plan, new: Plan, accept: Collection[str]) -> VersionSwitch:
 
 
 def _has_same_body(old: Plan, new: Plan) -> bool:
-    """The source shows the options of calls, and the structure shows the values of constants."""
-    if [each.text for each in old.spec.sources] != [each.text for each in new.spec.sources]:
-        return False
-    return old.programs.structure.is_kept_by(new.programs.structure)
+    def options(plan: Plan) -> list[object]:
+        nodes = (each.node for thread in plan.threads.values() for each in thread.nodes.values())
+        return [plan.spec.retention_policy, *(policy_of(each.task) for each in nodes if each.HasField("task"))]
+
+    return options(old) == options(new) and old.programs.structure.is_kept_by(new.programs.structure)
 
 
 def of_loop(loop: LoopVerdict, accept: Collection[str]) -> Verdict:

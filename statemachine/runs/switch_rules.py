@@ -3,13 +3,16 @@
 It is a definition, so every partition has it when its command is answered. Its version always exists.
 """
 
+from functools import partial
+
 from konik.api.pb.bulk_migration_pb2 import SwitchRule
 from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.definitions import fingerprint_key
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.storage.tables import SWITCH_RULES, switch_rule_key, wf_spec_key
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import SWITCH_PLANS, SWITCH_RULES, switch_plan_key, switch_rule_key, wf_spec_key
 
 
 def find(reader: Reader, name: str) -> SwitchRule | None:
@@ -45,7 +48,12 @@ def is_later(id: WfSpecId, other: WfSpecId) -> bool:
 
 def on_registering(context: Context, spec: WfSpec) -> None:
     """Ends the rule if the new version is a rollback to code that was last current before the rule's version."""
-    if (rule := find(context, spec.id.name)) is None:
+    rule, plans = find(context, spec.id.name), partial(switch_plan_key, context.tenant, spec.id.name)
+    # The new version ends all migrations, so only the rule's plans remain in use: those from its earlier versions.
+    start, stop = (plans(rule.wf_spec_id), plans(rule.wf_spec_id, rule.wf_spec_id)) if rule else (plans(), plans())
+    _remove_plans(context, plans(), start)
+    _remove_plans(context, stop, keys.after(plans()))
+    if rule is None:
         return
     restored = fingerprint_key(context, spec.id.name, spec.fingerprint)
     # The keys of earlier versions are greater. A rollback gives a made-up fingerprint to a version that had none.
@@ -55,6 +63,12 @@ def on_registering(context: Context, spec: WfSpec) -> None:
 
 
 def on_deleting(context: Context, id: WfSpecId) -> None:
-    """Ends the rule with its version, because other code can get those numbers."""
+    """Ends the rule and the plans with their version, because other code can get those numbers."""
+    _remove_plans(context, prefix := switch_plan_key(context.tenant, id.name, id), keys.after(prefix))
     if (rule := find(context, id.name)) is not None and rule.wf_spec_id == id:
         context.remove(SWITCH_RULES, switch_rule_key(context.tenant, id.name))
+
+
+def _remove_plans(context: Context, start: bytes, stop: bytes) -> None:
+    for key, _ in list(context.txn.scan(start, stop)):
+        context.remove(SWITCH_PLANS, key)

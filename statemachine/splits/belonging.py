@@ -72,6 +72,7 @@ _INDEXES: Final[dict[bytes, _Home]] = {
     letter(indexes.wf_runs("", "")): _wf_run_itself,
     letter(indexes.all_wf_runs("")): _wf_run_itself,
     letter(indexes.wf_runs_of_parent("", ids.WfRunId())): _wf_run_itself,
+    letter(indexes.switched_wf_runs("", "", 0, 0, 0)): _wf_run_itself,
     letter(indexes.wf_runs_with_input("", "", "", "")): _wf_run_itself,
     letter(indexes.task_runs("", "")): _in_wf_run(ids.TaskRunId),
     call_lists.LETTER: _in_wf_run(ids.TaskRunId),

@@ -43,6 +43,7 @@ from konik.api.pb.internal_pb2 import (
     QueuedBulkJob,
     RunInputs,
     ServedVersions,
+    SwitchPlan,
     Timer,
     WaitingTicket,
 )
@@ -100,6 +101,7 @@ TASK_WORKER_GROUPS = Table(TaskWorkerGroup)
 """Stored without their workers. Each worker is a separate object, so a heartbeat has a constant cost."""
 TASK_WORKERS = Table(TaskWorkerMetadata)
 MIGRATION_PLANS = Table(WorkflowMigrationPlan)
+SWITCH_PLANS = Table(SwitchPlan)
 SWITCH_RULES = Table(SwitchRule)
 SERVED_VERSIONS = Table(ServedVersions)
 QUEUE_PAUSES = Table(QueuePauses)
@@ -154,6 +156,7 @@ DEFINITIONS: dict[bytes, Table[Any]] = {
     keys.LIMIT_DEF: LIMIT_DEFS,
     keys.WF_SPEC: WF_SPECS,
     keys.MIGRATION_PLAN: MIGRATION_PLANS,
+    keys.SWITCH_PLAN: SWITCH_PLANS,
     keys.SWITCH_RULE: SWITCH_RULES,
     keys.RETENTION_RULES: RETENTION_RULES,
     keys.SERVED_VERSIONS: SERVED_VERSIONS,
@@ -263,6 +266,12 @@ def served_versions_key(tenant: str, task: str) -> bytes:
 @keys.cached(64)
 def retention_rules_key(tenant: str) -> bytes:
     return keys.RETENTION_RULES + keys.text(tenant)
+
+
+def switch_plan_key(tenant: str, name: str, *versions: WfSpecId) -> bytes:
+    """`versions` are the new one and the old one. With fewer, this is a prefix."""
+    numbers = (keys.number(each.major_version) + keys.number(each.revision) for each in versions)
+    return keys.SWITCH_PLAN + keys.text(tenant) + keys.text(name) + b"".join(numbers)
 
 
 @keys.cached(1024)

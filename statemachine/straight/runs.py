@@ -35,7 +35,7 @@ class Runs:
         self.subject = tenant, WORKFLOW_METRIC, *version
         self.node_runs = counts.node_runs(tenant, *version)
         groups = indexes.INDEXED[WF_RUNS].groups
-        self.running, self.completed = (groups(tenant, (version, None, status)) for status in (RUNNING, COMPLETED))
+        self.running, self.completed = (groups(tenant, (version, None, None, each)) for each in (RUNNING, COMPLETED))
         self.moves = [(old, new) for old, new in zip(self.running, self.completed, strict=True) if old != new]
         self.retention = retention_rules.choose(context, plan.name, plan.retention)
         self.is_retention_declared = self.retention == plan.retention

@@ -353,6 +353,7 @@ OWN_TABLES: dict[Table[Message], bytes] = {
     tables.METRIC_WINDOWS: keys.METRIC_WINDOW,
     tables.MIGRATION_PLANS: keys.MIGRATION_PLAN,
     tables.RETENTION_RULES: keys.RETENTION_RULES,
+    tables.SWITCH_PLANS: keys.SWITCH_PLAN,
     tables.SWITCH_RULES: keys.SWITCH_RULE,
     tables.SERVED_VERSIONS: keys.SERVED_VERSIONS,
     tables.PRINCIPALS: keys.PRINCIPAL,

@@ -7,6 +7,27 @@ TESTS = "workflows/switches/"
 
 MUTANTS = (
     Mutant(
+        "an edit that comes with another number of rounds needs a consent",
+        "konik.statemachine.plan.rounds.paired_edits",
+        "yield from self._of_end(old, new)",
+        "pass",
+        TESTS + "test_plans.py::test_another_number_of_instalments_needs_a_consent",
+    ),
+    Mutant(
+        "replicas check a plan before they store it",
+        "konik.statemachine.plan.rounds.checks",
+        "old.entrypoint.types[source].masked and",
+        "False and",
+        TESTS + "test_plans.py::test_replicas_refuse_a_wrong_plan",
+    ),
+    Mutant(
+        "a run keeps the plan of its switch through a migration",
+        f"{ENGINE}.retrace.installation",
+        "switch_origins.on_moved(run)",
+        "pass",
+        TESTS + "test_plans.py::test_apply_compares_no_versions",
+    ),
+    Mutant(
         "a rollback stops further switches",
         "konik.statemachine.commands.definitions.wf_specs",
         "switch_rules.on_registering(context, successor)",
@@ -16,8 +37,8 @@ MUTANTS = (
     Mutant(
         "a switch does not recompute a variable that an operator has set",
         f"{ENGINE}.live.switches.attempts",
-        "compare(old, new, frozenset(origin.pinned), origin.head)",
-        "compare(old, new)",
+        ".after_set(origin.pinned)",
+        "",
         TESTS + "test_carried_state.py::test_a_variable_that_an_operator_has_set_is_never_recomputed",
     ),
     Mutant(

@@ -38,6 +38,14 @@ class SimLoop(asyncio.AbstractEventLoop):
     ) -> asyncio.TimerHandle:
         return self.call_at(self.time() + delay, callback, *args, context=context)
 
+    def run_in_executor(self, executor: Any, func: Callable[..., Any], *args: Any) -> "asyncio.Future[Any]":
+        """The work takes no simulated time, but other callbacks can run before its result arrives."""
+
+        async def run() -> Any:
+            return func(*args)
+
+        return self.create_task(run())
+
     def create_future(self) -> "asyncio.Future[Any]":
         return asyncio.Future(loop=self)
 

@@ -8,9 +8,8 @@ from konik.statemachine.engines.python.retrace.migration import moves
 from konik.statemachine.engines.python.retrace.tracing import findings
 from konik.statemachine.plan import reachability
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.rounds.comparison import compare
 from konik.statemachine.rejection import invalid
-from konik.statemachine.runs import switch_rules
+from konik.statemachine.runs import switch_plans, switch_rules
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 
 
@@ -46,4 +45,6 @@ def _is_before_loop(run: Run, plan: Plan) -> bool:
     start = main, node_run.continuation.node_name or node_run.node_name
     ahead = reachability.reachable(run.plan, reachability.successors(run.plan, *start))
     run.context.fuel += limits.FUEL_PER_PROGRAM * len(ahead)
-    return start not in ahead and any((main, head) in ahead for head in compare(run.plan, plan).loops)
+    return start not in ahead and any(
+        (main, head) in ahead for head in switch_plans.followed(run.context, run.plan, plan).loops
+    )

@@ -1,17 +1,20 @@
 """Decides how a run switches from one version to another at the start of a round of a loop.
 
-It reads only the stored graphs and programs. Its results are behaviour of the state machine, and retracing asks for
-them again, so a change of a released rule needs a version.
+Only compiled code decides. A node computes the plan before the log, and `apply` uses only `carry.py` and `checks.py`.
+`released/rounds/` runs the layers from `transfer.py` down inside `apply`, so their results and costs must not change.
 
 Each line below is a layer, which imports only the lines under it.
 
     periods.py                    steps that cross a wait in a child workflow, or between restarts
     comparison.py                 the verdict for each loop of the old version
+    overrides.py                  what differs for a run in which an operator has set a variable
+    paired_edits.py               edits in two places, of which a run would get only one
+    formulas.py checks.py         what each statement computes; what replicas check in a plan
     transfer.py                   the renaming and the program that a switch applies to the heap
     variables.py                  which names are kept, computed or dropped
     counterparts.py               the old name for each new one
-    leftovers.py                  edits that do not reach what the old code has left in a run
-    meanings.py step_pairs.py     edits in two places, of which a run would get only one
+    meanings.py step_pairs.py     items, aliases and schedules; steps on both sides of the loop
+    dropped_values.py             collected values that no step would get
     event_keys.py                 waits that get another key
     kept_values.py                whether the new code can read a kept value
     compensations.py steps.py     owed compensations; steps that a switch would repeat or skip

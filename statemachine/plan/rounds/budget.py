@@ -12,9 +12,9 @@ class TooComplex(Exception):
 
 
 class VisitBudget:
-    def __init__(self, shares: int = 1) -> None:
-        """The budget is one of this many equal shares of the limit."""
-        self.spent, self._limit = 0, VISITS_MAX // shares
+    def __init__(self, share: float = 1) -> None:
+        """The budget is this multiple of the limit."""
+        self.spent, self._limit = 0, VISITS_MAX * share
 
     def spend(self, visits: int, depth: int = 0) -> None:
         self.spent += visits

@@ -1,6 +1,12 @@
-"""The result of comparing the loops of two versions. It depends on no run."""
+"""The plan of a switch: the result of comparing the loops of two versions. It depends on no run.
 
-from dataclasses import dataclass
+These classes are stored as JSON, so a new field needs a default and goes last.
+"""
+
+import json
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+from functools import reduce
 from typing import Literal, NamedTuple
 
 
@@ -23,20 +29,36 @@ class Carried(NamedTuple):
     place: str = ""
     source: str = ""
     """The statement that gives it its first value, such as `reminders = 0`, if that is known."""
-    is_masked: bool = False
 
 
 class Setup(NamedTuple):
     """A program for the new version's module. It computes first values, and adapts the owed compensations."""
 
-    program: str
+    statements: tuple[str, ...]
+    """Each is JSON."""
     places: tuple[str, ...]
-    is_masked: bool
     originals: dict[str, str]
     """Temporaries that it reads and then unbinds. Each must hold the value with which the run got the named input.
 
     They are listed only for inputs that the code assigns or mutates. The program reads the others by their names.
     """
+
+    @property
+    def program(self) -> str:
+        return f"[{','.join(self.statements)}]"
+
+
+class Override(NamedTuple):
+    """How a Carry differs for a run in which an operator has set one variable. Those of several variables add up."""
+
+    kept: dict[str, str]
+    """The old name for each new one that keeps its value instead of being computed."""
+    renamed: dict[str, str]
+    originals: dict[str, str]
+    statements: dict[int, str]
+    """The replacements for the setup's statements at these positions."""
+    remarks: tuple[Remark, ...]
+    """Consents and obstacles."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,6 +89,21 @@ class Carry:
 
     A run that stands at the old step can switch as if it were at the head. Either step may be a `first`.
     """
+    overrides: dict[str, Override]
+    """By the variable's old name."""
+
+    def with_override(self, override: Override) -> "Carry":
+        statements = [override.statements.get(*each) for each in enumerate(self.setup.statements)]
+        if temporaries := [*override.renamed, *override.originals]:
+            statements.append(json.dumps(["forget", *temporaries]))
+        variables = (x for x in self.variables if x.kind != "dropped" or x.slot not in override.kept.values())
+        return replace(
+            self,
+            variables=tuple(x._replace(kind="kept") if x.slot in override.kept else x for x in variables),
+            renamed=self.renamed | override.renamed,
+            setup=Setup(tuple(statements), self.setup.places, self.setup.originals | override.originals),
+            consents=self.consents + override.remarks,
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,6 +115,15 @@ class LoopVerdict:
     carry: Carry | None
     obstacles: tuple[Remark, ...] = ()
 
+    def after_set(self, names: Iterable[str]) -> "LoopVerdict":
+        """Returns the verdict for a run in which operators have set these variables."""
+        if self.carry is None:
+            return self
+        overrides = [self.carry.overrides[name] for name in names if name in self.carry.overrides]
+        if obstacles := tuple(remark for each in overrides for remark in each.remarks if not remark.consent):
+            return replace(self, carry=None, obstacles=obstacles)
+        return replace(self, carry=reduce(Carry.with_override, overrides, self.carry))
+
 
 @dataclass(frozen=True, slots=True)
 class LoopComparison:
@@ -87,7 +133,10 @@ class LoopComparison:
     """Why no run can switch at all. Empty if any loop has a carry."""
     notes: tuple[Remark, ...]
     """The loops at which no run switches, although runs switch at others, each with the reason."""
-    cost: int
+    cost: int = 0
     """The work of the analysis in visits of under a microsecond. It is the same with and without a cache."""
     has_no_loop: bool = False
     """The old version has none with a step, not even in a concurrent branch."""
+
+    def loop(self, head: str) -> LoopVerdict:
+        return self.loops.get(head) or LoopVerdict("", "", None, self.obstacles or (Remark("its loop is gone"),))

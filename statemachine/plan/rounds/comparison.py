@@ -1,67 +1,126 @@
 """Compares the loops of two versions of a workflow."""
 
 from collections.abc import Iterator
-from typing import Final, TypeAlias
-from weakref import WeakKeyDictionary
+from typing import Final
 
 from konik.statemachine.plan import misreadings
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.rounds import matching, permits, step_pairs, steps
 from konik.statemachine.plan.rounds.budget import VISITS_MAX, TooComplex, VisitBudget
-from konik.statemachine.plan.rounds.carry import Carry, LoopComparison, LoopVerdict, Remark
+from konik.statemachine.plan.rounds.carry import Carry, LoopComparison, LoopVerdict, Override, Remark
 from konik.statemachine.plan.rounds.compensations import Compensations
 from konik.statemachine.plan.rounds.first_values import FirstValues
 from konik.statemachine.plan.rounds.graph import Point, with_branches
 from konik.statemachine.plan.rounds.loops import Loop, Version, heading
+from konik.statemachine.plan.rounds.overrides import overrides
+from konik.statemachine.plan.rounds.paired_edits import PairedEdits
 from konik.statemachine.plan.rounds.transfer import HeapTransfer
 from konik.statemachine.plan.rounds.variables import Variables
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.rejection import Rejection
 
-_Question: TypeAlias = tuple[frozenset[str], str]
-
 _INSTEAD: Final = "Let these runs finish, or move them with `--migrate`"
-_CACHED_PER_PAIR_MAX: Final = 16
-_CACHE: Final = WeakKeyDictionary[Plan, WeakKeyDictionary[Plan, dict[_Question, LoopComparison]]]()
+TOO_COMPLEX: Final = LoopComparison(
+    {}, (Remark(f"the workflow is too complex for its loops to be compared. {_INSTEAD}"),), (), VISITS_MAX
+)
+_BUDGET_SHARE: Final = 5
 
 
-def compare(old: Plan, new: Plan, pinned: frozenset[str] = frozenset(), head: str = "") -> LoopComparison:
-    """`pinned` has the variables that an operator has set in one run. With `head`, only that loop gets a verdict.
+def compare(old: Plan, new: Plan) -> LoopComparison:
+    """It can take seconds. The server calls it through `runs/switch_plans.py`."""
+    return Comparison(VisitBudget(_BUDGET_SHARE)).result(old, new)
 
-    The result is cached with the Plans.
-    """
-    cached = _CACHE.setdefault(old, WeakKeyDictionary()).setdefault(new, {})
-    if (found := cached.pop((pinned, head), None)) is None:
-        if len(cached) >= _CACHED_PER_PAIR_MAX:
-            del cached[next(iter(cached))]  # The least recently used.
+
+class Comparison:
+    """`released/rounds/` overrides the rules that have changed, and alone passes `pinned` and `head`."""
+
+    _match = staticmethod(matching.match)
+    _variables = Variables
+
+    def __init__(self, budget: VisitBudget, pinned: frozenset[str] = frozenset(), head: str = "") -> None:
+        self._budget, self._pinned, self._head = budget, pinned, head
+
+    def result(self, old: Plan, new: Plan) -> LoopComparison:
         try:
-            found = _compare(old, new, pinned, head)
+            return self._compare(old, new)
         except (TooComplex, Rejection, InvalidProgram):
-            text = f"the workflow is too complex for its loops to be compared. {_INSTEAD}"
-            found = LoopComparison({}, (Remark(text),), (), VISITS_MAX)
-    cached[pinned, head] = found
-    return found
+            return TOO_COMPLEX
 
-
-def _compare(old_plan: Plan, new_plan: Plan, pinned: frozenset[str], head: str) -> LoopComparison:
-    if not (old_plan.spec.module and new_plan.spec.module):
-        return LoopComparison(
-            {}, (Remark("only runs of a @workflow function can switch. Use a migration plan"),), (), 0
+    def _compare(self, old_plan: Plan, new_plan: Plan) -> LoopComparison:
+        if not (old_plan.spec.module and new_plan.spec.module):
+            return LoopComparison(
+                {}, (Remark("only runs of a @workflow function can switch. Use a migration plan"),), (), 0
+            )
+        budget, pinned = self._budget, self._pinned
+        old, new = Version(old_plan, pinned, budget), Version(new_plan, pinned, budget)
+        matches = self._match(old.loops, new.loops)
+        pairs = {loop: found[0] for loop, found in matches.items() if len(found) == 1}
+        loops = {
+            loop.head.node.name: self._verdict(loop, pairs)
+            if loop in pairs
+            else _refusal(loop, _unmatched(loop, found, pairs))
+            for loop, found in matches.items()
+            if self._head in ("", loop.head.node.name)
+        }
+        reasons = tuple(
+            dict.fromkeys((*(x for each in loops.values() for x in each.obstacles), *_concurrent_loops(old)))
         )
-    budget = VisitBudget()
-    old, new = Version(old_plan, pinned, budget), Version(new_plan, pinned, budget)
-    matches = matching.match(old.loops, new.loops)
-    pairs = {loop: found[0] for loop, found in matches.items() if len(found) == 1}
-    loops = {
-        loop.head.node.name: _verdict(loop, pairs) if loop in pairs else _refusal(loop, _unmatched(loop, found, pairs))
-        for loop, found in matches.items()
-        if head in ("", loop.head.node.name)
-    }
-    reasons = tuple(dict.fromkeys((*(x for each in loops.values() for x in each.obstacles), *_concurrent_loops(old))))
-    if any(each.carry for each in loops.values()):
-        return LoopComparison(loops, (), reasons, budget.spent)
-    no_loop = Remark(f"the old code has no loop with a step, so its runs have no next round. {_INSTEAD}")
-    return LoopComparison(loops, reasons or (no_loop,), (), budget.spent, has_no_loop=not reasons)
+        if any(each.carry for each in loops.values()):
+            return LoopComparison(loops, (), reasons, budget.spent)
+        no_loop = Remark(f"the old code has no loop with a step, so its runs have no next round. {_INSTEAD}")
+        return LoopComparison(loops, reasons or (no_loop,), (), budget.spent, has_no_loop=not reasons)
+
+    def _verdict(self, old: Loop, pairs: dict[Loop, Loop]) -> LoopVerdict:
+        new = pairs[old]
+        for loop in (old, new):
+            if all(each.node.node.shielded or each.node.node.HasField("shielded_if") for each in loop.steps):
+                text = f"`{loop.source}` is clean-up, in `finally` or after a cancellation, where no run switches"
+                return _refusal(old, Remark(f"{text}. {_INSTEAD}", loop.place))
+        old.version.budget.spend(60 * (len(old.variables) + len(new.variables)))
+        names, owed = self._variables(old, new, pairs), Compensations(old, new)
+        obstacles = [*_split_rounds(old, pairs, names)] or [
+            *names.obstacles,
+            *owed.obstacles,
+            *_lost_constants(old, new),
+        ]
+        obstacles += permits.obstacles(old, new)
+        if obstacles:
+            return _refusal(old, *obstacles)
+        remarks = [*names.remarks, *owed.notes, *_alternatives(new, pairs), *_misread_events(old, new)]
+        remarks += [*steps.abandoned_events(old, new), *permits.consents(old, new)]
+        for loop in (old, *(each for each in old.enclosing if each in pairs)):
+            remarks += self._step_pairs(loop, pairs[loop])
+            remarks += [*steps.crossings(loop, pairs[loop], {}, {}), *steps.moves(loop, pairs[loop])]
+        transfer = HeapTransfer(names, owed.statements)
+        paired, if_set = self._paired_edits(names, pairs, transfer)
+        remarks = paired + remarks
+        new.version.plan.programs.module.statements(transfer.setup.program)  # It may exceed the limits of a program.
+        carry = Carry(
+            target=new.head.node.name,
+            place=new.place,
+            source=new.source,
+            variables=names.report,
+            unbound=transfer.unbound,
+            renamed=transfer.renamed,
+            inputs=_retyped_inputs(old.version, new.version),
+            setup=transfer.setup,
+            notes=tuple(dict.fromkeys(each for each in remarks if not each.consent)),
+            consents=tuple({each.consent: each for each in remarks if each.consent}.values()),
+            starting=tuple(names.starting),
+            waits=steps.first_waits(old, new),
+            overrides=if_set,
+        )
+        return LoopVerdict(old.place, old.source, carry)
+
+    def _step_pairs(self, old: Loop, new: Loop) -> Iterator[Remark]:
+        return step_pairs.broken(old, new)
+
+    def _paired_edits(
+        self, names: Variables, pairs: dict[Loop, Loop], transfer: HeapTransfer
+    ) -> tuple[list[Remark], dict[str, Override]]:
+        """Returns their remarks, and `Carry.overrides`."""
+        edits = PairedEdits(names, pairs)
+        return list(edits.remarks()), dict(overrides(names, edits, transfer))
 
 
 def _refusal(loop: Loop, *obstacles: Remark) -> LoopVerdict:
@@ -85,42 +144,6 @@ def _concurrent_loops(version: Version) -> Iterator[Remark]:
         if point.kind == "head" and heading(point).startswith(("while ", "for ")):
             text = f"`{heading(point)}` is in a concurrent branch, and a run switches only while it has no branches"
             yield Remark(f"{text}. {_INSTEAD}. A loop in a child workflow can switch", point.place)
-
-
-def _verdict(old: Loop, pairs: dict[Loop, Loop]) -> LoopVerdict:
-    new = pairs[old]
-    for loop in (old, new):
-        if all(each.node.node.shielded or each.node.node.HasField("shielded_if") for each in loop.steps):
-            text = f"`{loop.source}` is clean-up, in `finally` or after a cancellation, where no run switches"
-            return _refusal(old, Remark(f"{text}. {_INSTEAD}", loop.place))
-    old.version.budget.spend(60 * (len(old.variables) + len(new.variables)))
-    names, owed = Variables(old, new, pairs), Compensations(old, new)
-    obstacles = [*_split_rounds(old, pairs, names)] or [*names.obstacles, *owed.obstacles, *_lost_constants(old, new)]
-    obstacles += permits.obstacles(old, new)
-    if obstacles:
-        return _refusal(old, *obstacles)
-    remarks = [*names.remarks, *owed.notes, *_alternatives(new, pairs), *_misread_events(old, new)]
-    remarks += [*steps.abandoned_events(old, new), *permits.consents(old, new)]
-    for loop in (old, *(each for each in old.enclosing if each in pairs)):
-        remarks += step_pairs.broken(loop, pairs[loop])
-        remarks += [*steps.crossings(loop, pairs[loop], {}, {}), *steps.moves(loop, pairs[loop])]
-    transfer = HeapTransfer(names, owed.statements)
-    new.version.plan.programs.module.statements(transfer.setup.program)  # It may exceed the limits of a program.
-    carry = Carry(
-        target=new.head.node.name,
-        place=new.place,
-        source=new.source,
-        variables=names.report,
-        unbound=transfer.unbound,
-        renamed=transfer.renamed,
-        inputs=_retyped_inputs(old.version, new.version),
-        setup=transfer.setup,
-        notes=tuple(dict.fromkeys(each for each in remarks if not each.consent)),
-        consents=tuple({each.consent: each for each in remarks if each.consent}.values()),
-        starting=tuple(names.starting),
-        waits=steps.first_waits(old, new),
-    )
-    return LoopVerdict(old.place, old.source, carry)
 
 
 def _split_rounds(inner: Loop, pairs: dict[Loop, Loop], names: Variables) -> Iterator[Remark]:

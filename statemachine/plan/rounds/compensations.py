@@ -66,7 +66,7 @@ class Compensations:
             return f"{owes}, and the new code has no `undo` with that task. {advice}"
         if not (keys := [each for each in keys if _locks(self._news[each]) == locks]):
             return f"{owes}, and the new code registers it under other locks. Keep an `undo` under the old ones"
-        heir = max(keys, key=lambda each: (_policy(self._news[each].task) == _policy(old), each == key))
+        heir = max(keys, key=lambda each: (policy_of(self._news[each].task) == policy_of(old), each == key))
         new = self._news[heir].task
         added = [list(entry[_FIRST_ARGUMENT:][count : len(new.variables)]) for _, entry in self._pushed[heir]] or [[]]
         is_filled = count + len(added[0]) == len(new.variables) and len(set(map(shape, added))) == 1
@@ -150,7 +150,7 @@ def _keys(node: Node) -> list[VariableAssignment]:
     return [each.key for block in node.blocks for each in block.permits]
 
 
-def _policy(task: TaskNode) -> TaskNode:
+def policy_of(task: TaskNode) -> TaskNode:
     policy = TaskNode()
     policy.CopyFrom(task)
     policy.ClearField("variables")

@@ -10,7 +10,7 @@ from konik.statemachine.plan.rounds.first_values import FirstValues
 from konik.statemachine.plan.rounds.graph import with_branches
 
 
-def variables(old: FirstValues, new: FirstValues) -> dict[str, str]:
+def variables(old: FirstValues, new: FirstValues, *, renames_constants: bool) -> dict[str, str]:
     """Pairs variables by their names in the source, also across a helper's boundary, and then the renamed ones."""
     found: dict[str, str] = {}
     olds = _grouped(old.loop.variables, plain_name)
@@ -22,7 +22,12 @@ def variables(old: FirstValues, new: FirstValues) -> dict[str, str]:
         name for name in new.loop.variables if name not in found and name in new.loop.live - new.loop.version.inputs
     ]
     if gone and added:
-        found |= _equals(gone, lambda name: _role(old, name), added, lambda name: _role(new, name))
+        found |= _equals(
+            gone,
+            lambda name: _role(old, name, renames_constants),
+            added,
+            lambda name: _role(new, name, renames_constants),
+        )
     return found
 
 
@@ -49,10 +54,10 @@ def _namesakes(old: FirstValues, olds: list[str], new: FirstValues, news: list[s
     return found
 
 
-def _role(first: FirstValues, name: str) -> Hashable:
+def _role(first: FirstValues, name: str, renames_constants: bool) -> Hashable:
     """A variable that changes counts as renamed only if the same statements use it, in a round of the same outline."""
     loop, version = first.loop, first.loop.version
-    if first.is_constant(name) and not version.pinned:
+    if first.is_constant(name) and not renames_constants:
         return loop, name  # Equal constants need not be related, and a new one is computed anyway.
     points = [each for each in with_branches([*loop.body, *version.handlers]) if not each.is_idle]
     if first[name].dependency and not version.affects(version.changes(points), name, loop.head):

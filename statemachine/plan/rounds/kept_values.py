@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any
 
+from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.rounds import inference, masks
 from konik.statemachine.plan.rounds.carry import Remark
 from konik.statemachine.plan.rounds.code import forms_in, plain_name
@@ -50,11 +51,8 @@ def _type_change(old: FirstValues, source: str, new: FirstValues, name: str) -> 
 def type_of(first: FirstValues, name: str) -> Any:
     """Returns type JSON. Helpers and the modules of old releases record no types, but a first value may show one."""
     version = first.loop.version
-    for table in (version.module.get("variables"), version.module.get("locals")):
-        if type(table) is dict and name in table:
-            with suppress(InvalidProgram):  # Registration does not check the types of local variables.
-                version.plan.programs.module.definitions.codec.link(table[name])
-                return table[name]
+    if (recorded := recorded_type(version.plan, name)) is not None:
+        return recorded
     if (primitive := inference.primitive(version, name)) != "any":
         return primitive if "locals" in version.module else inference.of_variable(version, name)
     for point in reversed(first[name].points) if plain_name(name) else ():
@@ -62,6 +60,15 @@ def type_of(first: FirstValues, name: str) -> Any:
             is_plain = point.form == "assign" and point.code[1][0] == "var"
             return inference.of_expression(version, point.code[2]) if is_plain else "any"
     return "any"
+
+
+def recorded_type(plan: Plan, name: str) -> Any:
+    for table in (plan.programs.document.get("variables"), plan.programs.document.get("locals")):
+        if type(table) is dict and name in table:
+            with suppress(InvalidProgram):  # Registration does not check the types of local variables.
+                plan.programs.module.definitions.codec.link(table[name])
+                return table[name]
+    return None
 
 
 def fits(old: Any, new: Any) -> bool:

@@ -44,7 +44,7 @@ class Changes(NamedTuple):
 @lru_cache(maxsize=4)
 def _analysis(plan: Plan) -> tuple[Graph, list[Point], Objects, int]:
     """Returns what depends on neither the other version nor a run: the graph, handlers, objects, and their cost."""
-    budget, thread = VisitBudget(shares=2), plan.entrypoint
+    budget, thread = VisitBudget(share=0.5), plan.entrypoint
     budget.spend(len(plan.spec.module) // 2)
     handlers = [Graph(plan, name, budget) for _, name in sorted(thread.interrupts.items())]
     shared = {name for each in handlers for name in each.reads} & plan.programs.owned[thread.name]
@@ -55,7 +55,7 @@ def _analysis(plan: Plan) -> tuple[Graph, list[Point], Objects, int]:
 
 
 class Version:
-    """`pinned` has the variables that an operator has set. That counts as an assignment by a handler."""
+    """`pinned` is for `released/`: variables that an operator has set, which counts as an assignment by a handler."""
 
     def __init__(self, plan: Plan, pinned: frozenset[str], budget: VisitBudget) -> None:
         graph, self.handlers, objects, cost = _analysis(plan)
@@ -151,7 +151,7 @@ class Version:
 
     @cached_property
     def lines(self) -> dict[str, str]:
-        """The source text at each place."""
+        """The source text at each place. Reports quote it, and only `released/` decides by it."""
         return {
             f"{source.file}:{number}": line.strip()
             for source in self.plan.spec.sources

@@ -1,40 +1,48 @@
-"""Finds the loop of the new version that continues each loop of the old one."""
+"""Finds the loop of the new version that continues each loop of the old one.
 
-from collections.abc import Hashable, Set
-from itertools import groupby, product
-from typing import NamedTuple
+Loops are paired by position. If one is added, removed or moved, they are paired by their steps, heads or depths.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Hashable
+from typing import Final, NamedTuple
 
 from konik.statemachine.plan.labels import label
-from konik.statemachine.plan.rounds.code import plain_name
-from konik.statemachine.plan.rounds.first_values import FirstValues
+from konik.statemachine.plan.rounds.code import digest, shape
+from konik.statemachine.plan.rounds.first_values import CodeSlice
 from konik.statemachine.plan.rounds.loops import Loop
 
 
 class _Traits(NamedTuple):
-    steps: Set[Hashable]
-    heading: Set[Hashable]
-    names: Set[Hashable]
-    details: Set[Hashable]
-    """Its statements and its helper's arguments, which tell two calls of one helper apart."""
+    steps: frozenset[Hashable]
+    head: tuple[str, ...]
+    """The code of its target or its condition."""
+    depth: int
+    code: str
+    """Its statements and its helper's arguments."""
+
+
+_RELATIONS: Final[tuple[Callable[[_Traits, _Traits], bool], ...]] = (
+    lambda old, new: old.code == new.code,
+    lambda old, new: old.steps == new.steps and old.head == new.head,
+    lambda old, new: old.steps == new.steps,
+    lambda old, new: old.head == new.head and not old.steps.isdisjoint(new.steps),
+    lambda old, new: old.depth == new.depth and not old.steps.isdisjoint(new.steps),
+)
+"""The first that holds between an old loop and any new one decides."""
 
 
 def match(olds: list[Loop], news: list[Loop]) -> dict[Loop, list[Loop]]:
-    """Returns one counterpart for each old loop, or none, or several that are equally like it."""
-    if len(olds) == len(news) == 1:
-        return {olds[0]: news}
+    """Returns one counterpart for each old loop, or none, or several if that is ambiguous."""
     traits = {loop: _traits(loop) for loop in (*olds, *news)}
-    scores = {(old, new): _score(old, new, traits) for old, new in product(olds, news)}
-    if _keep_their_positions(olds, news, scores, traits):
+    if _keep_their_positions([traits[each] for each in olds], [traits[each] for each in news]):
         return {old: [new] for old, new in zip(olds, news, strict=True)}
     pairs, doubts = dict[Loop, Loop](), dict[Loop, list[Loop]]()
-    related = [(a, b) for a, b in scores if traits[a].steps & traits[b].steps or a.source == b.source]
-    for _, group in groupby(sorted(related, key=scores.__getitem__, reverse=True), scores.__getitem__):
-        tied = list(group)
-        for old in dict.fromkeys(old for old, _ in tied if old not in pairs and old not in doubts):
-            old.version.budget.spend(len(tied) * (1 + len(pairs)))
-            free = [(a, b) for a, b in tied if a not in pairs and _fits(a, b, pairs)]
-            choices = [b for a, b in free if a is old]
-            rivals = {a for a, b in free if b in choices}
+    for are_related in _RELATIONS:
+        for old in (each for each in olds if each not in pairs and each not in doubts):
+            old.version.budget.spend(len(olds) * len(news))
+            choices = [new for new in news if are_related(traits[old], traits[new]) and keeps_order(old, new, pairs)]
+            rivals = [x for x in olds if x not in pairs and any(are_related(traits[x], traits[new]) for new in choices)]
             if choices and len(choices) == len(rivals):
                 pairs[old] = choices[0]
             elif choices:
@@ -43,42 +51,24 @@ def match(olds: list[Loop], news: list[Loop]) -> dict[Loop, list[Loop]]:
 
 
 def _traits(loop: Loop) -> _Traits:
-    first = FirstValues(loop)
-    arguments = {first[name].signature for name in sorted(loop.live) if name.startswith("%")}
-    return _Traits(
-        {label(each.node.node) for each in loop.steps},
-        {loop.source, loop.source.partition(" in ")[0], bool(loop.iterator)},
-        set(map(plain_name, loop.changes.names)),
-        {loop.version.shape(each) for each in loop.body if each.kind != "join"} | arguments,
-    )
+    head = [loop.target] if loop.iterator else [each.code for each in loop.head.following if each.kind == "test"]
+    arguments = sorted(CodeSlice(loop, [name]).signature for name in loop.live if name.startswith("%"))
+    code = digest([loop.version.shape(each) for each in loop.body if not each.is_idle], arguments)
+    steps = frozenset(label(each.node.node) for each in loop.steps)
+    return _Traits(steps, tuple(map(shape, head)), len(loop.enclosing), code)
 
 
-def _score(old: Loop, new: Loop, traits: dict[Loop, _Traits]) -> tuple[int, int, bool]:
-    old.version.budget.spend(10 + len(traits[old].details) // 5)
-    shares = (100 * len(a & b) // max(1, len(a | b)) for a, b in zip(traits[old], traits[new], strict=True))
-    steps, heading, names, details = shares
-    return 3 * steps + 3 * heading + names, details, len(old.enclosing) == len(new.enclosing)
-
-
-def _keep_their_positions(
-    olds: list[Loop],
-    news: list[Loop],
-    scores: dict[tuple[Loop, Loop], tuple[int, int, bool]],
-    traits: dict[Loop, _Traits],
-) -> bool:
-    """Returns whether the loops are nested alike, and none is more like another one of its depth than both partners."""
-    if [len(each.enclosing) for each in olds] != [len(each.enclosing) for each in news]:
+def _keep_their_positions(olds: list[_Traits], news: list[_Traits]) -> bool:
+    """Returns whether the loops are nested alike, and none has moved to the position of another."""
+    if [each.depth for each in olds] != [each.depth for each in news]:
         return False
-    pairs = list(zip(olds, news, strict=True))
-    for (old, its_new), (its_old, new) in product(pairs, pairs):
-        is_closer = scores[old, new][0] > max(scores[old, its_new][0], scores[its_old, new][0])
-        is_swapped = traits[old] == traits[new] != traits[its_new] == traits[its_old]
-        if is_swapped or (is_closer and len(old.enclosing) == len(new.enclosing)):
-            return False
-    return True
+    if Counter(olds) == Counter(news):
+        return olds == news
+    changed = [(old, new) for old, new in zip(olds, news, strict=True) if not old.steps <= new.steps]
+    return {(old.steps, old.depth) for old, _ in changed}.isdisjoint((new.steps, new.depth) for _, new in changed)
 
 
-def _fits(old: Loop, new: Loop, pairs: dict[Loop, Loop]) -> bool:
+def keeps_order(old: Loop, new: Loop, pairs: dict[Loop, Loop]) -> bool:
     """Returns whether the new loop is free, and the pair reverses the order of no other."""
     return not any(
         b is new

@@ -4,18 +4,29 @@ A run that switches has taken the old steps before the loop, and takes the new o
 """
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from operator import ne
 
 from konik.statemachine.plan.rounds import compensations, steps
 from konik.statemachine.plan.rounds.carry import Remark
-from konik.statemachine.plan.rounds.code import forms_in
 from konik.statemachine.plan.rounds.first_values import CodeSlice
-from konik.statemachine.plan.rounds.graph import Point
 from konik.statemachine.plan.rounds.loops import Loop
 
 
-def broken(old: Loop, new: Loop) -> Iterator[Remark]:
-    """Yields consents."""
+def _later_steps(loop: Loop, name: str) -> int:
+    return _counts(loop)[-1][name]
+
+
+def broken(
+    old: Loop,
+    new: Loop,
+    are_pair: Callable[[str, str], bool] = ne,
+    later_rounds: Callable[[Loop, str], object] = _later_steps,
+) -> Iterator[Remark]:
+    """Yields a consent if a step before the loop and another one after it are both new, or both gone.
+
+    A step of the round also needs one if the sequence changes together with the number of such steps after the loop.
+    """
     (old_before, inside, old_after), (new_before, _, new_after) = _counts(old), _counts(new)
     old_owed, new_owed = (compensations.undos_in(each.version, each.approach) for each in (old, new))
     removed, added = old_after - new_after, new_after - old_after
@@ -32,29 +43,14 @@ def broken(old: Loop, new: Loop) -> Iterator[Remark]:
     for name in added:
         if old_owed[name] > new_owed[name]:
             yield consent("again", name, f"a live run still owes the `undo` with {name}, and would call it twice")
-        elif first := next((each for each in new_before - old_before if _may_settle(new, each, name)), None):
+        elif first := next((each for each in new_before - old_before if are_pair(each, name)), None):
             text = f"{first} before the loop and {name} after it are new, so a live run takes only the second"
             yield consent("skip", first, text)
     for name in inside if _has_other_sequence(old, new) else ():
-        if _later_rounds(old, name) != _later_rounds(new, name):
+        if later_rounds(old, name) != later_rounds(new, name):
             text = f"rounds with {name} may have moved between this loop and later code"
             kind = "skip" if name in removed else "again"
             yield consent(kind, name, f"{text}, while a live run finishes the old sequence")
-
-
-def _may_settle(loop: Loop, first: str, second: str) -> bool:
-    """Returns whether the second step is clean-up, or both take an amount. Two mails do not depend on each other."""
-    zones = steps.zones(loop).items()
-    before = [step for key, found in zones if key.name == first for step in found[0]]
-    after = [step for key, found in zones if key.name == second for step in found[-1]]
-    # An `undo` has no step there.
-    is_cleanup = not after or any(x.node.node.shielded or x.node.node.HasField("shielded_if") for x in after)
-    return first != second and (is_cleanup or (_has_amount(before) and _has_amount(after)))
-
-
-def _has_amount(calls: list[Point]) -> bool:
-    forms = forms_in([each.code for each in calls])
-    return any(form[0] == "encode" and form[2] in ("int", "float", "decimal") for form in forms)
 
 
 def _counts(loop: Loop) -> list[Counter[str]]:
@@ -65,13 +61,6 @@ def _counts(loop: Loop) -> list[Counter[str]]:
             counts.update(key.name for _ in points if key.kind in steps.EFFECTS)
     found[-1] += compensations.undos_in(loop.version, (each for each in loop.future if each not in loop.past))
     return found
-
-
-def _later_rounds(loop: Loop, name: str) -> list[list[str]]:
-    """Returns for each such step after the loop the first lines of the loops around it."""
-    later = [step for key, zones in steps.zones(loop).items() if key.name == name for step in zones[-1]]
-    loop.version.budget.spend(len(later) * len(loop.version.loops))
-    return [[each.source for each in loop.version.loops if step in each.body] for step in later]
 
 
 def _has_other_sequence(old: Loop, new: Loop) -> bool:

@@ -1,9 +1,9 @@
 """Finds the steps that a switch would repeat or skip, and the wait at which a round has had no effect yet."""
 
 from collections import Counter, defaultdict
-from collections.abc import Hashable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterator, Mapping
 from itertools import combinations, product
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, TypeAlias
 
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.dataflow import OUTCOME
@@ -14,6 +14,8 @@ from konik.statemachine.plan.rounds.code import Code, forms_in, plain_name, shap
 from konik.statemachine.plan.rounds.first_values import copied_name
 from konik.statemachine.plan.rounds.graph import Point, with_branches
 from konik.statemachine.plan.rounds.loops import Loop, Version, source_order, steps_in
+
+_UpdateTest: TypeAlias = Callable[[Point, list[Point]], bool]
 
 _PURE_WAITS: Final = ("sleep", "external_event", "wait_for_condition")
 EFFECTS: Final = ("task", "user_task", "throw_event", "send_event", "run_child_wf")
@@ -129,11 +131,19 @@ def _calls(loop: Loop | _Run, children: Mapping[str, Plan], depth: int = 0) -> t
     return [call for _, call in calls], Counter(key for each in waits.values() for key in each.elements())
 
 
-def crossed_assignments(old: Loop, source: str, new: Loop, name: str) -> Iterator[Remark]:
+def _is_update(point: Point, writers: list[Point]) -> bool:
+    """`n += step()` begins with a copy of `n` into a temporary, which is no use."""
+    is_operand = bool(copied_name(point)) and not any(map(plain_name, point.writes))
+    return point in writers or (is_operand and any(point.writes & each.reads for each in writers))
+
+
+def crossed_assignments(
+    old: Loop, source: str, new: Loop, name: str, is_update: _UpdateTest = _is_update
+) -> Iterator[Remark]:
     """Yields a consent if an assignment has crossed a use, as from `n += 1; bill(n)` to `bill(n); n += 1`."""
     if not (old.changes_in_round(source) or new.changes_in_round(name)):
         return
-    olds, news = _uses(old, source), _uses(new, name)
+    olds, news = _uses(old, source, is_update), _uses(new, name, is_update)
     # A use that is edited as well has no equal, so it is compared with all that are gone.
     gone = defaultdict[str, dict[tuple[bool, bool], str]](dict)
     for part, code in (key for key in olds if key not in news):
@@ -151,7 +161,7 @@ def crossed_assignments(old: Loop, source: str, new: Loop, name: str) -> Iterato
         yield Remark(text, next(iter(after.values())), f"{kind}:{subject}")
 
 
-def _uses(loop: Loop, name: str) -> dict[tuple[str, str], dict[tuple[bool, bool], str]]:
+def _uses(loop: Loop, name: str, is_update: _UpdateTest) -> dict[tuple[str, str], dict[tuple[bool, bool], str]]:
     """Returns the places that read the variable or a part of it.
 
     They are grouped by that part and their code, and then by whether the round assigns the part earlier and later.
@@ -170,9 +180,8 @@ def _uses(loop: Loop, name: str) -> dict[tuple[str, str], dict[tuple[bool, bool]
     for part, points in writers.items():
         later = graph.reach(points, lambda point: _in_round(loop, point.successors))
         earlier = graph.reach(points, lambda point: _in_round(loop, graph.predecessors[point]))
-        places = {each.place for each in points}  # `n += step()` begins with a copy of `n`, which is no use.
         for point in (each for each in earlier | later if name in each.reads):
-            if point.place in places and (point in points or copied_name(point)):
+            if is_update(point, points):
                 continue
             key = part, version.shape(point, name.__eq__)
             forms = list(forms_in([each.code for each in with_branches([point])]))

@@ -1,9 +1,10 @@
 """Writes the renaming and the program that take a run's heap from the old loop to the new one."""
 
 import json
+from functools import partial
 
-from konik.statemachine.plan.rounds.carry import Setup
-from konik.statemachine.plan.rounds.code import Code, plain_name
+from konik.statemachine.plan.rounds.carry import Override, Remark, Setup
+from konik.statemachine.plan.rounds.code import Code, plain_name, rewritten
 from konik.statemachine.plan.rounds.first_values import CodeSlice
 from konik.statemachine.plan.rounds.variables import Variables
 
@@ -14,6 +15,8 @@ class HeapTransfer:
     def __init__(self, names: Variables, last: list[Code]) -> None:
         self._names, self._old, self._new = names, names.old.version, names.new.version
         self._places, self._originals = [names.new.place], dict[str, str]()
+        self._bindings: list[Code] = []
+        """The statements that give the inputs to a computation."""
         # An input has no cell until it is read, so it is copied and not renamed.
         inputs = self._old.inputs & self._new.inputs
         moved = {name: source for name, source in names.kept.items() if name != source}
@@ -28,10 +31,30 @@ class HeapTransfer:
                 statements += self._when_unbound(name, source)
         statements += [*self._computation(names.derived, names.present, "%derived."), *last]
         statements += [("forget", *self._originals)] if self._originals else []
-        program = json.dumps(statements, separators=(",", ":"))
-        self._new.budget.spend(len(program))
-        is_masked = self._old.plan.programs.has_masks or self._new.plan.programs.has_masks
-        self.setup = Setup(program, tuple(self._places), is_masked, self._originals)
+        self._statements = statements
+        self.setup = Setup(tuple(map(_text, statements)), tuple(self._places), self._originals)
+        self._new.budget.spend(len(self.setup.program))
+
+    def override(self, variable: str, kept: dict[str, str], remarks: list[Remark]) -> Override:
+        """Returns the changes for a run whose old `variable` was set, so that it keeps these further names."""
+        renamed, originals, replacements = {}, {}, {}
+        for name in filter(self._names.computed.__contains__, kept):
+            holder = source = kept[name]
+            if source in self.unbound:
+                renamed[holder := f"%set.{source}"] = source
+            position = self._statements.index(self._assignment(name, "%first."))
+            replacements[position] = _text(_unless_unbound(("assign", ("var", name), ("var", holder)), []))
+        for position, statement in enumerate(self._statements) if variable in self._old.inputs else ():
+            self._new.budget.spend(len(self.setup.statements[position]))
+            if (changed := rewritten(statement, partial(self._with_original, variable))) != rewritten(statement, tuple):
+                originals[f"%input.{variable}"] = variable
+                replacements[position] = _text(changed)
+        return Override(kept, renamed, originals, replacements, tuple(remarks))
+
+    def _with_original(self, name: str, form: Code) -> Code:
+        """Makes a computation start from the input as it was passed."""
+        is_binding = form in self._bindings and form[2] == ("var", name)
+        return ("assign", form[1], ("var", f"%input.{name}")) if is_binding else form
 
     def _when_unbound(self, name: str, source: str) -> list[Code]:
         """The new code relies on a value that the old code may not have assigned yet.
@@ -50,11 +73,12 @@ class HeapTransfer:
             return []
         value = CodeSlice(self._names.new, names, present)
         statements = value.statements({x: self._input(x, value) for x in value.inputs}, self._places, prefix)
-        for name in names:
-            assignment = "assign", ("var", name), ("local", prefix + name)
-            is_certain = name in self._names.new.bound
-            statements.append(assignment if is_certain else _unless_unbound(assignment, []))
-        return statements
+        self._bindings += statements[: len(value.inputs)]
+        return statements + [self._assignment(name, prefix) for name in names]
+
+    def _assignment(self, name: str, prefix: str) -> Code:
+        assignment = "assign", ("var", name), ("local", prefix + name)
+        return assignment if name in self._names.new.bound else _unless_unbound(assignment, [])
 
     def _input(self, name: str, value: CodeSlice) -> Code:
         """Returns the expression for the value with which a run has got an input."""
@@ -70,3 +94,7 @@ class HeapTransfer:
 
 def _unless_unbound(statement: Code, otherwise: list[Code]) -> Code:
     return "try", [statement], [[["UnboundLocalError"], None, otherwise]], [], []
+
+
+def _text(statement: Code) -> str:
+    return json.dumps(statement, separators=(",", ":"))

@@ -1,13 +1,14 @@
 """Decides for each name at the head of the new loop whether it keeps an old value or is computed."""
 
+from collections.abc import Iterator, Set
 from typing import Literal
 
 from konik.statemachine.plan.rounds import counterparts, event_keys, kept_values, masks, steps
 from konik.statemachine.plan.rounds.carry import Carried, Remark
 from konik.statemachine.plan.rounds.code import names_in, plain_name, shape
+from konik.statemachine.plan.rounds.dropped_values import unconsumed
 from konik.statemachine.plan.rounds.first_values import CodeSlice, FirstValues, copied_name
 from konik.statemachine.plan.rounds.graph import expressions_in
-from konik.statemachine.plan.rounds.leftovers import Leftovers, unconsumed
 from konik.statemachine.plan.rounds.loops import Loop
 from konik.statemachine.plan.rounds.meanings import Meanings
 
@@ -31,21 +32,20 @@ class Variables:
         """Notes and consents."""
         self.starting: list[str] = []
         """See `Carry.starting`."""
-        self._meanings = Meanings(self.before, self.after)
         self._report: dict[str, Carried] = {}
-        self._sources = counterparts.variables(self.before, self.after)
+        self.sources = counterparts.variables(self.before, self.after, renames_constants=bool(old.version.pinned))
+        """The old name of each variable that both versions have."""
         self._borrowed = set[str]()
         self._keep_iterators(pairs)
         self._keep_deadlines()
-        constants = [name for name in new.variables if name in self._sources and not self._keep_variable(name)]
+        constants = [name for name in new.variables if name in self.sources and not self._keep_variable(name)]
         self._recompute(constants)
-        self._find_leftovers(constants, pairs)
+        self._check_meanings(constants, pairs)
         for name in new.variables:
-            if name not in self._sources:
+            if name not in self.sources:
                 self._add(name)
         self._keep_temporaries()
         self._find_resets()
-        self._find_bypasses()
 
     @property
     def report(self) -> tuple[Carried, ...]:
@@ -53,7 +53,7 @@ class Variables:
         dropped = (
             Carried("dropped", plain_name(name), name, self.before[name].place)
             for name in self.old.variables
-            if name in self.old.live and name not in self._sources.values() and plain_name(name) not in names
+            if name in self.old.live and name not in self.sources.values() and plain_name(name) not in names
         )
         return *(self._report[name] for name in self.new.variables if name in self._report), *dropped
 
@@ -61,7 +61,7 @@ class Variables:
         place, is_masked = self.after[name].place, masks.is_masked(self.new, name)
         source = "" if is_masked else self.new.version.lines.get(place, "")
         if not self.after.repeats_argument(name):
-            self._report[name] = Carried(kind, plain_name(name), name, place, source, is_masked)
+            self._report[name] = Carried(kind, plain_name(name), name, place, source)
 
     def _refuse(self, name: str, text: str) -> None:
         self.obstacles.append(Remark(text, self.after[name].place or self.new.place))
@@ -69,7 +69,7 @@ class Variables:
     def _note(self, name: str, text: str, consent: str = "") -> None:
         self.remarks.append(Remark(text, self.after[name].place or self.new.place, consent))
 
-    def _differs(self, name: str, source: str) -> bool:
+    def differs(self, name: str, source: str) -> bool:
         return self.before[source].signature != self.after[name].signature
 
     def _keep(self, name: str, source: str, subject: str) -> None:
@@ -83,7 +83,7 @@ class Variables:
 
     def _keep_variable(self, name: str) -> bool:
         """Returns False for a constant of both versions, unless that is just an input."""
-        source, plain, old, new = self._sources[name], plain_name(name), self.old.version, self.new.version
+        source, plain, old, new = self.sources[name], plain_name(name), self.old.version, self.new.version
         is_constant = self.before.is_constant(source) and self.after.is_constant(name)
         is_input = source == name and name in old.inputs & new.inputs
         if is_constant and (not is_input or self.before[source].points or self.after[name].points):
@@ -106,13 +106,13 @@ class Variables:
         stored the first value of an input that they have assigned.
         """
         old, new = self.old, self.new
-        self.changed = {self._sources[name] for name in constants if self._differs(name, self._sources[name])}
+        self.changed = {self.sources[name] for name in constants if self.differs(name, self.sources[name])}
         unchanged = list(filter(self._is_unchanged, constants))
         computed = (name for name in new.variables if name not in self.kept and name not in unchanged)
         made = {each for name in computed for each in new.version.objects.of(name, new.head)}
         held = {each for source in self.kept.values() for each in old.version.objects.of(source, old.head)}
         for name in constants:
-            source = self._sources[name]
+            source = self.sources[name]
             self._list("recomputed", name)
             is_shared = made & new.version.objects.of(name, new.head)
             if name in unchanged and (not is_shared or held & old.version.objects.of(source, old.head)):
@@ -120,29 +120,18 @@ class Variables:
             else:
                 self._compute(name)
 
-    def _find_leftovers(self, constants: list[str], pairs: dict[Loop, Loop]) -> None:
-        leftovers = Leftovers(self.before, self.after, self.changed)
-        for name in filter(self._sources.__contains__, self.new.variables):
-            source = self._sources[name]
-            if name in constants:
-                self.remarks += leftovers.in_sequences(source, name)
-                continue
+    def _check_meanings(self, constants: list[str], pairs: dict[Loop, Loop]) -> None:
+        meanings = Meanings(self.before, self.after)
+        for name in (each for each in self.new.variables if each in self.sources and each not in constants):
             if name in self.new.live:
-                if notes := list(leftovers.in_variable(source, name)):
-                    self.remarks += [*notes, *self._meanings.of_edited_value(source, name)]
-                    self.remarks += self._meanings.of_equalities(source, name, self.changed)
-                self.remarks += [*self._meanings.of_updates(source, name), *self._meanings.of_hoisting(source, name)]
-                self.remarks += [*self._meanings.of_layout(source, name), *leftovers.in_items(source, name)]
-            self.remarks += steps.crossed_assignments(self.old, source, self.new, name)
-        self.remarks += [*leftovers.in_calls(), *leftovers.in_guards(), *leftovers.in_positions()]
-        self.remarks += [*leftovers.in_past_rounds(), *event_keys.abandoned(self.before, self.after, self.kept)]
-        self.remarks += self._meanings.of_exchanges(self._sources)
-        self.remarks += [*self._meanings.of_aliases(self.kept), *self._meanings.of_schedules(self.changed)]
-        for loop in filter(pairs.__contains__, (*self.old.enclosing, self.old)):
-            self.remarks += leftovers.in_module_constants(loop, pairs[loop])
+                self.remarks += meanings.of_hoisting(self.sources[name], name)
+                self.remarks += meanings.of_items(self.sources[name], name)
+            self.remarks += steps.crossed_assignments(self.old, self.sources[name], self.new, name)
+        self.remarks += event_keys.abandoned(self.before, self.after, self.kept)
+        self.remarks += [*meanings.of_aliases(self.kept), *meanings.of_schedules(self.changed)]
 
     def _is_unchanged(self, name: str) -> bool:
-        source = self._sources[name]
+        source = self.sources[name]
         # An earlier switch has not computed a name that nothing read, if that needed an input which the run lacked.
         is_held = source in self.old.live or name not in self.new.live
         if source in self.changed or not is_held or self.before[source].definitions != self.after[name].definitions:
@@ -185,7 +174,7 @@ class Variables:
             problem = "can be read before the round assigns it"
             advice = f"Give it a first value before the loop, such as `{plain} = None`"
         else:
-            if name not in self._sources.values():
+            if name not in self.sources.values():
                 self._list("new", name)
             self._compute(name)
             return
@@ -220,11 +209,7 @@ class Variables:
     def _find_resets(self) -> None:
         """A total that disappears while another one starts may have been renamed."""
         old, new = self.old, self.new
-        continued = self._borrowed | {source for name, source in self.kept.items() if name in new.live}
-        continued.update(filter(self.before.repeats_argument, old.variables))
-        for name in sorted(old.version.pinned & old.live - continued - set(self._sources.values())):
-            text = f"an operator has set `{plain_name(name)}`, and the new code has no such variable. Keep its name"
-            self.obstacles.append(Remark(text, new.place))
+        continued = self._continued()
         lost = [
             f"`{plain_name(name)}`"
             for name in old.variables
@@ -242,27 +227,34 @@ class Variables:
                 lost += (f"`{each}`" for each in kept_values.own_parts(self.before, source, self.after, name))
                 starting += ((name, each) for each in kept_values.own_parts(self.after, name, self.before, source))
         self._ask_about(starting, lost)
-        self.starting = [part for name, part in starting if name not in self._sources or "." in part]
+        self.starting = [part for name, part in starting if name not in self.sources or "." in part]
         for name in filter(old.is_state, sorted(set(old.variables) - continued)):
             if not (starting and lost[0] == f"`{plain_name(name)}`"):  # Otherwise a consent already names it.
                 self.remarks += unconsumed(old, name, new)
-        removed = [f"the input `{name}`" for name in sorted(old.version.inputs - set(self._sources.values()))]
-        self._ask_about([(name, name) for name in sorted(new.version.inputs - self._sources.keys())], removed)
+        removed = [f"the input `{name}`" for name in sorted(old.version.inputs - set(self.sources.values()))]
+        self._ask_about([(name, name) for name in sorted(new.version.inputs - self.sources.keys())], removed)
 
-    def _find_bypasses(self) -> None:
-        """First values are computed without what an operator has set, so a use that moves into one would lose it."""
-        old = self.old
-        for heir, source in self.kept.items():
-            if source not in old.version.pinned & old.live or old.changes_in_round(source):
-                continue
-            for name in filter(self.new.live.__contains__, self.computed):
-                earlier = self.before[self._sources[name]].points if name in self._sources else {}
-                if any(heir in x.reads for x in self.after[name].points) and all(
-                    source not in x.reads for x in earlier
-                ):
-                    plain = plain_name(source)
-                    text = f"an operator has set `{plain}`, and this line would read its first value instead"
-                    self._note(name, f"{text}. Read it inside the loop", f"overwrite:{plain}")
+    def _continued(self) -> set[str]:
+        """Returns the old names whose values the new code can read."""
+        kept = (source for name, source in self.kept.items() if name in self.new.live)
+        return self._borrowed.union(kept, filter(self.before.repeats_argument, self.old.variables))
+
+    def losses_if_set(self, names: Set[str]) -> Iterator[Remark]:
+        """Yields an obstacle for each of these old variables that the new code lacks."""
+        for name in sorted(self.old.live & names - self._continued() - set(self.sources.values())):
+            text = f"an operator has set `{plain_name(name)}`, and the new code has no such variable. Keep its name"
+            yield Remark(text, self.new.place)
+
+    def bypasses_if_set(self, source: str, heir: str, computed: list[str]) -> Iterator[Remark]:
+        """First values are computed without what an operator has set, so a use that moves into one needs a consent."""
+        if source not in self.old.live or self.old.changes_in_round(source):
+            return
+        for name in filter(self.new.live.__contains__, computed):
+            earlier = self.before[self.sources[name]].points if name in self.sources else {}
+            if any(heir in x.reads for x in self.after[name].points) and all(source not in x.reads for x in earlier):
+                plain, place = plain_name(source), self.after[name].place or self.new.place
+                text = f"an operator has set `{plain}`, and this line would read its first value instead"
+                yield Remark(f"{text}. Read it inside the loop", place, f"overwrite:{plain}")
 
     def _ask_about(self, starting: list[tuple[str, str]], lost: list[str]) -> None:
         """`starting` has variables, each with the name of the part of it that may continue a lost value."""
@@ -283,7 +275,7 @@ class Variables:
                 self.obstacles.append(Remark(f"{text}. Write a `while` loop, and count in a variable", new.place))
             elif old and old.iterator:
                 targets = names_in(old.target)
-                for name in sorted(each for each in new.live - old.live if self._sources.get(each) in targets):
+                for name in sorted(each for each in new.live - old.live if self.sources.get(each) in targets):
                     text = f"`{plain_name(name)}` is the previous item of `{old.source}`, so `{new.source}`"
                     self._refuse(name, f"{text} would repeat a round. Keep the `for` loop, and leave it with `break`")
                 self.remarks.append(Remark(f"a run that switches drops the rest of `{old.source}`", new.place))
@@ -295,34 +287,39 @@ class Variables:
         text = f"the sequence of `{new.source}` has changed, but a live run finishes its old sequence"
         names = list(zip(names_in(old.target), names_in(new.target), strict=False))
         types = [(kept_values.type_of(self.before, a), kept_values.type_of(self.after, b)) for a, b in names]
-        has_same_names = all(plain_name(a) in (plain_name(b), "_") or plain_name(b) == "_" for a, b in names)
-        has_same_code = (
-            old.source.partition(" in ")[2].partition("(")[0] == new.source.partition(" in ")[2].partition("(")[0]
-        )
         is_alike = shape(old.target, bool) == shape(new.target, bool) and all(kept_values.fits(*x) for x in types)
-        if is_alike and (has_same_names or (has_same_code and len(names) == 1)):
-            self.remarks.append(Remark(text, new.place))
-            for source, name in names:
-                self.remarks += self._meanings.of_edited_value(source, name)
+        if is_alike and (consents := self._check_items(old, new, names)) is not None:
+            self.remarks += [Remark(text, new.place), *consents]
         else:
             advice = f"Keep `{old.source}`, and compute the rest inside the loop"
             self.obstacles.append(Remark(f"{text}, whose items the new loop would misread. {advice}", new.place))
 
+    def _check_items(self, old: Loop, new: Loop, names: list[tuple[str, str]]) -> list[Remark] | None:
+        """Returns a consent for each target that is renamed with its sequence. None would refuse the old items."""
+        plain = ((plain_name(source), plain_name(name)) for source, name in names)
+        return [
+            Remark(f"`{name}` would get the items of the old sequence for `{source}`", new.place, f"value:{name}")
+            for source, name in plain
+            if source != name and "_" not in (source, name)
+        ]
+
+    def _had_whole_deadline(self) -> bool:
+        """Konik 0.2.0 has not recorded which time limit is the workflow's. An unchanged outermost one is."""
+        if "locals" in self.old.version.module:
+            return self.old.version.plan.entrypoint.spec.HasField("deadline")
+        return not all(map(self.differs, self.new.deadlines[:1], self.old.deadlines))
+
     def _keep_deadlines(self) -> None:
         olds, news = self.old.deadlines, self.new.deadlines
         whole = names_in(expressions_in(self.new.version.plan.entrypoint.spec.deadline))
-        # Before Konik 0.3.0, only the place of a time limit shows that it is the whole workflow's.
-        line = self.old.version.lines.get(self.before[olds[0]].place, "") if olds else ""
-        had_whole = self.old.version.plan.entrypoint.spec.HasField("deadline") or line.startswith(
-            ("def ", "async def ")
-        )
+        had_whole = self._had_whole_deadline()
         if whole and not had_whole:
             text = "the workflow's `deadline=` is new, and live runs have not started it"
             self._refuse(whole[0], f"{text}. Deploy it without `--from-now-on`, after the other changes")
         elif len(news) > len(olds):
             text = "the time limit around the loop is new, and live runs have not started it"
             self._refuse(news[-1], f"{text}. Put it inside the loop, or test the time there")
-        elif len(news) < len(olds) and any(map(self._differs, news, olds)):
+        elif len(news) < len(olds) and any(map(self.differs, news, olds)):
             text = "a live run has merged this time limit with an outer one that the new code lacks"
             self._refuse(news[-1], f"{text}. Keep both, or remove both")
         for name, source in zip(news, olds, strict=False):
@@ -332,7 +329,7 @@ class Variables:
                 self._compute(name)
                 continue
             self.kept[name] = source
-            if self._differs(name, source):
+            if self.differs(name, source):
                 self._note(name, "the time limit around the loop has changed, but a live run keeps its deadline")
 
     def _keep_temporaries(self) -> None:
@@ -345,7 +342,7 @@ class Variables:
         for name in _operands(new):
             source = sources.get(name)
             # If the key or the cost of a permit has changed, the old value would ask for the wrong permit.
-            if source is not None and not (name in permits and self._differs(name, source)):
+            if source is not None and not (name in permits and self.differs(name, source)):
                 self._keep(name, source, "the statement around the loop")
             elif name in new.bound and not self._derive(name):
                 if self.after.is_constant(name) and name not in iterators:

@@ -35,13 +35,19 @@ def extracted():
     bill_daily(price)
 
 
-@pytest.mark.parametrize("new", [hoisted, extracted])
-def test_a_first_value_does_not_bypass_a_variable_that_was_set(started, new):
+def test_a_new_helper_gets_the_value_that_was_set(started):
     cluster, run = started(inline)
     run.set(price=3)
-    from_now_on(cluster, new)
+    from_now_on(cluster, extracted)
+    assert (charged(cluster), run.read().wf_spec_id.revision) == ([6], 1)
+
+
+def test_a_first_value_does_not_bypass_a_variable_that_was_set(started):
+    cluster, run = started(inline)
+    run.set(price=3)
+    from_now_on(cluster, hoisted)
     assert (charged(cluster), obstacles(run)) == ([6], ["overwrite:price"])
-    from_now_on(cluster, new, ["overwrite:price"])
+    from_now_on(cluster, hoisted, ["overwrite:price"])
     assert charged(cluster) == [20]
 
 

@@ -12,7 +12,7 @@ from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.kernel.requests import Alarm
 from konik.statemachine.engines.python.live import migration, timeouts, transitions
 from konik.statemachine.engines.python.live.control import abort, blocks, failure_holds, handler_failures
-from konik.statemachine.engines.python.live.history import node_runs, pruning
+from konik.statemachine.engines.python.live.history import node_runs, pruning, switch_origins
 from konik.statemachine.engines.python.live.repairs import rescue
 from konik.statemachine.engines.python.live.scheduling import threads
 from konik.statemachine.engines.python.live.sessions import mirror, recording
@@ -214,6 +214,7 @@ def install(new: Tracer, present: list[ThreadRun]) -> None:
         threads.save(run, thread)
     if plan.spec.id != run.wf_run.wf_spec_id:
         migration.adopt_version(run, plan)
+        switch_origins.on_moved(run)
     for thread in present:
         migration.move_variables(run, thread)
     for thread in present:

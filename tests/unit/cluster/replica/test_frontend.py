@@ -1,13 +1,14 @@
 """What the door gets of a node: results, and peace when a caller goes away at the wrong moment."""
 
 import asyncio
+import threading
 from collections.abc import Callable
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
-from konik.cluster.callers import query_scheduler
+from konik.cluster.callers import analyses, query_scheduler
 from konik.cluster.callers.fairness import Budget, Contention
 from konik.cluster.callers.proposer import Proposer
 from konik.cluster.callers.query_scheduler import RUNNING_MAX
@@ -270,3 +271,13 @@ async def test_the_leaders_answer_counts_for_all_in_line_who_came_before_the_que
     await begun(late)
     world.reads.on_confirmed(world.asked[2], 1)
     assert await late == ok(b"found")
+
+
+async def test_a_query_gets_its_analyses_from_another_thread(monkeypatch) -> None:
+    def thread_of(number: int) -> bytes:
+        return threading.current_thread().name.encode()
+
+    monkeypatch.setattr(analyses, "RESULTS_KEPT_MAX", 1)
+    world = World(HandClock())
+    world.query = lambda *call, analyse, **order: ok(analyse(thread_of, 1) + analyse(thread_of, 2))
+    assert await world.serving.query(CALL._replace(stale=True), b"", None) == ok(2 * b"analysis_0")

@@ -4,6 +4,7 @@ It is the heap of the old version. Retracing repeats the switch, so a later fix 
 variables. The next switch replaces it.
 """
 
+from dataclasses import replace
 from itertools import islice
 from typing import Final
 
@@ -11,11 +12,14 @@ from konik.api.pb.internal_pb2 import KeptValue, SwitchOrigin
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.sessions import recording
 from konik.statemachine.engines.python.live.sessions.host import RunHost
+from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.plan.rounds.carry import LoopComparison
 from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.programs.storage import cells
+from konik.statemachine.runs import switch_plans
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import KEPT_VALUES, VARIABLES, first_input_part, variable_part
+from konik.statemachine.storage.tables import KEPT_VALUES, VARIABLES, first_input_part, variable_part, wf_spec_key
 
 HEAP: Final = keys.PART_CARRIED + keys.PART_HEAP
 
@@ -25,14 +29,34 @@ def stored(run: Run) -> SwitchOrigin:
     return SwitchOrigin.FromString(run.context.txn.get(run.prefix + keys.PART_CARRIED) or b"")
 
 
-def store(run: Run, origin: SwitchOrigin, inputs: dict[str, KeptValue]) -> None:
-    """Call it before the heap changes."""
+def store(run: Run, origin: SwitchOrigin, inputs: dict[str, KeptValue], new: Plan) -> None:
+    """Call it before the heap and the version change."""
     heap = _copy_of_heap(run)
     origin.has_heap = heap is not None
+    run.wf_run.ClearField("switched_from")
+    if not switch_plans.is_legacy(run.context, new):
+        run.wf_run.switched_from.CopyFrom(run.plan.spec.id)
+        _copy_plan(run, origin, run.plan, new)
     recording.write_part(run, HEAP, heap or {})
     run.context.txn.put(run.prefix + keys.PART_CARRIED, origin.SerializeToString(deterministic=True))
     for name, first in inputs.items():
         run.context.save(KEPT_VALUES, run.prefix + first_input_part(name), first)
+
+
+def _copy_plan(run: Run, origin: SwitchOrigin, old: Plan, new: Plan) -> None:
+    """The run keeps its part of the plan, because the definition ends with the next deploy."""
+    loop = switch_plans.stored(run.context, old, new).loop(origin.head).after_set(origin.pinned)
+    loop = replace(loop, carry=loop.carry and replace(loop.carry, overrides={}))
+    origin.plan.CopyFrom(switch_plans.encoded(old, new, LoopComparison({origin.head: loop}, (), ())))
+
+
+def on_moved(run: Run) -> None:
+    """Call it when retracing has given the run another version, to which its switch now leads."""
+    if run.wf_run.HasField("switched_from"):
+        old = run.context.plan(wf_spec_key(run.context.tenant, run.wf_run.switched_from))
+        assert old is not None, "a run was retraced from a version that is gone"
+        _copy_plan(run, origin := stored(run), old, run.plan)
+        run.context.txn.put(run.prefix + keys.PART_CARRIED, origin.SerializeToString(deterministic=True))
 
 
 def _copy_of_heap(run: Run) -> dict[bytes, bytes] | None:
@@ -57,7 +81,9 @@ def forget(run: Run) -> None:
     """Call it when the run restarts."""
     if run.wf_run.switch_position:
         recording.write_part(run, keys.PART_CARRIED, {})
-    for name in ("switch_position", "threads_before_switch", "switched_round_ms", "pending_switch"):
+    if run.wf_run.HasField("switched_from"):
+        run.context.reindex(run.prefix + keys.PART_WF_RUN)
+    for name in ("switch_position", "switched_from", "threads_before_switch", "switched_round_ms", "pending_switch"):
         run.wf_run.ClearField(name)
 
 

@@ -22,9 +22,8 @@ from konik.statemachine.engines.python.live.steps import waits
 from konik.statemachine.engines.python.live.switches import attempts
 from konik.statemachine.engines.python.live.switches.drafts import CannotSwitch, DraftHeap
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.rounds.comparison import compare
 from konik.statemachine.programs.probe import ProbingSession
-from konik.statemachine.runs import failures, switch_rules, wf_runs
+from konik.statemachine.runs import failures, switch_plans, switch_rules, wf_runs
 from konik.statemachine.runs.node_type import At, current_node
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.encoding import milliseconds
@@ -51,7 +50,7 @@ def _on_waiting(context: Context, id: WfRunId) -> None:
 
 def switch(run: Run, plan: Plan, accept: Sequence[str]) -> Verdict | None:
     """Returns None if the run does not stand at such a wait."""
-    at, loops = current_node(run, run.threads[0]), compare(run.plan, plan).loops
+    at, loops = current_node(run, run.threads[0]), switch_plans.followed(run.context, run.plan, plan).loops
     # Nested loops can begin with the same wait, and the run need not be in the first round of the inner one.
     head = next((head for head, each in reversed(loops.items()) if each.carry and at.plan.name in each.carry.waits), "")
     if not head or not _is_undecided(at):

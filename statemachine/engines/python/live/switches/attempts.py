@@ -20,12 +20,12 @@ from konik.statemachine.engines.python.live.sessions.inputs import GivenInputs
 from konik.statemachine.engines.python.live.switches import drafts
 from konik.statemachine.engines.python.live.switches.drafts import CannotSwitch, DraftHeap
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.rounds.carry import Carry, LoopComparison, LoopVerdict, Remark
+from konik.statemachine.plan.rounds.carry import Carry, LoopVerdict
 from konik.statemachine.plan.rounds.code import plain_name
-from konik.statemachine.plan.rounds.comparison import compare
 from konik.statemachine.programs.session import ProgramFailed, Session
 from konik.statemachine.programs.storage.cells import name_key
-from konik.statemachine.runs import indexed_inputs, lost_values, switch_reports, switch_rules
+from konik.statemachine.released.rounds import comparison as released
+from konik.statemachine.runs import indexed_inputs, lost_values, switch_plans, switch_reports, switch_rules
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.wf_runs import Run
@@ -45,7 +45,7 @@ def heads(run: Run, rule: SwitchRule) -> frozenset[str]:
     """Returns the programs before which thread 0 stops for an attempt."""
     if run.threads[0].HasField("pending_failure") or run.wf_run.HasField("rewind"):
         return frozenset()  # Its next step will not start.
-    return frozenset(compare(run.plan, switch_rules.target(run.context, rule)).loops)
+    return frozenset(switch_plans.followed(run.context, run.plan, switch_rules.target(run.context, rule)).loops)
 
 
 def at_head(run: Run, rule: SwitchRule, head: str) -> Switch | None:
@@ -72,9 +72,7 @@ def prepare(run: Run, plan: Plan, head: str, accept: Sequence[str], ms: int) -> 
     """Computes the heap with which the run would begin its round in `plan`, at the time `ms`."""
     run.context.fuel += limits.FUEL_PER_NODE
     origin = SwitchOrigin(head=head, pinned=_pinned(run), time_ms=ms)
-    loop = loop_of(origin, run.plan, plan)
-    if origin.pinned:  # All other runs share one comparison, which is cached like a compiled WfSpec.
-        run.context.fuel += _comparison(origin, run.plan, plan).cost
+    loop = _planned_loop(run, plan, origin)
     verdict = switch_reports.of_loop(loop, accept)
     if verdict.moves and (own := [*migration.misread_by_parent(run, plan), *_lost_values(run, loop)]):
         verdict.findings.extend(own)
@@ -106,15 +104,13 @@ def _lost_values(run: Run, loop: LoopVerdict) -> list[Finding]:
     return lost_values.consents(loop.carry, run.plan, filter(None, earlier))
 
 
-def _comparison(origin: SwitchOrigin, old: Plan, new: Plan) -> LoopComparison:
-    return compare(old, new, frozenset(origin.pinned), origin.head) if origin.pinned else compare(old, new)
-
-
-def loop_of(origin: SwitchOrigin, old: Plan, new: Plan) -> LoopVerdict:
-    compared = _comparison(origin, old, new)
-    return compared.loops.get(origin.head) or LoopVerdict(
-        "", "", None, compared.obstacles or (Remark("its loop is gone"),)
-    )
+def _planned_loop(run: Run, plan: Plan, origin: SwitchOrigin) -> LoopVerdict:
+    if not switch_plans.is_legacy(run.context, plan):
+        return switch_plans.stored(run.context, run.plan, plan).loop(origin.head).after_set(origin.pinned)
+    compared = released.of_run(origin, run.plan, plan)
+    if origin.pinned:  # All other runs share one comparison, which is cached like a compiled WfSpec.
+        run.context.fuel += compared.cost
+    return compared.loop(origin.head)
 
 
 def _require_idle(run: Run, plan: Plan) -> None:
@@ -166,7 +162,7 @@ def apply(run: Run, prepared: Prepared) -> Switch:
     old, wf_run, main = run.plan, run.wf_run, run.threads[0]
     assert wakeups.first(run, wakeups.LIVE) is None, "a run switches while one of its threads is live"
     origin.sequence = recording.next_sequence(run)
-    switch_origins.store(run, origin, old_inputs)
+    switch_origins.store(run, origin, old_inputs, plan)
     for name in sorted(draft.inputs.keys() - set(origin.inputs)):  # The new parameters, which get their defaults.
         wf_run.passed_inputs[name] = False
         run.context.remove(KEPT_VALUES, run.prefix + first_input_part(name))

@@ -2,18 +2,21 @@
 
 from collections.abc import Iterator
 
+from konik.api.pb.internal_pb2 import SwitchOrigin
 from konik.api.pb.repairs_pb2 import Finding
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.engines.python.live.history import switch_origins
 from konik.statemachine.engines.python.live.sessions import recording
-from konik.statemachine.engines.python.live.switches import attempts, drafts
+from konik.statemachine.engines.python.live.switches import drafts
 from konik.statemachine.engines.python.live.switches.drafts import CannotSwitch, DraftHeap
 from konik.statemachine.engines.python.retrace.tracing import findings, history, outcomes
 from konik.statemachine.engines.python.retrace.tracing.history import Incomplete, Untraceable
 from konik.statemachine.engines.python.retrace.tracing.tracer import BEFORE_STEP, Tracer
 from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.plan.rounds.carry import LoopVerdict
 from konik.statemachine.programs.storage.cells import name_key
-from konik.statemachine.runs import switch_reports
+from konik.statemachine.released.rounds import comparison as released
+from konik.statemachine.runs import switch_plans, switch_reports
 from konik.statemachine.runs.wf_runs import Run
 
 
@@ -23,7 +26,7 @@ def repeat(tracer: Tracer) -> None:
     if not origin.has_heap:
         raise Incomplete("it has switched versions with too many values to keep a copy")
     old, heap = outcomes.first_version(run), recording.read_part(run, switch_origins.HEAP)
-    loop, draft = attempts.loop_of(origin, old, plan), DraftHeap(run, _inputs(run, old), origin.time_ms, heap)
+    loop, draft = _loop(run, origin, old, plan), DraftHeap(run, _inputs(run, old), origin.time_ms, heap)
     try:
         if loop.carry is None:
             raise CannotSwitch(loop.obstacles[0].text, loop.obstacles[0].place)
@@ -42,6 +45,16 @@ def repeat(tracer: Tracer) -> None:
     main.position = run.wf_run.switch_position
 
 
+def _loop(run: Run, origin: SwitchOrigin, old: Plan, new: Plan) -> LoopVerdict:
+    """Returns the plan by which the run has switched, or by which it would have switched to `new`."""
+    if not origin.HasField("plan"):
+        return released.of_run(origin, old, new).loop(origin.head)
+    if (origin.plan.new, origin.plan.fingerprints[1]) == (new.spec.id, new.spec.fingerprint):
+        return switch_plans.decoded(origin.plan).loop(origin.head)
+    find = switch_plans.computed if run.context.analyse else switch_plans.stored
+    return find(run.context, old, new).loop(origin.head).after_set(origin.pinned)
+
+
 def _inputs(run: Run, plan: Plan) -> dict[str, VariableValue]:
     """Leaves out those whose first values an earlier release has lost."""
     names = sorted(plan.programs.module.definitions.inputs)
@@ -54,7 +67,7 @@ def compare(run: Run, plan: Plan) -> Iterator[Finding]:
     if plan.spec.id == run.wf_run.wf_spec_id:
         return
     origin, old = switch_origins.stored(run), outcomes.first_version(run)
-    own, new = (switch_reports.of_loop(attempts.loop_of(origin, old, each), ()) for each in (run.plan, plan))
+    own, new = (switch_reports.of_loop(_loop(run, origin, old, each), ()) for each in (run.plan, plan))
     accepted = {each.consent or each.text for each in own.findings}
     yield from (each for each in new.findings if (each.consent or each.text) not in accepted)
     if history.record(run, run.threads[0], run.wf_run.switch_position).node_run.switch.kept:

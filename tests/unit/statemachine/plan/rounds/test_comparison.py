@@ -12,6 +12,7 @@ from konik.sdk.compiler import effects
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.rounds import budget, objects
 from konik.statemachine.plan.rounds.comparison import compare
+from konik.statemachine.released.rounds import comparison as released
 from tests.migrations.cluster import compiled
 from tests.releases.history import SINCE_0_2, release
 from tests.samples import sample
@@ -83,8 +84,8 @@ def test_an_edit_of_code_that_a_release_has_compiled(commit, name):
     check(EDITS[name], planned(PutWfSpecRequest.FromString(compiled_by(commit)[name])))
 
 
-def compared(name, pinned=()):
-    return compare(*(plan_of(EDITS[name].source(is_new)) for is_new in (False, True)), frozenset(pinned))
+def compared(name):
+    return compare(*(plan_of(EDITS[name].source(is_new)) for is_new in (False, True)))
 
 
 def test_the_report_names_lines_and_first_values():
@@ -95,20 +96,21 @@ def test_the_report_names_lines_and_first_values():
 
 
 def test_a_variable_that_an_operator_has_set_is_kept():
-    (loop,) = compared("a price and a counter", ["price"]).loops.values()
-    assert "kept price" in summary(loop)
+    (loop,) = compared("a price and a counter").loops.values()
+    assert "kept price" in summary(loop.after_set(["price"]))
 
 
 def test_a_variable_that_an_operator_has_set_is_not_dropped():
-    (obstacle,) = compared("a renamed input", ["cents"]).obstacles
+    (loop,) = compared("a renamed input").loops.values()
+    (obstacle,) = loop.after_set(["cents"]).obstacles
     assert "an operator has set `cents`" in obstacle.text
 
 
 @pytest.mark.parametrize(("step", "is_renamed"), [("charge", True), ("bill", False)])
 def test_a_value_that_an_operator_has_set_follows_only_a_rename(step, is_renamed):
     edit = Edit(f"<<price|cents>> = 5\nwhile True:\n    <<charge(price)|{step}(cents)>>\n")
-    (loop,) = compare(plan_of(edit.source(False)), plan_of(edit.source(True)), frozenset(["price"])).loops.values()
-    assert summary(loop) == {"kept cents" if is_renamed else "stays"}
+    (loop,) = compare(plan_of(edit.source(False)), plan_of(edit.source(True))).loops.values()
+    assert summary(loop.after_set(["price"])) == {"kept cents" if is_renamed else "stays"}
 
 
 @pytest.mark.thorough
@@ -138,7 +140,7 @@ def test_the_work_is_bounded(monkeypatch):
 def test_results_and_costs_do_not_depend_on_what_was_compared_before():
     name = "a new key"
     old, new = (plan_of(EDITS[name].source(is_new)) for is_new in (False, True))
-    compare(new, old, frozenset(["who"]))
+    compare(new, old)
     assert compare(old, new) == compared(name)
 
 
@@ -147,9 +149,10 @@ def test_a_large_workflow_fits_the_budget_and_one_of_its_loops_costs_less():
     lines = [f"v{n} = [{n}]\n" for n in range(100)]
     lines += ("while look():\n" * (n % 20 == 0) + f"    v{n % 30}.append(charge(len(v{n // 2})))\n" for n in range(200))
     plan = plan_of(Edit("".join(lines)).source(True))
-    whole = compare(plan, plan)
+    assert [bool(each.carry) for each in compare(plan, plan).loops.values()] == [True] * 10
+    whole = released.compare(plan, plan)
     assert [bool(each.carry) for each in whole.loops.values()] == [True] * 10
-    one = compare(plan, plan, head=(head := list(whole.loops)[4]))
+    one = released.compare(plan, plan, head=(head := list(whole.loops)[4]))
     assert one.loops == {head: whole.loops[head]}
     assert one.cost < whole.cost * 2 // 3
 

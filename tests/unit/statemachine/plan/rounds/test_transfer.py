@@ -1,5 +1,6 @@
 """Applies the edits to live runs in the test kit."""
 
+import re
 from datetime import timedelta
 
 import pytest
@@ -12,7 +13,7 @@ from tests.unit.statemachine.plan.rounds.edits import EDITS, Edit
 DAY = timedelta(days=1)
 
 
-def calls_of(first, *later):
+def calls_of(first, *later, accept=()):
     """Deploys the second source after 1.5 days, and runs each later one for two days."""
     flows, calls = list(map(compiled, (first, *later))), []
     for each in flows:
@@ -21,7 +22,7 @@ def calls_of(first, *later):
     cluster.start(flows[0], "ada")
     cluster.skip(1.5 * DAY)
     for each in flows[1:]:
-        cluster.deploy(each, from_now_on=True)
+        cluster.deploy(each, from_now_on=True, accept=accept)
         cluster.skip(2 * DAY)
     return calls
 
@@ -29,7 +30,7 @@ def calls_of(first, *later):
 @pytest.mark.parametrize("name", sample([name for name, edit in EDITS.items() if edit.calls is not None], every=6))
 def test_a_run_continues_on_the_new_code(name):
     edit = EDITS[name]
-    assert calls_of(edit.source(False), edit.source(True)) == edit.calls
+    assert calls_of(edit.source(False), edit.source(True), accept=re.findall(r"\w+:\w+", edit.variables)) == edit.calls
 
 
 def test_a_total_that_has_stopped_growing_survives_a_further_switch():

@@ -1,15 +1,15 @@
 """Finds what the old code has left in a run, where an edit suggests that the new code expects something else."""
 
 from collections.abc import Collection, Iterable, Iterator, Set
-from typing import Any
 
 from konik.statemachine.plan.labels import label
-from konik.statemachine.plan.rounds import kept_values, steps
 from konik.statemachine.plan.rounds.carry import Remark
-from konik.statemachine.plan.rounds.code import Code, forms_in, names_in, plain_name
+from konik.statemachine.plan.rounds.code import forms_in, names_in, plain_name
+from konik.statemachine.plan.rounds.dropped_values import changers_of
 from konik.statemachine.plan.rounds.first_values import CodeSlice, FirstValues
 from konik.statemachine.plan.rounds.graph import Point, with_branches
 from konik.statemachine.plan.rounds.loops import Loop, steps_in
+from konik.statemachine.plan.rounds.paired_edits import callee_of
 
 
 class Leftovers:
@@ -34,14 +34,6 @@ class Leftovers:
         elif self._after.is_constant(name) and self._old.is_state(source) and source not in self._old.version.pinned:
             text = f"the code no longer changes `{plain}`, but a live run keeps its present value and not the first one"
             yield Remark(text, after.place or self._new.place)
-
-    def in_items(self, source: str, name: str) -> Iterator[Remark]:
-        """Yields a consent if a list gets another kind of items. The type of `history = []` does not show that."""
-        olds, news = _item_types(self._before, source), _item_types(self._after, name)
-        if olds and news and not any(kept_values.fits(old, new) for old in olds for new in news):
-            plain = plain_name(name)
-            text = f"`{plain}` keeps its items, but the new code adds items of another type. Check that it reads both"
-            yield Remark(text, self._after[name].place or self._new.place, f"value:{plain}")
 
     def in_calls(self) -> Iterator[Remark]:
         """Yields a note for each changed call before the loop, such as that for a deposit which is refunded later."""
@@ -146,48 +138,6 @@ class Leftovers:
         return None
 
 
-def unconsumed(old: Loop, name: str, new: Loop) -> Iterator[Remark]:
-    """Yields a consent if a dropped variable has collected values for a step that remains, or may be replaced."""
-    changers = [x for x in _changers(old, name) if x in old.future or x in old.version.handlers]
-    if not any(_collects(old, each, name) for each in with_branches(changers)):
-        return
-    before, after = (
-        {label(x.node.node) for x in steps_in([*each.future, *each.version.handlers]) if x.node.kind in steps.EFFECTS}
-        for each in (old, new)
-    )
-    for step in _consumers(old, name):
-        if (consumer := label(step.node.node)) in after or after - before:
-            text = f"`{plain_name(name)}` is dropped with all that it has collected for {consumer.name}"
-            advice = "Keep it until the new code has passed that on"
-            yield Remark(f"{text}. {advice}", step.place, f"reset:{plain_name(name)}")
-
-
-def _collects(loop: Loop, point: Point, name: str) -> bool:
-    """Returns whether the statement adds to the variable, other than by counting."""
-    if point.kind != "statement" or not loop.version.affects(loop.version.changes([point]), name, loop.head):
-        return False
-    match point.code:
-        case ("assign", _, ("inplace" | "binary", "+" | "-", _, 1)):
-            return False
-        case ("assign", ("var" | "attribute", *_), value):
-            return any(form[0] in ("inplace", "binary") or form == ("var", name) for form in forms_in(value))
-    return True
-
-
-def _consumers(loop: Loop, name: str) -> Iterator[Point]:
-    """Yields the steps whose arguments are computed from the variable."""
-    version, derived, filled = loop.version, {name}, set[int]()
-    for point in with_branches([*loop.future, *version.handlers]):
-        version.budget.spend(point.size)
-        if not any(x in derived or filled & version.objects.of(x, point) for x in names_in(point.code)):
-            derived -= {each for each in point.certain if not plain_name(each)}  # Temporaries are used again.
-        elif point.kind == "step" and point.node.kind in steps.EFFECTS:
-            yield point
-        else:
-            derived.update(point.writes, *(each.reads - version.names for each in point.branches))
-            filled |= version.changes([point]).objects
-
-
 def _later_code(loop: Loop) -> list[Point]:
     """Returns the points after the loop, without compensations and further calls of the same helpers."""
     places = {"", *(each.place for each in loop.past)}
@@ -242,20 +192,10 @@ def _class_constants(loop: Loop, value: CodeSlice) -> dict[tuple[str, str], obje
     return found
 
 
-def _changers(loop: Loop, name: str) -> list[Point]:
-    """Returns the points that can have changed the name before an arrival at the head, and those of the handlers."""
-    version, bits, found = loop.version, loop.version.changers(name), []
-    while bits:
-        found.append(version.graph.points[(bits & -bits).bit_length() - 1])
-        bits &= bits - 1
-    version.budget.spend(len(found) + len(version.handlers))
-    return [*filter(loop.past.__contains__, found), *version.handlers]
-
-
 def _assignments(first: FirstValues, name: str) -> list[Point]:
     """Omits those of the first value, and those by which rounds and handlers add to a total, whose past was right."""
     loop, version, found = first.loop, first.loop.version, []
-    changers, rounds = _changers(loop, name), (*loop.enclosing, loop)[0].body
+    changers, rounds = changers_of(loop, name), (*loop.enclosing, loop)[0].body
     recurring = set(with_branches([*filter(rounds.__contains__, changers), *version.handlers]))
     for point in with_branches(changers):
         if point.form == "assign" and version.affects(version.changes([point]), name, loop.head):
@@ -263,36 +203,6 @@ def _assignments(first: FirstValues, name: str) -> list[Point]:
             if point not in first[name].points and not (is_update and point in recurring):
                 found.append(point)
     return found
-
-
-def _item_types(first: FirstValues, name: str) -> list[Any]:
-    """Returns the type JSON of each value that the code adds to a list or set."""
-    version, found = first.loop.version, []
-    for point in with_branches(_changers(first.loop, name)):
-        match point.code:
-            case ("do", ("method", ("var", target), "append" | "add", [item], _)):
-                if version.objects.of(target, point) == version.objects.of(name, point) != frozenset():
-                    found.append(_type_of(first, item))
-    return found
-
-
-def _type_of(first: FirstValues, value: Code) -> Any:
-    match value:
-        case bool() | int() | float() | str():
-            return type(value).__name__
-        case ("fstring", *_):
-            return "str"
-        case ("var", name):
-            return kept_values.type_of(first, name)
-        case ("output", described):
-            return described
-        case ("new", class_id, _):
-            return ["record", class_id]
-        case ("tuple", *items):
-            return ["tuple", *(_type_of(first, each) for each in items)]
-        case ("list" | "set" | "dict" as kind, *_):
-            return [kind, "any", "any"] if kind == "dict" else [kind, "any"]
-    return "any"
 
 
 def _earlier_calls(loop: Loop) -> dict[str, list[Point]]:
@@ -303,14 +213,7 @@ def _earlier_calls(loop: Loop) -> dict[str, list[Point]]:
     for point in with_branches(approach):
         if point.form == "assign":
             temporaries |= {name: point for name in point.writes if not plain_name(name)}
-        elif callee := _callee(point):
+        elif callee := callee_of(point):
             operands = (temporaries[name] for name in names_in(point.code) if name in temporaries)
             found.setdefault(callee, []).extend([point, *operands])
     return found
-
-
-def _callee(point: Point) -> str:
-    match point.code:
-        case ("do", ("method", ("var", stack), "append", [("tuple", str(key), *_)], _)) if "%undo-" in stack:
-            return f"the `undo` with {key}"
-    return label(point.node.node).name if point.kind == "step" and point.node.kind in ("task", "run_child_wf") else ""

@@ -1,0 +1,178 @@
+"""Expresses what each statement computes in terms of the kept variables, the inputs and the results of steps.
+
+Every other name is replaced by its definition. So a formula does not change when a value moves into a variable or a
+helper function, and it does change with every constant that it contains.
+"""
+
+from collections import defaultdict
+from collections.abc import Hashable, Mapping
+from typing import Final, NamedTuple, TypeAlias
+
+from xxhash import xxh3_128_hexdigest
+
+from konik.statemachine.plan.dataflow import OUTCOME
+from konik.statemachine.plan.labels import label
+from konik.statemachine.plan.rounds.code import Code, plain_name, shape
+from konik.statemachine.plan.rounds.first_values import FirstValues
+from konik.statemachine.plan.rounds.graph import Point, with_branches
+
+_CARRIERS: Final = ("", "and", "dict", "fstring", "list", "new", "or", "tuple")
+"""These forms pass an operand on, so their other operands do not affect what it means. "" is a list of arguments."""
+
+
+class Use(NamedTuple):
+    variable: str
+    """Its name in the old version."""
+    field: str = ""
+    """The attribute or constant key that is read, or "" for the whole value."""
+    operations: str = ""
+    """A digest of the operations that are applied to it."""
+
+
+class Formula(NamedTuple):
+    digest: str
+    uses: frozenset[Use] = frozenset()
+
+    @property
+    def variables(self) -> set[str]:
+        return {each.variable for each in self.uses}
+
+
+_Definitions: TypeAlias = dict[str, tuple[Formula, ...]]
+
+
+class Formulas:
+    """`kept` and `constants` map this version's names to those of the old version."""
+
+    def __init__(self, first: FirstValues, kept: Mapping[str, str], constants: Mapping[str, str]) -> None:
+        self.first, self.loop, self.kept, self.constants = first, first.loop, kept, constants
+        self._version = version = first.loop.version
+        self.effects: dict[Point, Formula] = {}
+        """Those of the steps, the conditions, and the statements that do more than define another name."""
+        self.definitions = defaultdict[Point, _Definitions](dict)
+        """The formulas that each name can have on arrival at a point."""
+        self._executed: dict[Hashable, _Definitions] = {}
+        self._kept = frozenset(kept.values())
+        self._fixed = {old for name, old in {**kept, **constants}.items() if self.loop.is_fixed(name)}
+        self._shared = {name for each in with_branches(version.points) if each.branches for name in each.writes}
+        self._holders = defaultdict[int, list[str]](list)
+        for name in filter(plain_name, {*version.inputs, *version.anywhere.names}):
+            for held in version.objects.ever_of(name):
+                self._holders[held].append(name)
+        for _ in range(2):  # The second pass sees what one round leaves to the next.
+            for point in with_branches(version.graph.points):
+                self._visit(point)
+        for point in with_branches(version.handlers):
+            if point.number == 0:
+                self._pass_on(self.definitions[self.loop.head], point)
+            self._visit(point)
+
+    def of(self, code: Code, point: Point) -> Formula:
+        """Returns the formula of a part of the point's code."""
+        self._version.budget.spend(5)
+        match code if type(code) is tuple else None:
+            case ("var", name):
+                return self._read(name, point)
+            case ("output", _):
+                return self._read(OUTCOME, point)
+            case ("local" | "forget" | "log" as kind, *_):
+                return Formula(kind)
+            case ("shared", _, value):
+                return self.of(value, point)
+            case ("attribute" | "item", owner, str(field)):
+                whole = self.of(owner, point)
+                if whole.uses == {Use(whole.digest)}:
+                    return Formula(_digest(whole.digest, field), frozenset([Use(whole.digest, field)]))
+                return self._combined(f".{field}", [whole])
+            case ("binary", "+", *parts):
+                return self._combined("+", [self.of(each, point) for each in parts])
+            case ("lambda", _, body):
+                return self._combined("lambda", [self.of(body, point)])
+            case ("function", _, *parts) | ("method", *parts):
+                called = _digest(sorted(self._version.objects.functions[point]))
+                return self._combined(called, [self.of(each, point) for each in parts])
+            case (kind, *parts):
+                return self._combined(kind, [self.of(each, point) for each in parts])
+        if type(code) is dict:
+            return self._combined("", [self._combined(f"{key}=", [self.of(code[key], point)]) for key in code])
+        if type(code) is list:
+            return self._combined("", [self.of(x, point) for x in code if type(x) is not tuple or x[0] != "at"])
+        return Formula(_digest(code))
+
+    def _combined(self, operation: str, operands: list[Formula]) -> Formula:
+        """In a carrier, a use is told from the others by its position among the operands with a kept variable."""
+        uses, position = set[Use](), 0
+        for operand in (each for each in operands if each.uses):
+            self._version.budget.spend(len(operand.uses) * (5 + len(operands)))
+            for use in operand.uses:
+                others = [None if use.variable in each.variables else each.digest for each in operands]
+                # A fixed amount, such as a fee, means the same whatever price is added to it.
+                is_carried = operation in _CARRIERS or (operation == "+" and use.variable in self._fixed)
+                context = position if is_carried else others
+                is_unchanged = operation in ("and", "or")  # A further condition leaves the others as they are.
+                uses.add(use if is_unchanged else use._replace(operations=_digest(use.operations, operation, context)))
+            position += not operand.variables.isdisjoint(self._kept)
+        return Formula(_digest(operation, [each.digest for each in operands]), frozenset(uses))
+
+    def _read(self, name: str, point: Point) -> Formula:
+        if name in self.kept:
+            return Formula(self.kept[name], frozenset([Use(self.kept[name])]))
+        found = self.definitions[point].get(name) or (Formula(name if name in self._version.inputs else ""),)
+        value = found[0] if len(found) == 1 else self._combined("or", list(found))
+        if name not in self.constants:
+            return value
+        if any(each.form != "assign" for each in self.first[name].points):
+            value = value._replace(digest=self.first[name].signature)  # It also covers conditions and mutations.
+        return value._replace(uses=value.uses | {Use(self.constants[name])})
+
+    def _visit(self, point: Point) -> None:
+        before = self.definitions[point]
+        if (key := (point, *map(before.get, point.reads))) not in self._executed:
+            self._executed[key] = self._execute(point)
+        after = before | self._executed[key]
+        for each in point.following:
+            self._pass_on(after, each)
+        for each in (*point.failing, *(branch.points[0] for branch in point.branches)):
+            self._pass_on(before, each)
+
+    def _execute(self, point: Point) -> _Definitions:
+        """Records the point's effect, and returns the definitions that it makes."""
+        node = point.node.node
+        if point.is_idle or point.kind == "head" or point.form == "log" or node.compensates:
+            return {}
+        if point.kind == "step":
+            step = _digest(label(node), node.sleep.raw_seconds.literal_value.int)
+            self.effects[point] = self._combined(step, [self.of(point.code, point)])
+            return dict.fromkeys(point.writes, (Formula(_digest(label(node))),))
+        match point.code:
+            case ("assign" | "advance", ("var", name), value, *_):
+                formula = self.of(value, point)
+                if name not in self.kept and name not in self._shared and not self._version.objects.mutated[point]:
+                    return {name: (formula,)}
+            case ("assign" | "advance", ("unpack", *_) as target, value, *_) if point.writes:
+                formula = self.of(value, point)
+                if not point.writes.isdisjoint(self.kept):
+                    self.effects[point] = formula
+                return {name: (self._combined(shape(target, name.__eq__), [formula]),) for name in point.writes}
+            case _:
+                formula = self.of(point.code, point)
+        self.effects[point] = formula
+        temporaries = (x for x in point.reads if x != self._version.stack and not plain_name(x))
+        changed = self.changed_by(point).union(temporaries if point.form == "do" else ())
+        return dict.fromkeys(point.writes if point.form == "advance" else changed, (formula,))
+
+    def changed_by(self, point: Point) -> set[str]:
+        """Returns the names that a statement assigns, and those whose objects it can change."""
+        return point.writes.union(*(self._holders[each] for each in self._version.objects.mutated[point]))
+
+    def _pass_on(self, definitions: _Definitions, point: Point) -> None:
+        arriving, live = self.definitions[point], self._version.graph.live.get(point, definitions)
+        self._version.budget.spend(len(definitions) // 8)
+        for name, formulas in definitions.items():
+            if name in live and name not in self.kept and arriving.setdefault(name, formulas) is not formulas:
+                arriving[name] = tuple(dict.fromkeys(arriving[name] + formulas))
+
+
+def _digest(*parts: object) -> str:
+    """Every operation needs one, and this is faster than `code.digest`."""
+    return xxh3_128_hexdigest(repr(parts).encode())
