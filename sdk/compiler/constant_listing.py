@@ -12,18 +12,22 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
+from functools import cached_property
 from pathlib import PurePath
 from types import MappingProxyType
 from typing import Any, Final, cast
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
+from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.limits_pb2 import PutLimitRequest
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
+from konik.api.programs import tree, walker
+from konik.api.programs.serialization import parse_argument, parse_block, parse_functions
 from konik.sdk.compiler.constructs.names import hints_of
 from konik.sdk.compiler.source import Source, bindings_of, body_of, parameters_of
 from konik.sdk.compiler.translator import Definitions
-from konik.sdk.registration.specs import nodes_of, task_calls
+from konik.sdk.registration.specs import nodes_of, programs_of, scalar_fields, task_calls
 from konik.sdk.values import schema
 from konik.sdk.values.records import is_record, record_of
 
@@ -70,9 +74,9 @@ def _limit_lines(limit: PutLimitRequest) -> Iterator[str]:
     yield from (f"{name}.rate.{field.name} = {value}" for field, value in settings.rate.ListFields())
 
 
-def _reads(tree: ast.AST, outside: Mapping[str, object]) -> Iterator[tuple[ast.expr, object]]:
+def _reads(syntax: ast.AST, outside: Mapping[str, object]) -> Iterator[tuple[ast.expr, object]]:
     """Yields the longest expressions that name a value, so `RATES["pen"]` does not list the other rates."""
-    pending = [tree]
+    pending = [syntax]
     while pending:
         node = pending.pop()
         value = _value_of(node, outside)
@@ -126,23 +130,15 @@ def _parts(value: Any) -> list[object]:
     return list(value if kind in (list, tuple, set, frozenset) else _fields(value).values())
 
 
-def _elements(code: object) -> list[Any]:
-    """All expressions and literals of a program."""
-    found = [code]
-    for each in found:
-        found += _parts(each) if type(each) in (list, dict) else []
-    return found
-
-
 def _secrets(request: PutWfSpecRequest, used: Definitions) -> set[str]:
     """The `_masked_literals`, and the strings of masked code."""
-    programs = [json.loads(node.nop.program) for node in nodes_of(request) if node.nop.masked]
-    return _masked_literals(request, used) | {each for each in _elements(programs) if isinstance(each, str)}
+    programs = [parse_block(node.nop.program) for node in nodes_of(request) if node.nop.masked]
+    return _masked_literals(request, used) | {each for each in walker.scalars_in(programs) if isinstance(each, str)}
 
 
 def _masked_literals(request: PutWfSpecRequest, used: Definitions) -> set[str]:
     """The literals that reach masked parameters, and those of masked variables."""
-    found, arguments, masked = set[str](), list[Any](), list[str]()
+    found, arguments, masked = set[str](), list[VariableAssignment](), list[str]()
     for each in request.thread_specs[request.entrypoint_thread_name].variable_defs:
         if each.var_def.type_def.masked:
             found.update(str(value) for _, value in each.var_def.default_value.ListFields())
@@ -150,32 +146,26 @@ def _masked_literals(request: PutWfSpecRequest, used: Definitions) -> set[str]:
     for node in nodes_of(request):
         for call in task_calls(node):
             pairs = zip(call.variables, used.tasks[call.task_def_id.name].definition().input_vars, strict=False)
-            arguments += [json.loads(given.program or "[]") for given, wanted in pairs if wanted.type_def.masked]
+            arguments += [given for given, wanted in pairs if wanted.type_def.masked]
         if (child := used.children.get(node.run_child_wf.wf_spec_name)) is not None:
             hints, inputs = hints_of(child.function), node.run_child_wf.inputs
             names = (name for name in inputs if schema.is_masked(hints.get(name, object)))
-            arguments += [json.loads(inputs[name].program or "[]") for name in names]
-    assigned, pending = _assignments(request) if arguments or masked else {}, _elements(arguments)
+            arguments += [inputs[name] for name in names]
+    assigned = _assignments(request) if arguments or masked else {}
+    pending = [parse_argument(each.program).value for each in arguments if each.program]
     pending += (code for name in masked for code in assigned.get(name, ()) if type(code) in (str, *_NUMBERS))
-    while pending:
-        match pending.pop():
-            case ["var" | "local", str(name)]:
-                pending += _elements(assigned.pop(name, []))
-            case str() | int() | float() as literal:
-                found.add(str(literal))
-            case _:
-                pass
+    for code in pending:
+        found.update(map(str, walker.scalars_in(code)))
+        for part in walker.walk(code):
+            pending += assigned.pop(part.name, []) if isinstance(part, tree.Var | tree.Local) else []
     return found
 
 
-def _assignments(request: PutWfSpecRequest) -> dict[str, list[object]]:
-    found: dict[str, list[object]] = {}
-    for each in _elements([json.loads(node.nop.program or "[]") for node in nodes_of(request)]):
-        match each:
-            case ["assign", ["var" | "local", str(name)], code]:
-                found.setdefault(name, []).append(code)
-            case _:
-                pass
+def _assignments(request: PutWfSpecRequest) -> dict[str, list[tree.Expression]]:
+    found: dict[str, list[tree.Expression]] = {}
+    for each in walker.find([parse_block(node.nop.program) for node in nodes_of(request)], tree.Assign):
+        if isinstance(each.target, tree.Var | tree.Local):
+            found.setdefault(each.target.name, []).append(each.value)
     return found
 
 
@@ -183,7 +173,15 @@ class _Listing:
     """Writes the lines of the constants that the readers of a workflow may see."""
 
     def __init__(self, request: PutWfSpecRequest, used: Definitions) -> None:
-        self._compiled, self._secrets = request.SerializeToString(), _secrets(request, used)
+        self._request, self._secrets = request, _secrets(request, used)
+
+    @cached_property
+    def _visible(self) -> set[str]:
+        """The literals and names in the programs and the module, and the values of the steps' options."""
+        module = json.loads(self._request.module)
+        code = [module | {"functions": parse_functions(module)}, *map(programs_of, nodes_of(self._request))]
+        options = (value for _, value in scalar_fields(self._request, frozenset(("program", "module"))))
+        return set(map(str, (*walker.scalars_in(code), *options)))
 
     def lines(self, name: str, value: object) -> Iterator[str]:
         """A number that is read by itself is always listed, since `timedelta(days=TRIAL_DAYS)` may compile it away."""
@@ -201,12 +199,8 @@ class _Listing:
         return True
 
     def _is_disclosed_leaf(self, value: object) -> bool:
-        if type(value) in (str, UUID):  # It can be a part of a longer string, in JSON or in an option.
-            return any(
-                text.encode(errors="replace") in self._compiled for text in (json.dumps(str(value))[1:-1], str(value))
-            )
-        if type(value) in _NUMBERS:
-            return json.dumps(value).encode() in self._compiled
+        if type(value) in (str, UUID, *_NUMBERS):  # It can be a part of a longer string.
+            return (text := str(value)) in self._visible or any(text in each for each in self._visible)
         is_empty = type(value) in (dict, list, tuple, set, frozenset)
         return type(value) is _Masked or is_empty or type(value) in _PUBLIC or issubclass(type(value), enum.Enum)
 

@@ -13,6 +13,7 @@ from typing import Any
 
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.programs import tree, walker
+from konik.api.programs.serialization import stored
 from konik.api.programs.tree import Assignable, Statement
 from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.constructs.deadlines import DEADLINE_REACHED
@@ -21,6 +22,9 @@ from konik.sdk.compiler.translator import Translator
 
 _CLOCK = "the clock"
 """Waits write it, and handlers and `now()` read it."""
+
+_CLASS_TAGS = ("model", "validate", "keywords", "member", "lookup", "exception")
+"""The nodes that take values from a class. The first field of each is its id."""
 
 
 @dataclass(eq=False)
@@ -178,9 +182,7 @@ class _Slicer:
                     [statement], self._to.module.functions
                 ):
                     pass
-                case tree.Do(
-                    tree.MethodCall(Variable(name=name) as stack, "append", [tree.TupleDisplay([key, *given])])
-                ) if name.startswith("%undo-"):
+                case tree.Do(tree.MethodCall(stack, "append", [tree.TupleDisplay([key, *given])])) if _is_undo(stack):
                     # Only computing a compensation's arguments can affect the run, so a new default does not.
                     entry = tree.TupleDisplay([key, *(each for each in given if not ir.is_literal(each))])
                     self._add(tree.Do(ir.method(stack, "append", entry)), parents)
@@ -210,7 +212,7 @@ class _Slicer:
                 # A wait decides the order in which branches update their shared variables.
                 line.writes.update(each for each in parents if isinstance(each.statement, ir.Step))
         awaits_child = isinstance(statement, ir.Step) and statement.node.HasField("wait_for_child_wf")
-        if awaits_child or walker.contains(code, tree.StepOutput):
+        if awaits_child or any(tag == "output" for each in walker.walk(code) for tag, _ in _tags(each)):
             line.reads.add(self._step)
         for number, block in enumerate(blocks):
             self._add_block(block, parents | {line: number})
@@ -253,23 +255,30 @@ class _Slicer:
         for part in found:
             for node in walker.walk_values(part):
                 match node:
-                    case (
-                        tree.NewModel(id)
-                        | tree.Validate(id)
-                        | tree.Keywords(id)
-                        | tree.MemberByName(id)
-                        | tree.MemberByValue(id)
-                        | tree.NewException(id)
-                    ):
-                        used: list[walker.Code] = [module.classes.get(id)]
                     case tree.New(id) | ["record", str(id), *_] if id in module.classes:
-                        used = [[id, {key: it for key, it in module.classes[id].items() if isinstance(it, bool)}]]
+                        used: list[walker.Code] = [
+                            [id, {key: it for key, it in module.classes[id].items() if isinstance(it, bool)}]
+                        ]
                     case {"factory": str(id)}:
                         used = [module.functions.get(id)]
+                    case tree.Node():
+                        ids = [first for tag, first in _tags(node) if tag in _CLASS_TAGS and isinstance(first, str)]
+                        used = [*self._called(node), *map(module.classes.get, ids)]
                     case _:
-                        used = self._called(node) if isinstance(node, tree.Node) else []
+                        used = []
                 found.extend(each for each in used if each not in found)
         return found[1:]
+
+
+def _tags(node: tree.Node) -> list[tuple[object, object]]:
+    """The node's tag and first field, and the same positions of its arguments.
+
+    Release 0.4.0 took `{"model": "small"}` and `get("output")` for nodes with those tags, and its digests are stored.
+    """
+    lists = [stored(node)] if isinstance(node, tree.Form) and isinstance(node, tree.Computation | tree.Pair) else []
+    if isinstance(node, tree.BuiltInCall | tree.MethodCall | tree.NewException):
+        lists.append(node.arguments)
+    return [(each[0], each[1] if len(each) > 1 else None) for each in lists if each]
 
 
 def _fields_read(code: walker.Code, record: Variable, passed: Sequence[walker.Code]) -> list[str]:
@@ -290,6 +299,10 @@ def _fields_read(code: walker.Code, record: Variable, passed: Sequence[walker.Co
 def _bound_by(target: Assignable) -> list[Variable]:
     """The variables that an assignment binds. One to an item or an attribute of a variable is a mutation instead."""
     return walker.find(target, Variable) if isinstance(target, Variable) or not ir.root_of(target) else []
+
+
+def _is_undo(code: walker.Code) -> bool:
+    return isinstance(code, Variable) and code.name.startswith("%undo-")
 
 
 def _runs_late(statement: Statement | None) -> bool:

@@ -254,11 +254,9 @@ class Flow:
                 return self._read(self._located(owner), "item", key)
             case tree.Attribute(owner, name):
                 return self._member(owner, "properties", name, [], {})
-            case tree.MethodCall(Variable(thread=Thread() as thread) as stack, _, arguments) if (
-                stack is thread.undo_stack
-            ):
+            case tree.MethodCall(Variable(thread=Thread() as thread) as stack) if stack is thread.undo_stack:
                 # No code of the user reads it, and a guard would hide these statements from the engine.
-                return self._computed(arguments)
+                return self._computed(code.arguments)
             case tree.MethodCall(owner, name, arguments, keywords):
                 return self._member(owner, "methods", name, arguments, keywords)
             case tree.InPlaceOp(symbol, owner, given) if effects.mutations_of(code):

@@ -133,10 +133,10 @@ def _is_contested(source: _Source, flow: Flow, *, counts_coroutines: bool = True
 def _augend(site: Site, source: _Source) -> Variable | None:
     """The temporary with the old value, if the statement only adds something else to that."""
     match site.statement, source.site.statement:
-        case tree.Assign(
-            _, tree.InPlaceOp("+" | "-", Variable() as old, added) | tree.BinaryOp("+" | "-", Variable() as old, added)
-        ), tree.Assign(saved, read):
-            is_plain = not source.is_indirect and _is_plain_read(read) and old not in walker.walk(added)
+        case tree.Assign(_, tree.InPlaceOp("+" | "-") | tree.BinaryOp("+" | "-") as total), tree.Assign(saved, read):
+            if not isinstance(old := total.left, Variable):
+                return None
+            is_plain = not source.is_indirect and _is_plain_read(read) and old not in walker.walk(total.right)
             # Only the compiler's own temporary may be overwritten. A `.` marks a user's variable in an inlined
             # function.
             is_temporary = old.name.startswith("%") and "." not in old.name
@@ -167,12 +167,8 @@ def _add_functions(to: Translator) -> None:
     one, other = Variable("one", None), Variable("other", None)
     # Lists compare their items by identity first. NaN is unequal to itself.
     is_nan = [tree.AndOp([tree.IsInstance(each, _NUMBERS), tree.Compare("!=", each, each)]) for each in (one, other)]
-    differs = tree.AndOp(
-        [
-            tree.UnaryOp("not", tree.AndOp(is_nan)),
-            tree.Compare("!=", tree.ListDisplay([one]), tree.ListDisplay([other])),
-        ]
-    )
+    is_unequal = tree.Compare("!=", tree.ListDisplay([one]), tree.ListDisplay([other]))
+    differs = tree.AndOp([tree.UnaryOp("not", tree.AndOp(is_nan)), is_unequal])
     # Indexing a defaultdict would add the key.
     item = tree.Choose(tree.IsInstance(one, ["dict"]), ir.method(one, "get", other), tree.Item(one, other))
     for id, result in (("%differs", differs), ("%item", item)):
@@ -261,9 +257,8 @@ def _guard(site: Site, path: Path, watch: _Watch, edits: "_Edits", to: Translato
         rebased: Block = [tree.Assign(augend, present), tree.Assign(is_lost, False)]
         before.append(ir.If(tree.AndOp([is_lost, is_number, is_untouched]), rebased))
     # Two branches that write the same text or flag lose nothing. Two equal sums or lists do.
-    accumulates = tree.AndOp(
-        [tree.IsInstance(present, [*_NUMBERS, *_COLLECTIONS]), tree.UnaryOp("not", _is_flag(present))]
-    )
+    is_no_flag = tree.UnaryOp("not", tree.IsInstance(present, ["bool"]))
+    accumulates = tree.AndOp([tree.IsInstance(present, [*_NUMBERS, *_COLLECTIONS]), is_no_flag])
     matters = tree.OrOp([accumulates, _differs(present, watch.value())]) if watch.source.is_indirect else True
     edits.insert(site, before, [ir.If(tree.AndOp([is_lost, matters]), [_report(path[-1], to)])])
 
@@ -273,10 +268,6 @@ def _report(written: Part, to: Translator) -> Statement:
         return tree.WriteLog(logging.WARNING, _LOST.format(repr(written.code.name)))
     place = f".{written.code}" if written.kind == "attribute" else "this item"
     return tree.RaiseError(tree.NewException(to.module.class_id(Unsupported), [_LOST.format(place)]))
-
-
-def _is_flag(code: Expression) -> Expression:
-    return tree.IsInstance(code, ["bool"])
 
 
 class _Edits:

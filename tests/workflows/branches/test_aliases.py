@@ -30,6 +30,11 @@ def test_another_write_fails_only_if_it_loses_an_update():
     assert totals("order.account.total = cost(order.account.total + order.n)") == ["10", LOST, LOST]
 
 
+@pytest.mark.parametrize("key", ["output", "delete"])
+def test_a_key_that_is_also_a_tag_of_programs_hides_no_lost_update(key):
+    assert totals(f"order.account.total = cost(sum({{{key!r}: order.account.total}}.values()) + 10)")[1] == LOST
+
+
 SLOW = """
 @task
 async def slow(n: int) -> int:
