@@ -133,7 +133,7 @@ _FIELDS_BY_LIMIT: Final = {
         InlineStructDef.fields[] InlineStructBuilder.fields[] StructFieldDef.description PutTaskDefRequest.signature
         PutWfSpecRequest.module NopNode.program VariableAssignment.program Node.source NopNode.source SourceText.text
         FailureDef.message LHTaskError.message LHTaskError.text LHTaskException.name LHTaskException.message
-        LHTaskError.attributes LHTaskException.attributes VariableValue.tags
+        LHTaskError.attributes LHTaskException.attributes VariableValue.tags VariableValue.unset
         ReportedCause.text ReportedCause.attributes ReportedCause.name
         PutCheckpointRequest.logs PutUserTaskRunCommentRequest.comment EditUserTaskRunCommentRequest.comment
         AbortWfRunRequest.reason TerminateWfRunRequest.reason ResolveIncidentRequest.reason

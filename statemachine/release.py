@@ -182,6 +182,7 @@ _ADDED_IN_5: Final = {
     "Node": "default_digests",
     "TaskNode": "retry_on",
     "TypeDefinition": "is_any",
+    "VariableValue": "unset",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

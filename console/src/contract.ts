@@ -3292,6 +3292,7 @@ export interface VariableValue {
   map?: Map;
   timeZone?: string;
   tags?: string;
+  unset?: string;
 }
 
 export interface Verdict {
