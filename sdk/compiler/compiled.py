@@ -1,5 +1,6 @@
 """Runs the compiler's passes, and assembles their result into the request that registers a workflow."""
 
+import ast
 import copy
 import decimal
 import inspect
@@ -28,6 +29,7 @@ from konik.sdk.compiler import catalog, decimals, graph, ir, sent_values, zones
 from konik.sdk.compiler.children import Traits, compiling, descendants, is_for_parent
 from konik.sdk.compiler.constant_listing import constant_lines
 from konik.sdk.compiler.constructs import (
+    awaitables,
     blocks,
     calls,
     compensation,
@@ -38,6 +40,8 @@ from konik.sdk.compiler.constructs import (
     omitted,
     patterns,
     restarts,
+    semaphores,
+    task_scopes,
 )
 from konik.sdk.compiler.constructs.concurrency import exit_step
 from konik.sdk.compiler.constructs.functions import new_scope
@@ -283,6 +287,18 @@ def _with_identities(
 
 
 def _translate(source: Source, deadline: timedelta | None, omissions: Omissions, module: Module) -> Translation:
+    """Awaitables are the last resort, so that a workflow which compiles without them keeps its programs."""
+    try:
+        return _translate_without_awaitables(source, deadline, omissions, module)
+    except WorkflowError:
+        if not isinstance(source.tree, ast.AsyncFunctionDef):
+            raise
+    return _translate_into(module.extended(has_awaitables=True), source, deadline, omissions)
+
+
+def _translate_without_awaitables(
+    source: Source, deadline: timedelta | None, omissions: Omissions, module: Module
+) -> Translation:
     try:
         return _translate_into(module, source, deadline, omissions)
     except WorkflowError:
@@ -352,6 +368,10 @@ def _translate_workflow(
         code = ir.Sensitivity(result, True) if is_masked else result
         to.argument(exit, exit.node.exit.return_content, code, described, maskable=is_masked)
     exit = restarts.add_exits(thread, exit, {each.name: each for each in inputs}, to)
+    if to.module.has_awaitables:
+        awaitables.check(to)
+        task_scopes.start_tasks(to)
+        semaphores.release_on_failures(body.body, to)
     compensation.guard(thread, exit, to)
     members.resolve(to)
     return inputs

@@ -1,6 +1,6 @@
 """Finds what a piece of IR can change, for the constructs whose order of evaluation depends on that."""
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from konik.api.programs import tree, walker
@@ -17,6 +17,19 @@ MUTATORS = DEQUE_MUTATORS.union(
 
 
 Functions = Mapping[str, tree.FunctionDefinition]
+
+
+def nodes_with_branches(code: walker.Code, threads: Sequence[ir.Thread]) -> Iterator[tree.Node]:
+    """Yields the nodes of the code, and of the threads that it starts."""
+    for node in walker.walk(code):
+        yield node
+        for thread in branches_of(node, threads) if isinstance(node, ir.Step) else ():
+            yield from nodes_with_branches(thread.body, threads)
+
+
+def branches_of(step: ir.Step, threads: Sequence[ir.Thread]) -> list[ir.Thread]:
+    started = step.node.start_multiple_threads
+    return [each for each in threads if each.name in (started.thread_spec_name, *started.group.branches)]
 
 
 class Mutation(NamedTuple):

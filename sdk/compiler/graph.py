@@ -265,7 +265,7 @@ class _Generator:
             return
         place, outer = self._place, self._catches
         after, catch, final = _Target(len(self._finals)), _Catch([]), _Final(statement.final.reason)
-        self._catches = (*outer, catch)
+        self._catches = (*outer, catch) if statement.final.runs_on_failure else outer
         self._finals.append(final)
         self._try_except(statement)
         if self._tails:

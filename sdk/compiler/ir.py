@@ -69,6 +69,8 @@ class Variable(tree.Computation, Assignable):
     """The types of the values that were assigned so far. Without an annotation, `type` is what they share."""
     origin: "Variable | None" = None
     """The variable whose object, or part of it, was last assigned to this one."""
+    is_lasting: bool = False
+    """Whether it is a temporary that outlives its statement."""
 
 
 @dataclass
@@ -206,6 +208,7 @@ class Finally:
     reason: Variable
     """Which way out of the `try` statement continues after the body."""
     error: Variable
+    runs_on_failure: bool = True
 
 
 @dataclass

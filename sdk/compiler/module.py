@@ -71,6 +71,8 @@ class Module:
         self.is_extended = False
         """Whether it may use the constructs that `require_extension` guards."""
         self.wants_extension = False
+        self.has_awaitables = False
+        """Whether coroutines, asyncio tasks and semaphores are values. Only a workflow that needs that has it."""
         self.changing = changing
         """The `id` of each object of the user's module that the workflow may change. Only a run can read it."""
         self._qualified = qualified
@@ -106,7 +108,7 @@ class Module:
         if not self.is_extended:
             raise WorkflowError("this needs language version 3")
 
-    def extended(self) -> "Module":
+    def extended(self, *, has_awaitables: bool = False) -> "Module":
         """Returns an empty module with the same options, which has all constructs."""
         module = Module(
             self._qualified,
@@ -115,7 +117,7 @@ class Module:
             has_declarations=self.has_declarations,
             is_previous=self._is_previous,
         )
-        module.is_extended = True
+        module.is_extended, module.has_awaitables = True, has_awaitables
         return module
 
     def describe(self, annotation: Annotation) -> Any:

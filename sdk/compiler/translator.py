@@ -26,6 +26,7 @@ from konik.api.pb.wf_spec_pb2 import InterruptDef, Node
 from konik.api.programs import tree, walker
 from konik.api.programs.tree import Expression, Statement
 from konik.sdk.compiler import catalog, effects, ir
+from konik.sdk.compiler.call_flows import CallFlows, Region, Regions
 from konik.sdk.compiler.envelopes import Envelopes, check_use, mismatch
 from konik.sdk.compiler.ir import Block, Thread, Variable
 from konik.sdk.compiler.masking import Masking
@@ -133,6 +134,7 @@ class Context:
     item: ir.Inlined | None = None
     """The body of the enclosing parallel loop, which `continue` leaves."""
     is_conditional: bool = False
+    regions: Regions = ()
     handled: Variable | None = None
     """The exception of the enclosing `except` clause."""
     deadline: Variable | None = None
@@ -198,6 +200,7 @@ class Translator:
     workflow: Callable[..., Any]
     context: Context
     module: Module = field(default_factory=Module)
+    call_flows: CallFlows = field(default_factory=CallFlows)
     masking: Masking = field(default_factory=Masking)
     envelopes: Envelopes = field(default_factory=Envelopes)
     omissions: Omissions = field(default_factory=Omissions)
@@ -229,6 +232,8 @@ class Translator:
 
     @contextmanager
     def within(self, **changes: Any) -> Generator[None]:
+        if changes.get("is_conditional"):
+            changes["regions"] = (*self.context.regions, Region(is_loop=changes.get("in_loop", False)))
         outer, self.context = self.context, replace(self.context, **changes)
         try:
             yield
@@ -454,7 +459,7 @@ class Translator:
         """A hidden variable. Unless it is lasting, it is valid until the end of the current statement."""
         thread = self.context.thread
         if thread is None or is_lasting:
-            return Variable(f"%kept-{next(self.numbers)}", thread, type)
+            return Variable(f"%kept-{next(self.numbers)}", thread, type, is_lasting=True)
         thread.slots += 1
         return Variable(f"%{thread.name}-{thread.slots}" if thread.parent else f"%{thread.slots}", thread, type)
 
@@ -487,8 +492,13 @@ class Translator:
         """An assignment as an expression."""
         return tree.Let(self.bind(variable, code), code)
 
-    def bind(self, variable: Variable, code: Expression) -> Variable:
-        """Records that the variable receives the value of `code`, or a part of it."""
+    def bind(self, variable: Variable, code: Expression, *, replaces: bool = False) -> Variable:
+        """Records that the variable receives the value of `code`, or a part of it.
+
+        `replaces` says that the following code cannot see the variable's earlier values.
+        """
+        if self.module.has_awaitables:
+            self.call_flows.on_assignment(variable, code, self.context.regions, replaces=replaces)
         self.masking.on_assignment(variable, code)
         self.omissions.on_store(variable, code)
         variable.origin = ir.root_of(code) if not is_immutable(variable.type) else None
@@ -509,6 +519,7 @@ class Translator:
             self.accesses.append(Access(variable, node, self.context.scope.source, True, True))
             seen.add(variable)
             variable = variable.origin
+        self.call_flows.on_mutation(list(seen) or receiver, given, self.context.regions)
 
     # Types
 

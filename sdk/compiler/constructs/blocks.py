@@ -19,6 +19,7 @@ from konik.sdk.compiler.constructs import (
     functions,
     names,
     permits,
+    semaphores,
     sharing,
     statements,
     task_groups,
@@ -43,12 +44,12 @@ def _(node: ast.With | ast.AsyncWith, to: Translator) -> None:
     for item in node.items if isinstance(node, ast.With) else ():
         if isinstance(call := item.context_expr, ast.Call) and to.object_at(call.func) is asyncio.TaskGroup:
             raise to.refuse(call, "a TaskGroup needs `async with`. In a plain function, write `with parallel():`")
-    _with(node.items, node.body, to)
+    _with(node.items, node, to)
 
 
-def _with(items: Sequence[ast.withitem], body: Sequence[ast.stmt], to: Translator) -> None:
+def _with(items: Sequence[ast.withitem], node: ast.With | ast.AsyncWith, to: Translator) -> None:
     if not items:
-        to.statements(body)
+        to.statements(node.body)
         return
     if limited := list(takewhile(lambda item: _is_limit(item.context_expr, to), items)):
         if named := next((item.optional_vars for item in limited if item.optional_vars), None):
@@ -56,18 +57,22 @@ def _with(items: Sequence[ast.withitem], body: Sequence[ast.stmt], to: Translato
         to.require_thread()
         asked = [cast(Known, expression(item.context_expr, to)).value for item in limited]
         with permits.block(permits.read(asked, items[0].context_expr, to), items[0].context_expr, to):
-            _with(items[len(limited) :], body, to)
+            _with(items[len(limited) :], node, to)
         return
     call = items[0].context_expr
     found = to.constant_at(call.func) if isinstance(call, ast.Call) else None
     manager = found and found.value
     if manager is asyncio.TaskGroup:
-        task_groups.block(items[0], lambda: _with(items[1:], body, to), to)
+        task_groups.block(items[0], lambda: _with(items[1:], node, to), to)
         return
     if manager is Limit:
         raise to.refuse(call, refusal_of(manager, "Limit"))
     if not isinstance(call, ast.Call) or manager not in _MANAGERS:
+        if isinstance(node, ast.AsyncWith) and (semaphore := semaphores.evaluate(call, to)) is not None:
+            semaphores.block(semaphore, items[0], lambda: _with(items[1:], node, to), to)
+            return
         supported = "`with` supports a Limit, parallel(), timeout(), asyncio.timeout(), TaskGroup() and suppress()"
+        supported += ", and `async with` a semaphore"
         advice = instead_of_block(manager or type(to.object_at(call)))
         raise to.refuse(call, f"{supported}. {advice}")
     if items[0].optional_vars is not None:
@@ -77,17 +82,17 @@ def _with(items: Sequence[ast.withitem], body: Sequence[ast.stmt], to: Translato
     if manager is primitives.parallel:
         if len(items) > 1:
             raise to.refuse(call, "parallel() must be the last context manager of its `with`. Move it to the end")
-        concurrency.parallel_block(call, body, to)
+        concurrency.parallel_block(call, node.body, to)
     elif manager is contextlib.suppress:
         caught = exceptions.class_names(ast.copy_location(ast.Tuple(call.args, ast.Load()), call), to)
         with to.collecting(is_conditional=True) as block:
-            _with(items[1:], body, to)
+            _with(items[1:], node, to)
         to.emit(ir.Try(block, [ir.Handler(caught, None, [])]))
     else:
         assert callable(manager)
         (time,) = bind(inspect.signature(manager), arguments_of(call, to), call, to).values()
         with deadlines.time_limit(time, call, to):
-            _with(items[1:], body, to)
+            _with(items[1:], node, to)
 
 
 def _is_limit(node: ast.expr, to: Translator) -> bool:

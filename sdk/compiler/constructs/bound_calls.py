@@ -6,6 +6,7 @@ that evaluation, and returns the call's syntax with a stand-in for each value.
 
 import ast
 import asyncio
+import inspect
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
@@ -15,10 +16,12 @@ from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.constructs import fuel, names, tables, tasks
 from konik.sdk.compiler.constructs.arguments import keywords_of
 from konik.sdk.compiler.fixed_names import is_fixed
-from konik.sdk.compiler.operands import Computed, Operand, Scope, type_of
+from konik.sdk.compiler.operands import Closure, Computed, Operand, Scope, type_of
 from konik.sdk.compiler.source import bindings_of, parameters_of
 from konik.sdk.compiler.translator import Translator, expression
 from konik.sdk.language.limits import Limit
+from konik.sdk.language.primitives import Callee
+from konik.sdk.language.tasks import Task
 
 
 class Name(ast.Name):
@@ -30,6 +33,12 @@ class Name(ast.Name):
 @expression.register
 def _(node: Name, to: Translator) -> Operand:
     return node.operand
+
+
+def stand_in(operand: Operand, node: ast.expr) -> Name:
+    name = ast.copy_location(Name(ast.unparse(node), ast.Load()), node)
+    name.operand = operand
+    return name
 
 
 class Calls(ast.expr):
@@ -73,16 +82,25 @@ class Binder:
             variable.origin = None  # Only the run can tell whether two branches have got the same object.
             name.operand = replace(value, code=variable)
 
+    def coroutine(self, node: ast.expr) -> ast.expr:
+        """Binds an argument that an asyncio function awaits."""
+        if is_direct(node, self.to):
+            return self.call(node)
+        if isinstance(node, ast.Starred):
+            return ast.copy_location(ast.Starred(self._value(listed([node])), ast.Load()), node)
+        return self._value(node)
+
     def call(self, node: ast.expr) -> ast.expr:
-        """Binds a coroutine. Other syntax is left to the construct, which refuses it."""
+        """Binds a call. Other syntax is left to the construct, which refuses it."""
         if isinstance(node, ast.Starred) and isinstance(node.value, ast.ListComp | ast.GeneratorExp):
             return self._calls(node.value)
         if not isinstance(node, ast.Call):
             return node
+        node = with_one_star(node, self.to)
         to, function, keywords = self.to, self.function(node.func), keywords_of(node, self.to)
         given, inner = (*node.args, *keywords.values()), _coroutines_in(node, to)
         with to.within(task_arguments=given if self._is_task(function) else ()):
-            bound = {each: self.call(each) if each in inner else self._argument(each) for each in given}
+            bound = {each: self.coroutine(each) if each in inner else self._argument(each) for each in given}
         if isinstance(function, Name) and (table := tables.functions_of(type_of(function.operand))):
             to.emit(tree.Do(tree.Which(to.code(function.operand, node), list(table))))  # It raises for None.
         named = [ast.copy_location(ast.keyword(name, bound[each]), each) for name, each in keywords.items()]
@@ -130,15 +148,14 @@ class Binder:
         return isinstance(node, ast.Call) and isinstance(self.to.object_at(node.func), Limit)
 
     def _value(self, node: ast.expr) -> Name:
-        if isinstance(node, Name):
+        if isinstance(node, Name) and not self.saves_names:
             return node
         if isinstance(node, ast.Lambda) and (late := late_name(node, self.own)):
             self.to.warn(node, f"as in Python, all these lambdas see the last {late!r}. Pass {late!r} as an argument")
         return self._stand_in(self.to.save(expression(node, self.to)), node)
 
     def _stand_in(self, operand: Operand, node: ast.expr) -> Name:
-        name = ast.copy_location(Name(ast.unparse(node), ast.Load()), node)
-        name.operand = operand
+        name = stand_in(operand, node)
         if isinstance(operand, Computed):
             self._values.append((name, operand))
         return name
@@ -234,6 +251,8 @@ def active_parts(coroutine: ast.expr, to: Translator) -> Iterator[ast.expr]:
                     yield from active_parts(argument, to)
                 elif not is_inert(argument, to):
                     yield argument
+        case _ if not is_inert(coroutine, to):
+            yield coroutine
         case _:
             pass
 
@@ -244,6 +263,65 @@ def active_parts_of_item(node: ast.ListComp | ast.GeneratorExp, to: Translator) 
     unpacked = [] if isinstance(clause.target, ast.Name) else [clause.target]
     with to.within(scope=Scope(outer.source, bindings_of(each.target for each in node.generators), outer)):
         return [*unpacked, *clause.ifs, *active_parts(node.elt, to)]
+
+
+def await_call(node: ast.Call, to: Translator) -> Operand:
+    with to.within(awaited=node):
+        return expression(node, to)
+
+
+def is_async(called: object) -> bool:
+    if isinstance(called, Closure):
+        return isinstance(called.tree, ast.AsyncFunctionDef)
+    function = called.task if isinstance(called, tasks.Configured) else called
+    function = function.function if isinstance(function, Task | Callee) else function
+    return inspect.iscoroutinefunction(function) or function is asyncio.gather
+
+
+def named_function(node: ast.expr, to: Translator) -> object:
+    """Returns the function that `fetch` or `fetch.options(…)` names. None if the expression must be evaluated."""
+    match node:
+        case ast.Call(func=ast.Attribute(value=function, attr="options")):
+            return named_function(function, to)
+        case ast.Call(func=Name() as options):
+            return getattr(to.object_at(options), "__self__", None)
+        case _:
+            return to.object_at(node)
+
+
+def is_direct(node: ast.expr, to: Translator) -> bool:
+    """Whether an awaited expression names the function that runs, so that its coroutines need not be values."""
+    if not to.module.has_awaitables:
+        return True
+    match node:
+        case ast.Starred(value=ast.ListComp(generators=[clause]) | ast.GeneratorExp(generators=[clause]) as each):
+            outer = to.context.scope
+            with to.within(scope=Scope(outer.source, bindings_of([clause.target]), outer)):
+                return is_direct(each.elt, to)
+        case ast.Call():
+            called = named_function(node.func, to)
+            return is_async(called) or isinstance(called, Task | Callee)  # The call refuses one that is not async.
+        case _:
+            return isinstance(node, Calls)
+
+
+def with_one_star(call: ast.Call, to: Translator) -> ast.Call:
+    """Turns `gather(one, *others)` into `gather(*[one, *others])`, and returns any other call as it is."""
+    is_mixed = len(call.args) > 1 and any(isinstance(each, ast.Starred) for each in call.args)
+    if not is_mixed or to.object_at(call.func) is not asyncio.gather:
+        return call
+    star = ast.copy_location(ast.Starred(listed(call.args), ast.Load()), call)
+    return ast.copy_location(ast.Call(call.func, [star], call.keywords), call)
+
+
+def listed(arguments: Sequence[ast.expr]) -> ast.expr:
+    """Returns a list display with these arguments. `*` exhausts a generator, so that becomes a list too."""
+    items = list(arguments)
+    for index, each in enumerate(items):
+        if isinstance(each, ast.Starred) and isinstance(each.value, ast.GeneratorExp):
+            exhausted = ast.copy_location(ast.ListComp(each.value.elt, each.value.generators), each.value)
+            items[index] = ast.copy_location(ast.Starred(exhausted, ast.Load()), each)
+    return ast.copy_location(ast.List(items, ast.Load()), arguments[0])
 
 
 def _coroutines_in(call: ast.Call, to: Translator) -> list[ast.expr]:

@@ -11,6 +11,7 @@ import typing
 from collections.abc import Callable, Hashable
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
+from functools import partial
 from typing import Any
 from uuid import UUID
 
@@ -18,11 +19,12 @@ from konik.api.programs import tree
 from konik.api.programs.tree import Expression
 from konik.sdk.compiler import catalog, ir
 from konik.sdk.compiler.constructs import (
+    awaitables,
     batches,
+    bound_calls,
     built_ins,
     classes,
     compensation,
-    concurrency,
     deadlines,
     declared_results,
     exceptions,
@@ -35,6 +37,7 @@ from konik.sdk.compiler.constructs import (
     races,
     records,
     restarts,
+    semaphores,
     sends,
     tables,
     task_groups,
@@ -77,16 +80,19 @@ _DEPENDS_ON_MACHINE = frozenset({"astimezone", "timestamp", "now", "utcnow", "to
 @expression.register
 def _(node: ast.Await, to: Translator) -> Operand:
     """Translates the awaited call. A run waits for each step anyway, so `await` only has to be in the right places."""
+    if not bound_calls.is_direct(node.value, to):
+        return awaitables.await_value(node.value, to)
     if not isinstance(node.value, ast.Call):
-        raise to.refuse(node, "only a call can be awaited. To run calls concurrently, pass them to asyncio.gather()")
-    with to.within(awaited=node.value):
-        return expression(node.value, to)
+        raise to.refuse(node, "only an `async def` workflow can await a stored call. Write the call itself here")
+    return bound_calls.await_call(node.value, to)
 
 
 @expression.register
 def _(node: ast.Call, to: Translator) -> Operand:
     if (initialized := initializers.base_call(node, to)) is not None:
         return initialized
+    if _is_stored(node, to) and bound_calls.is_async(bound_calls.named_function(node.func, to)):
+        return awaitables.coroutine(node, to)
     if isinstance(node.func, ast.Attribute):
         owner = expression(node.func.value, to)
         if (library := logs.library_of(owner)) is not None:
@@ -98,12 +104,24 @@ def _(node: ast.Call, to: Translator) -> Operand:
         called = names.attribute(owner, node.func.attr, node.func, to)
     else:
         called = expression(node.func, to)
+    choices = [called.value] if isinstance(called, Known) else tables.functions_of(called.type).values()
+    if _is_stored(node, to) and choices and all(map(bound_calls.is_async, choices)):
+        return awaitables.coroutine(_calling(bound_calls.stand_in(called, node.func), node), to)
     if isinstance(called, Known):
         return _call(called.value, node, to)
     if tables.functions_of(called.type):
         return tables.call(called, node, lambda each: _call(each, node, to), to)
     advice = "Choose it with `if`, or take it from a dict of functions: `HANDLERS[kind](…)`"
     raise to.refuse(node.func, f"the function that is called must be known at compile time. {advice}")
+
+
+def _is_stored(node: ast.Call, to: Translator) -> bool:
+    """Whether the call makes a coroutine as a value, if its function is async."""
+    return to.module.has_awaitables and node is not to.context.awaited and node not in to.context.raced
+
+
+def _calling(function: ast.expr, node: ast.Call) -> ast.Call:
+    return ast.copy_location(ast.Call(ast.copy_location(function, node.func), node.args, node.keywords), node)
 
 
 def _table_method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Operand | None:
@@ -189,6 +207,12 @@ def _method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Operan
     tables.refuse_member(owner, name, node.func, to)
     kind = class_of(type_of(owner))
     member = dict(own_members(kind)).get(name) if classes.is_users_class(kind) else None
+    if _is_stored(node, to) and bound_calls.is_async(member):
+        receiver = bound_calls.stand_in(owner, typing.cast(ast.Attribute, node.func).value)
+        return awaitables.coroutine(_calling(ast.Attribute(receiver, name, ast.Load()), node), to)
+    if isinstance(owner, Computed):
+        awaitables.refuse_method(owner, name, node, to)
+        semaphores.refuse_method(owner, name, node, to)
     if isinstance(member, types.FunctionType):
         return _users_method(owner, member, node, to)
     if node is to.context.awaited:
@@ -243,14 +267,11 @@ def _is_overridden(kind: type, name: str) -> bool:
 
 def _check_await(called: Any, node: ast.Call, to: Translator) -> None:
     """Async functions must be awaited, and no others."""
-    function = called.task.function if isinstance(called, tasks.Configured) else called
-    function = function.function if isinstance(function, Task | Callee) else function
-    is_async = inspect.iscoroutinefunction(function) or function is asyncio.gather
-    is_async = is_async or isinstance(called, Closure) and isinstance(called.tree, ast.AsyncFunctionDef)
+    is_async = bound_calls.is_async(called)
     if is_async == (node is to.context.awaited):
         return
     # Unlike a coroutine, gather() belongs to the event loop that has called it, so a local run could not race it.
-    if node in to.context.raced and function is not asyncio.gather:
+    if node in to.context.raced and called is not asyncio.gather:
         return
     name, caller = ast.unparse(node.func), to.context.calls[-1].tree
     if not is_async:
@@ -344,8 +365,12 @@ _INTRINSICS: dict[object, Callable[[ast.Call, Translator], Operand]] = {
     primitives.spawn: tasks.spawn,
     primitives.first: races.first,
     asyncio.sleep: waits.asyncio_sleep,
-    asyncio.gather: concurrency.gather,
+    asyncio.gather: awaitables.gather,
     asyncio.wait_for: deadlines.wait_for,
+    asyncio.as_completed: awaitables.as_completed,
+    asyncio.create_task: awaitables.create_task,
+    asyncio.ensure_future: awaitables.create_task,
+    **{each: partial(semaphores.construct, each) for each in semaphores.CLASSES},
 }
 _INTRINSIC_METHODS: dict[object, Callable[[Any, ast.Call, Translator], Operand]] = {
     Event[Any].wait: waits.wait_for_event,

@@ -121,6 +121,7 @@ def _collect(node: Comprehension, kind: str, to: Translator, is_exhausted: bool 
     result = to.temporary(parts.type)
     to.assign(result, tree.DictDisplay([]) if kind == "dict" else ir.DISPLAYS.get(kind, tree.ListDisplay)([]))
     to.masking.on_assignment(result, parts.element)
+    to.call_flows.on_mutation(result, parts.element, to.context.regions)
     if kind == "dict":
         key = to.temporary()
         add: Block = [tree.Assign(key, parts.element[0]), tree.Assign(tree.Item(result, key), parts.element[1])]

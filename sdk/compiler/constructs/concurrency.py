@@ -19,6 +19,7 @@ from konik.sdk.compiler.constructs import bound_calls, compensation, fuel, names
 from konik.sdk.compiler.constructs.arguments import bind_syntax, keywords_of
 from konik.sdk.compiler.constructs.deadlines import awaited
 from konik.sdk.compiler.ir import Thread, Variable
+from konik.sdk.compiler.module import Module
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, Scope, is_none, type_of
 from konik.sdk.compiler.source import bindings_of
 from konik.sdk.compiler.translator import Translator, expression
@@ -130,10 +131,14 @@ def gather(node: ast.Call, to: Translator) -> Operand:
             if not bound_calls.active_parts_of_item(each, to):
                 items = each.generators[0].iter
                 return _collect(each, items, None, lambda: [outcome(each.elt)], "list", to, is_asyncio=True)
+        case [ast.Starred(value=bound_calls.Name() as values)]:
+            return _gather_values(values, outcome, to)
         case [bound_calls.Calls()]:
             pass
         case given if any(isinstance(each, ast.Starred | bound_calls.Calls) for each in given):
-            raise to.refuse(node, "coroutines cannot be stored. Write `asyncio.gather(*(fetch(x) for x in items))`")
+            raise to.refuse(
+                node, "only an `async def` workflow can store calls. Write `gather(*(f(x) for x in items))`"
+            )
         case _:
             pass
     to.require_thread()
@@ -149,6 +154,13 @@ def gather(node: ast.Call, to: Translator) -> Operand:
     if binder.values and any(each.is_mutation for each in to.accesses[start:]):
         to.has_shared_objects = True  # Two of the values may be one object.
     return found
+
+
+def _gather_values(values: ast.expr, outcome: Callable[[ast.expr], Operand], to: Translator) -> Operand:
+    name = f"%call-{len(to.threads)}"
+    call, target = (ast.copy_location(ast.Name(name, each), values) for each in (ast.Load(), ast.Store()))
+    comprehension = ast.copy_location(ast.ListComp(call, [ast.comprehension(target, values, [], 0)]), values)
+    return _collect(comprehension, values, None, lambda: [outcome(call)], "list", to, is_asyncio=True)
 
 
 def _gather_items(calls: bound_calls.Calls, outcome: Callable[[ast.expr], Operand], to: Translator) -> Operand:
@@ -178,11 +190,20 @@ def _gather_items(calls: bound_calls.Calls, outcome: Callable[[ast.expr], Operan
 
 @dataclass(frozen=True)
 class Coroutines:
-    """The result of `[fetch(url) for url in urls]`: calls that have their arguments, and have not started."""
+    """The result of `[fetch(url) for url in urls]`: calls that have their arguments, and have not started.
+
+    A workflow that does more with the list than gather it is translated again, with `awaitables.py`.
+    """
 
     call: ast.Call
     arguments: Variable
     """A list with one tuple for each call."""
+    module: Module
+
+    def __bool__(self) -> bool:
+        if self.module.may_improve():
+            raise TypeError("only a run knows whether this list is empty")
+        return True
 
 
 def coroutines(node: ast.expr, to: Translator) -> Known | None:
@@ -199,10 +220,13 @@ def coroutines(node: ast.expr, to: Translator) -> Known | None:
         return None
     if any(isinstance(each, ast.Starred) for each in call.args):
         return None
+    if to.module.has_awaitables:
+        to.module.may_improve()  # A test of the list's truth may be all that has needed them.
+        return None
     given = ast.copy_location(ast.Tuple([*call.args, *keywords_of(call, to).values()], ast.Load()), call)
     arguments = to.temporary(is_lasting=True)
     to.assign(arguments, to.value(ast.copy_location(ast.ListComp(given, node.generators), node)))
-    return Known(Coroutines(call, arguments))
+    return Known(Coroutines(call, arguments, to.module))
 
 
 def _gather_stored(stored: Coroutines, outcome: Callable[[ast.expr], Operand], to: Translator) -> Operand:

@@ -97,7 +97,4 @@ def wait_for(node: ast.Call, to: Translator) -> Operand:
 
 def awaited(node: ast.expr, to: Translator) -> Operand:
     """An argument of an asyncio function, which awaits it."""
-    if not isinstance(node, ast.Call):
-        raise to.refuse(node, "a coroutine cannot be stored. Write the call itself here, as in `gather(fetch(a), …)`")
-    with to.within(awaited=node):
-        return expression(node, to)
+    return expression(ast.copy_location(ast.Await(node), node), to)

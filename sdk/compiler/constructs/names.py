@@ -168,7 +168,7 @@ def target(node: ast.expr, given: Expression, annotation: Annotation, to: Transl
     """The target of an assignment that receives `given`, a value of the annotation's type."""
     match node:
         case ast.Name():
-            return to.bind(assigned(node.id, annotation, node, to), given)
+            return to.bind(assigned(node.id, annotation, node, to), given, replaces=True)
         case ast.Tuple(elts=parts) | ast.List(elts=parts):
             hints = (item_of(annotation, index) for index in range(len(parts)))
             return tree.Unpack([target(part, given, hint, to) for part, hint in zip(parts, hints, strict=True)])

@@ -4,6 +4,7 @@ import ast
 from collections.abc import Iterable, Iterator
 
 from konik.sdk.compiler import ir
+from konik.sdk.compiler.constructs import awaitables
 from konik.sdk.compiler.constructs.functions import new_scope
 from konik.sdk.compiler.operands import Computed, Operand, Scope
 from konik.sdk.compiler.source import bindings_of, body_of, parameters_of
@@ -22,6 +23,7 @@ def _(node: OmittedExpression, to: Translator) -> Operand:
     original = node.original
     _make_unknown(bindings_of([original]), to.context.scope, to)
     _translate_calls(ast.iter_child_nodes(original) if isinstance(original, ast.Call | ast.Await) else [original], to)
+    awaitables.on_omitted(original, to)
     to.omissions.unknown.add(value := to.local())
     return Computed(value)
 
@@ -49,6 +51,7 @@ def _(node: OmittedStatement, to: Translator) -> None:
             _make_unknown(original.names, scope, to)
         case _:
             _translate_clause(original, to)
+    awaitables.on_omitted(original, to)
 
 
 def _translate_clause(node: ast.AST, to: Translator) -> None:

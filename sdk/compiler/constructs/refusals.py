@@ -68,11 +68,10 @@ _BY_NAME = {
     **_named(_SECRET, secrets="token_bytes token_hex token_urlsafe randbelow"),
     **_named(
         _CONCURRENT,
-        asyncio="create_task ensure_future as_completed",
         threading="Thread Timer",
         concurrent="ThreadPoolExecutor ProcessPoolExecutor as_completed wait",
     ),
-    **_named(f"is not supported. {_LOCK}", asyncio="Lock", threading="RLock", _thread="allocate_lock lock"),
+    **_named(f"is not supported. {_LOCK}", threading="RLock", _thread="allocate_lock lock"),
     **_named(
         "is not supported. Set a variable, and write `wait_until(lambda: is_done)`",
         asyncio="Event Condition Barrier",

@@ -68,10 +68,10 @@ class TaskGroup:
             message = "only the `async with` block can create tasks. Open another TaskGroup here, or use gather()"
             raise to.refuse(node, message)
         keywords = keywords_of(node, to)
-        if len(node.args) != 1 or not isinstance(node.args[0], ast.Call) or keywords.keys() - {"name"}:
-            raise to.refuse(node, "create_task() takes the call itself, and optionally a name: create_task(fetch(url))")
+        if len(node.args) != 1 or isinstance(node.args[0], ast.Starred) or keywords.keys() - {"name"}:
+            raise to.refuse(node, "create_task() takes a call, and optionally a name: create_task(fetch(url))")
         binder = bound_calls.Binder(to, saves_names=True)
-        call = binder.call(node.args[0])
+        call = binder.coroutine(node.args[0])
         for name in keywords.values():
             to.discard(expression(name, to))
         task = to.temporary(Task)

@@ -19,6 +19,7 @@ from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import tasks
 from konik.sdk.compiler.constructs.arguments import arguments_of, bind, bind_syntax, for_step
+from konik.sdk.compiler.constructs.asyncio_objects import Future
 from konik.sdk.compiler.constructs.deadlines import due
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, is_none
 from konik.sdk.compiler.translator import Translator, expression
@@ -64,7 +65,8 @@ def asyncio_sleep(node: ast.Call, to: Translator) -> Operand:
     given = _bound(asyncio.sleep, node, to)
     result = to.save(given["result"])
     # Giving the other branches a turn can be observed only in a branch, and only if branches share objects.
-    is_yield = given["delay"] == Known(0) and to.has_shared_objects and to.require_thread().parent is not None
+    is_branch = to.require_thread().parent is not None or Future in to.module.class_ids
+    is_yield = given["delay"] == Known(0) and to.has_shared_objects and is_branch
     _sleep(Known(_YIELD_S) if is_yield else given["delay"], node, to).is_asyncio_sleep = True
     return result
 

@@ -52,6 +52,10 @@ async def after(seconds, value=None):
 @workflow
 def named(n: int = 0) -> str:
     return run_id().partition("_")[2]
+
+@workflow
+async def shout(text: str) -> str:
+    return await fetch(text) + "!"
 """
 
 
@@ -83,7 +87,7 @@ def flow_of(body, parameters=""):
     return module_of(f"{HEAD}\n@workflow\n{keyword} flow({parameters}) -> Any:\n{textwrap.indent(body, '    ')}\n").flow
 
 
-def same_as_python(body):
+def same_as_python(body, compared=lambda outcome: outcome):
     """Returns the outcome, which the cluster and a plain call must agree on."""
     flow = flow_of(body)
     cluster = Cluster(flow)
@@ -91,7 +95,7 @@ def same_as_python(body):
     cluster.skip(timedelta(days=1))
     with rehearse():
         expected = _on_asyncio(flow) if asyncio.iscoroutinefunction(flow.function) else locally(flow)
-    assert outcome_of(run) == expected
+    assert compared(outcome_of(run)) == compared(expected)
     return expected
 
 

@@ -1,0 +1,92 @@
+"""`asyncio.Semaphore` and `asyncio.Lock`, which bound the branches of one run."""
+
+import ast
+import asyncio
+import inspect
+from collections.abc import Callable
+
+from konik.api.programs import tree, walker
+from konik.sdk.compiler import effects, ir
+from konik.sdk.compiler.constructs.arguments import arguments_of, bind
+from konik.sdk.compiler.constructs.asyncio_objects import Semaphore, method, wait_unless
+from konik.sdk.compiler.constructs.refusals import instead_of_block
+from konik.sdk.compiler.operands import Computed, Known, Operand
+from konik.sdk.compiler.translator import Translator, expression
+from konik.sdk.compiler.types import class_of
+
+CLASSES = (asyncio.Semaphore, asyncio.BoundedSemaphore, asyncio.Lock)
+
+_OF_MODULE = (
+    "runs share no global object. Create it inside the workflow to bound one run. To bound all runs, declare "
+    "`slots = Limit('slots', concurrent=3)` in the module, and write `with slots:`"
+)
+
+
+def construct(kind: type, node: ast.Call, to: Translator) -> Operand:
+    if not to.module.has_awaitables:
+        advice = instead_of_block(kind) if kind is asyncio.Lock else "Write `for item in parallel(items, limit=3):`"
+        raise to.refuse(node, f"asyncio.{kind.__name__} needs an `async def` workflow. {advice}")
+    to.needs.add(f"asyncio.{kind.__name__}")
+    to.has_shared_objects = True
+    given = bind(inspect.signature(kind), arguments_of(node, to), node, to)
+    size = to.code(to.save(given.get("value", Known(1))), node)
+    if not isinstance(size, int) or size < 0:
+        error = tree.NewException(to.class_id(ValueError, node), ["Semaphore initial value must be >= 0"])
+        to.emit(ir.If(tree.Compare("<", size, 0), [tree.RaiseError(error)]))
+    fields = {"_free": size, "_tickets": ir.call("collections.deque")}
+    return Computed(tree.New(to.class_id(Semaphore, node), fields), kind)
+
+
+def refuse_method(owner: Computed, name: str, node: ast.Call, to: Translator) -> None:
+    if class_of(owner.type) in CLASSES and name != "locked":
+        raise to.refuse(node, f".{name}() is not supported. Write `async with semaphore:` around the calls")
+
+
+def evaluate(node: ast.expr, to: Translator) -> Computed | None:
+    """Translates a context manager. Returns None, for the caller to refuse, unless it can be a semaphore."""
+    if isinstance(to.object_at(node), CLASSES):
+        raise to.refuse(node, _OF_MODULE)
+    is_new = isinstance(node, ast.Call) and to.object_at(node.func) in CLASSES
+    found = expression(node, to) if is_new or Semaphore in to.module.class_ids else None
+    return found if isinstance(found, Computed) and class_of(found.type) in (None, *CLASSES) else None
+
+
+def block(manager: Computed, item: ast.withitem, translate_body: Callable[[], None], to: Translator) -> None:
+    if item.optional_vars is not None:
+        raise to.refuse(item.optional_vars, "`async with` on a semaphore returns no value. Remove `as`")
+    to.require_thread()
+    node = item.context_expr
+    semaphore, ticket = to.code(to.save(manager), node), to.temporary()
+    to.assign(ticket, method(semaphore, "_request_slot", node, to))
+    with to.collecting() as release:
+        to.announce()
+        to.emit(tree.Do(method(semaphore, "_release_slot", node, to, ticket)))
+    final = ir.Finally(release, to.temporary(), to.temporary(), runs_on_failure=False)
+    with to.collecting() as body:
+        wait_unless(ticket, "semaphore", node, to)
+        translate_body()
+    to.emit(ir.Try(body, [], final=final))
+
+
+def release_on_failures(body: ir.Block, to: Translator) -> None:
+    """Makes the blocks release their slots on an exception too, if the run can continue after one.
+
+    Otherwise a thread fails at its step and keeps its slot, so that it can be rescued there.
+    """
+    nodes = list(effects.nodes_with_branches(body, to.threads))
+    handlers = [statement for each in to.threads if each.is_handler for statement in each.body]
+    if _releases([*filter(_outlives_failures, nodes), *handlers], to):
+        for each in _releases([*body, *handlers], to):
+            each.runs_on_failure = True
+
+
+def _releases(block: walker.Code, to: Translator) -> list[ir.Finally]:
+    finals = (each.final for each in effects.nodes_with_branches(block, to.threads) if isinstance(each, ir.Try))
+    return [each for each in finals if each is not None and not each.runs_on_failure]
+
+
+def _outlives_failures(node: object) -> bool:
+    if isinstance(node, ir.Try):
+        has_finally = node.final is not None and node.final.runs_on_failure
+        return has_finally or any(each.only_if is None for each in node.handlers)  # The others compensate.
+    return isinstance(node, ir.Step) and node.node.start_multiple_threads.group.first

@@ -1,0 +1,208 @@
+"""Starts the threads of `asyncio.create_task`, once the whole workflow is translated.
+
+A thread cannot continue while its children run. The rest of a task's *scope*, which is the innermost function or loop
+body with a step, therefore becomes a branch too. Beside it, one branch for each `create_task` starts that site's tasks.
+The variables and compensations of the moved code stay those of the original thread.
+"""
+
+from collections.abc import Iterator
+
+from konik.api.pb.wf_spec_pb2 import Node
+from konik.api.programs import tree, walker
+from konik.sdk.compiler import effects, ir
+from konik.sdk.compiler.constructs import awaitables, concurrency
+from konik.sdk.compiler.constructs.asyncio_objects import wait_unless
+from konik.sdk.compiler.constructs.awaitables import GATHER_INSTEAD, OUTLIVES_SCOPE, TaskSite
+from konik.sdk.compiler.constructs.deadlines import DEADLINE_REACHED
+from konik.sdk.compiler.ir import Block, Thread, Variable
+from konik.sdk.compiler.translator import Translator
+
+_Jump = ir.Return | tree.Break | tree.Continue
+
+
+class WorkflowReturned(BaseException):
+    """Aborts the tasks that are still running when the workflow returns, as `asyncio.run` cancels them."""
+
+
+def start_tasks(to: Translator) -> None:
+    sites = _sites(to)
+    # Inner threads come first, so that an outer scope finds the awaits inside their tasks.
+    for thread in to.threads[::-1] if sites else ():
+        for site in _unscoped(thread.body, sites, to):
+            raise site.source.error(site.node, OUTLIVES_SCOPE)
+
+
+def _sites(to: Translator) -> list[TaskSite]:
+    """A site has no waits if they have been refused."""
+    return [each for each in to.call_flows.sites if isinstance(each, TaskSite) and each.waits]
+
+
+def _unscoped(block: Block, sites: list[TaskSite], to: Translator) -> Iterator[TaskSite]:
+    """Rewrites the scopes inside the block, and yields the block's other sites."""
+    for statement in block:
+        yield from (each for each in sites if each.listing is statement)
+        for inner in ir.blocks_of(statement):
+            found = list(_unscoped(inner, sites, to))
+            is_body = isinstance(statement, ir.Inlined | ir.For | ir.While) and inner is statement.body
+            if found and is_body and _has_step([*inner, *getattr(statement, "before", ())]):
+                _rewrite(inner, found, to)
+            else:
+                yield from found
+
+
+def _has_step(block: Block) -> bool:
+    return walker.contains(block, ir.Step)
+
+
+def _rewrite(scope: Block, sites: list[TaskSite], to: Translator) -> None:
+    first, start = sites[0], _start_of_statement(scope, sites[0])
+    rest, context = ir.Inlined(scope[start:]), first.context
+    _check_waits(rest.body, sites, to)
+    _check_clauses(rest.body, first, to)
+    del scope[start:]
+    assert context.thread is not None
+    position = {"thread": context.thread, "scope": context.scope, "place": context.place}
+    with to.within(block=scope, deadline=context.thread.deadline, **position):
+        is_closed, taken = to.temporary(is_lasting=True), to.temporary(is_lasting=True)
+        to.announce()
+        to.emit(tree.Assign(is_closed, False), tree.Assign(first.latest, tree.ListDisplay([True])), first.setup)
+        to.emit(*(tree.Assign(each.latest, first.latest) for each in sites[1:]))
+        to.emit(*(tree.Assign(each.queue, tree.ListDisplay([])) for each in sites))
+        _keep_order_of_starts(rest.body, first, to)
+        jumps: list[_Jump] = []
+        _defer_jumps(rest.body, rest, jumps, taken, in_loop=False)
+        rest.body.append(tree.Assign(taken, 0))  # An exception in `finally` may have replaced a jump.
+        with concurrency.new_thread(concurrency.next_name(to), to) as branch:
+            to.emit(rest)
+            to.announce()
+            to.emit(tree.Assign(is_closed, True))
+            is_running = ir.call("any", tree.TupleDisplay([each.queue for each in sites]))
+            has_returned = tree.Compare("in", taken, tree.TupleDisplay(list(_ends_of_workflow(scope, jumps, to))))
+            error = tree.NewException(to.class_id(WorkflowReturned, first.node), ["the workflow has returned"])
+            to.emit(ir.If(tree.AndOp([has_returned, is_running]), [tree.RaiseError(error)]))
+        threads = [branch, *(_starter(each, is_closed, to) for each in sites)]
+        with to.collecting() as group:
+            concurrency.group_step([each.name for each in threads], "asyncio-tasks", first.node, to)
+        to.emit(ir.Try(group, [ir.Handler([to.exception_name(WorkflowReturned, first.node)], None, [])]))
+        to.emit(*(ir.If(tree.Compare("==", taken, number), [jump]) for number, jump in enumerate(jumps, 1)))
+
+
+def _start_of_statement(scope: Block, site: TaskSite) -> int:
+    """The whole statement of the source moves, because the output of a step does not reach another thread."""
+    start = 0
+    for index, statement in enumerate(scope):
+        if isinstance(statement, ir.Place):
+            start = index
+        elif any(each is site.listing for each in walker.walk(statement)):
+            break
+    return start
+
+
+def _keep_order_of_starts(rest: Block, site: TaskSite, to: Translator) -> None:
+    """Tasks of inner scopes, and the coroutines of gather() and TaskGroups, start after the tasks created so far."""
+    has_started, nodes = tree.Item(site.latest, 0), list(walker.walk(rest))
+    for inner in (each for each in _sites(to) if each.setup in nodes):
+        inner.setup.body.append(tree.Assign(tree.Item(inner.latest, 0), has_started))
+    # During clean-up the tasks may have been aborted before their start.
+    groups = [each for each in nodes if isinstance(each, ir.Step) and not _is_cleanup(each)]
+    for thread in (thread for each in groups for thread in effects.branches_of(each, to.threads) if thread.is_asyncio):
+        with to.collecting(thread=thread, deadline=None) as waiting:
+            to.announce()
+            wait_unless(has_started, "earlier-task", site.node, to)
+        thread.body[:0] = waiting
+
+
+def _defer_jumps(block: Block, rest: ir.Inlined, jumps: list[_Jump], taken: Variable, *, in_loop: bool) -> None:
+    """A jump out of the moved code ends the branch, and leaves its number in `taken` for the original thread."""
+    for index, statement in reversed(list(enumerate(block))):
+        match statement:
+            case ir.Return(function) if any(each is function for each in walker.walk(rest.body)):
+                pass
+            case tree.Break() | tree.Continue() if in_loop:
+                pass
+            case ir.Return() | tree.Break() | tree.Continue():
+                jumps.append(statement)
+                block[index : index + 1] = [tree.Assign(taken, len(jumps)), ir.Return(rest)]
+            case _:
+                body = statement.body if isinstance(statement, ir.For | ir.While) else None
+                for inner in ir.blocks_of(statement):
+                    _defer_jumps(inner, rest, jumps, taken, in_loop=in_loop or inner is body)
+
+
+def _ends_of_workflow(scope: Block, jumps: list[_Jump], to: Translator) -> list[int]:
+    """Returns the numbers of the jumps that leave the workflow. 0 stands for reaching the end of the scope."""
+    workflow = to.context.calls[0].inlined
+    assert workflow is not None
+    ends = [ir.Return(workflow), *(ir.Return(each.left) for each in to.restarts)]
+    numbers = [number for number, jump in enumerate(jumps, 1) if jump in ends]
+    return [0, *numbers] if scope is workflow.body else numbers
+
+
+def _starter(site: TaskSite, is_closed: Variable, to: Translator) -> Thread:
+    """Returns the branch that runs the site's tasks. It gets its turn when their creator waits."""
+    with to.within(place=site.context.place), concurrency.new_thread(concurrency.next_name(to), to) as thread:
+        count, group = to.temporary(), Node()
+        with to.collecting() as waiting:
+            wait_unless(tree.OrOp([site.queue, is_closed]), "create-task", site.node, to)
+        with to.collecting() as body:
+            to.emit(tree.Assign(count, ir.call("len", site.queue)))
+            group.start_multiple_threads.thread_spec_name = site.thread.name
+            step = to.step("parallel", group, site.node)
+            to.argument(step, group.start_multiple_threads.group.count, count, "int")
+            to.emit(tree.Assign(site.queue, tree.Item(site.queue, tree.SliceIndex(count, None, None))))
+        to.emit(ir.While(site.queue, body, before=waiting))
+    return thread
+
+
+# What branches cannot express
+
+
+def _check_waits(rest: Block, sites: list[TaskSite], to: Translator) -> None:
+    code = [*rest, *(statement for each in sites for statement in each.thread.body)]
+    steps = [each for each in effects.nodes_with_branches(code, to.threads) if isinstance(each, ir.Step)]
+    special = list(effects.nodes_with_branches([x for x in steps if _has_own_cancellation(x, to)], to.threads))
+    for site in sites:
+        for wait, context in site.waits:
+            if not any(each is wait for each in steps):
+                raise site.source.error(site.node, OUTLIVES_SCOPE)
+            if any(each is wait for each in special):
+                raise wait.refuse(
+                    "a task cannot be awaited under a timeout, in first() or in clean-up. Remove create_task(), or "
+                    "limit the call itself: `create_task(asyncio.wait_for(fetch(x), 5))`"
+                )
+            for variable in site.borrowed:
+                if not awaitables.keeps_value(variable, site, context, to):
+                    raise awaitables.lost_variable(variable, site)
+
+
+def _has_own_cancellation(step: ir.Step, to: Translator) -> bool:
+    """Whether the step can be cancelled without the tasks, or the tasks without the step."""
+    node, deadline = step.node, to.threads[0].deadline
+    has_timeout = node.HasField("deadline") and not any(each.code is deadline is not None for each in step.arguments)
+    return has_timeout or node.start_multiple_threads.group.first or _is_cleanup(step)
+
+
+def _is_cleanup(step: ir.Step) -> bool:
+    return step.node.shielded or step.shielded_if is not None
+
+
+def _check_clauses(rest: Block, site: TaskSite, to: Translator) -> None:
+    """A branch cannot catch what is raised in the thread above it: an abort, or the exception of a handler."""
+    interrupts = {each.handler_spec_name for each in to.interrupts if not each.replies}
+    handlers = [each for each in to.threads if each.name in interrupts and site.context.thread is to.threads[0]]
+    can_fail = any(x.has_steps or walker.contains(x.body, tree.RaiseError) for x in handlers)
+    statements = (each for each in walker.walk(rest) if isinstance(each, ir.Try) and _has_step(each.body))
+    for clause in (clause for each in statements for clause in each.handlers):
+        if clause.classes in ([DEADLINE_REACHED], [WorkflowReturned.__name__]):  # The compiler has written it.
+            continue
+        catches_abort = not clause.classes or "Aborted" in clause.classes
+        if can_fail or (catches_abort and not _only_raises_again(clause)):
+            caught = "the exception of an interrupt handler" if can_fail else "an abort without a final `raise`"
+            message = f"the code around and after create_task() cannot catch {caught}. {GATHER_INSTEAD}"
+            raise site.source.error(site.node, message)
+
+
+def _only_raises_again(clause: ir.Handler) -> bool:
+    nodes = list(walker.walk(clause.body))
+    returns = any(isinstance(each, ir.Return) and each.function not in nodes for each in nodes)
+    return not returns and any(isinstance(x, tree.RaiseError) and x.error is clause.target for x in clause.body[-1:])

@@ -1,0 +1,124 @@
+"""Aborts, compensations, masks, repairs and deploys, for each way to write a fan-out with asyncio."""
+
+from datetime import timedelta
+
+import pytest
+
+from konik.sdk import workflow
+from konik.sdk.cli.outline import outline
+from konik.sdk.drawing import drawing
+from konik.testing import Cluster
+from tests.samples import sample
+from tests.workflows.branches.library import flow_of
+
+FORMS = {
+    "list": "calls = []\nfor n in (1, 2, 3):\n  calls.append(book(n))\nfound = await asyncio.gather(*calls)",
+    "semaphore": (
+        "slots = asyncio.Semaphore(2)\nasync def bounded(n):\n  async with slots:\n    return await book(n)\n"
+        "found = await asyncio.gather(*(bounded(n) for n in (1, 2, 3)))"
+    ),
+    "tasks": (
+        "calls = [asyncio.create_task(book(n)) for n in (2, 3)]\nfound = [await book(1), *await asyncio.gather(*calls)]"
+    ),
+}
+BOOK = "async def book(n):\n  undo(double, n)\n  return await fetch(paid.wait(n))\n"
+
+
+def started(form, book=BOOK, **options):
+    flow = workflow(**options)(flow_of(f"{book}{FORMS[form]}\nreturn found").function)
+    cluster = Cluster(flow)
+    return cluster, cluster.start(flow), flow.function.__globals__
+
+
+def pay(cluster, event, *keys):
+    for key in keys:
+        cluster.send(event, str(key), f"p{key}")
+
+
+@pytest.mark.parametrize(("form", "stop"), sample([(x, y) for y in ("abort", "deadline") for x in FORMS], every=2))
+def test_stopping_runs_each_compensation_once(form, stop):
+    cluster, run, names = started(form, deadline=timedelta(hours=1))
+    pay(cluster, names["paid"], 2)
+    cluster.calls.clear()
+    cluster.abort(run) if stop == "abort" else cluster.skip(timedelta(hours=1))
+    assert sorted(cluster.calls) == [("double", n) for n in (1, 2, 3)]
+    assert run.read().failure.classes[0] == ("Aborted" if stop == "abort" else "NotInTime")
+
+
+@pytest.mark.parametrize("form", sample(FORMS, every=3))
+def test_a_pause_changes_only_timing(form):
+    cluster, run, names = started(form)
+    cluster.pause(run)
+    pay(cluster, names["paid"], 3, 2, 1)
+    cluster.resume(run)
+    assert run.result == run.variables()["found"] == ["P1", "P2", "P3"]
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_a_run_migrates_in_the_middle(form):
+    cluster, run, names = started(form)
+    for key in (2, 1):
+        new = flow_of(f"{BOOK}{FORMS[form]}\nreturn [*found, double({key})]")
+        cluster.deploy(new, migrate=True)
+        pay(cluster, names["paid"], key)
+    pay(cluster, names["paid"], 3)
+    assert (run.result, len(cluster.calls)) == (["P1", "P2", "P3", 2], 4)
+    assert outline(new.compile()) and drawing(new.compile())
+
+
+@pytest.mark.parametrize("hold", [None, timedelta(days=1)])
+@pytest.mark.parametrize("form", ["list", "semaphore"])
+def test_a_failed_call_can_be_rescued(form, hold):
+    book = "async def book(n):\n  return await fetch.options(retries=0)(paid.wait(n))\n"
+    cluster, run, names = started(form, book, hold_failures=hold)
+
+    async def fails(text: str) -> str:
+        raise ConnectionError
+
+    cluster.replace(names["fetch"], fails)
+    pay(cluster, names["paid"], 2)
+    assert [each.step for each in cluster.incidents()] == ["fetch"]
+    cluster.replace(names["fetch"], names["fetch"].function)
+    run.rescue()
+    pay(cluster, names["paid"], 1, 3)
+    assert run.result == ["P1", "P2", "P3"]
+
+
+@pytest.mark.parametrize("start", ["", "asyncio.create_task"])
+@pytest.mark.parametrize("call", sample(["fetch(card)", "reads()", "raises()", "stores(box)"], every=2))
+def test_masks_follow_arguments_results_exceptions_and_changes(start, call):
+    body = f"""
+        async def reads():
+            return card
+        async def raises():
+            raise ValueError(card)
+        async def stores(given):
+            given.append(card)
+        box, calls = [], [{start}(fetch(name))]
+        calls.append({start}({call}))
+        found = str(await asyncio.gather(*calls, return_exceptions=True))
+        """
+    flow = flow_of(body, "card: Secret, name: str")
+    run = Cluster(flow).start(flow, "4242-4242", "ada")
+    assert run.status == "COMPLETED" and "4242-4242" not in str(run.variables())
+    nodes = [node for each in flow.compile().thread_specs.values() for node in each.nodes.values()]
+    masks = sorted(node.task.variables[0].masked for node in nodes if node.HasField("task"))
+    assert masks == ([False, True] if call == "fetch(card)" else [False])
+
+
+def test_a_switch_does_not_turn_a_collected_call_into_another():
+    loop = """
+        calls = []
+        while len(calls) < 3:
+            text = queued.wait(0)
+            calls.append(%s)
+        return await asyncio.gather(*calls)
+        """
+    cluster = Cluster(flow := flow_of(loop % "fetch(text)"))
+    run, queued = cluster.start(flow), flow.function.__globals__["queued"]
+    pay(cluster, queued, 0)
+    report = cluster.deploy(flow_of(loop % "after(0, text)"), from_now_on=True, dry_run=True)
+    assert report.stayed == 1, report
+    cluster.deploy(flow_of(loop % "fetch(text + '!')"), from_now_on=True)
+    pay(cluster, queued, 0, 0)
+    assert run.result == ["P0", "P0!", "P0!"]
