@@ -8,8 +8,8 @@ from konik.sdk import RunFailed, task, workflow
 from konik.statemachine import version
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.value_flows import Source
-from konik.statemachine.storage import keys
 from konik.testing import Cluster
+from tests.workflows.test_language_versions import cluster_of_version
 
 TYPED = version.TYPED_ANALYSES.version
 
@@ -38,8 +38,7 @@ def test_a_rescue_passes_a_changed_value_under_any_key():
 
 
 def test_a_cached_plan_follows_the_active_version():
-    cluster = Cluster()
-    cluster.engine.view.put(version.KEY, keys.number(TYPED - 1))
+    cluster = cluster_of_version(TYPED - 1)
     cluster.deploy(report)
     with pytest.raises(RunFailed, match="no path"):
         _ = rescued(cluster).result
