@@ -99,8 +99,7 @@ def _block(nodes: Json) -> Block:
 
 def _pair(node: Json) -> tree.Pair:
     key = _expression(node[0])
-    is_unchecked = isinstance(key, tree.Star) and node[1] is not None  # The linker ignores the value after `**`.
-    return tree.Pair(key, tree.UnknownForm(node[1]) if is_unchecked else _expression(node[1]))
+    return tree.Pair(key, None if isinstance(key, tree.Star) else _expression(node[1]))
 
 
 def _model_field(entry: Json) -> tree.ModelField:
