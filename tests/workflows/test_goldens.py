@@ -25,7 +25,7 @@ def test_a_restart_has_the_digest_of_release_0_4_with_keys_that_are_also_tags() 
         ask({})
         restart(last=answer.get("output"))
 
-    assert json.loads(chat.compile().module)[RESTARTS]["last"] == ""
+    assert json.loads(chat.compile().module)[RESTARTS]["last"] == "bc84b734f208866f7e654416f8d1a988"
 
 
 def test_there_is_one_for_each_workflow() -> None:
