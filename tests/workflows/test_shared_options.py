@@ -67,6 +67,12 @@ def test_a_local_policy_can_name_exception_classes():
     assert shared == calls_in(f"await double.options({options})(n)")
 
 
+def test_a_task_from_a_table_takes_options():
+    body = "for step in [double, double.options(jitter=0.5)]:\n n = await step.options(**PATIENT)(n)\nreturn n"
+    assert [each.retries for each in calls_in(body)] == [5, 5]
+    assert same_as_python(flow_of(body), 1) == 4
+
+
 def test_a_variable_has_the_values_of_its_assignment():
     assert same_as_python(flow_of("given = {'n': await double(n)}\nn = 0\nreturn await double(**given)"), 1) == 4
 

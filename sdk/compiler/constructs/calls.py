@@ -93,17 +93,35 @@ def _(node: ast.Call, to: Translator) -> Operand:
         return initialized
     if _is_stored(node, to) and bound_calls.is_async(bound_calls.named_function(node.func, to)):
         return awaitables.coroutine(node, to)
-    if isinstance(node.func, ast.Attribute):
-        owner = expression(node.func.value, to)
-        if (library := logs.library_of(owner)) is not None:
-            return logs.call_method(library, owner, node.func.attr, node, to)
-        if node.func.attr in tables.READERS and (read := _table_method(owner, node.func.attr, node, to)) is not None:
-            return read
-        if isinstance(owner, Computed) or to.module.is_data(owner.value):
-            return _method(owner, node.func.attr, node, to)
-        called = names.attribute(owner, node.func.attr, node.func, to)
-    else:
-        called = expression(node.func, to)
+    match node.func:
+        case ast.Attribute(value, name):
+            return _call_member(expression(value, to), name, node, to)
+        case ast.Call(func=ast.Attribute(value, "options")) as options:
+            return _call_with_options(expression(value, to), options, node, to)
+        case _:
+            return _call_operand(expression(node.func, to), node, to)
+
+
+def _call_member(owner: Operand, name: str, node: ast.Call, to: Translator) -> Operand:
+    if (library := logs.library_of(owner)) is not None:
+        return logs.call_method(library, owner, name, node, to)
+    if name in tables.READERS and (read := _table_method(owner, name, node, to)) is not None:
+        return read
+    if isinstance(owner, Computed) or to.module.is_data(owner.value):
+        return _method(owner, name, node, to)
+    return _call_operand(names.attribute(owner, name, node.func, to), node, to)
+
+
+def _call_with_options(owner: Operand, options: ast.Call, node: ast.Call, to: Translator) -> Operand:
+    """`owner.options(…)(…)`. If the owner comes from a table, each of its functions gets the options."""
+    choices = tables.functions_of(type_of(owner)).values()
+    is_stored = _is_stored(node, to) and any(map(bound_calls.is_async, choices))
+    if isinstance(owner, Computed) and choices and not is_stored:
+        return tables.call(owner, node, lambda each: _call_with_options(Known(each), options, node, to), to)
+    return _call_operand(_call_member(owner, "options", options, to), node, to)
+
+
+def _call_operand(called: Operand, node: ast.Call, to: Translator) -> Operand:
     choices = [called.value] if isinstance(called, Known) else tables.functions_of(called.type).values()
     if _is_stored(node, to) and choices and all(map(bound_calls.is_async, choices)):
         return awaitables.coroutine(_calling(bound_calls.stand_in(called, node.func), node), to)

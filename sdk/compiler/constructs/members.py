@@ -298,8 +298,9 @@ def _check(use: MemberUse, to: Translator) -> None:
         return
     spelled = f".{use.name}" if use.keywords is None else f".{use.name}()"
     if owner is not None and is_record(owner) and owner in to.module.class_ids and not hasattr(owner, use.name):
-        fields = ", ".join(record_of(owner).fields) or "none"
-        raise use.source.error(use.node, f"{owner.__name__} has no attribute {use.name!r}. Its fields are: {fields}")
+        names = [*record_of(owner).fields, *dict(own_members(owner))]
+        public = ", ".join(dict.fromkeys(each for each in names if not each.startswith("_"))) or "none"
+        raise use.source.error(use.node, f"{owner.__name__} has no attribute {use.name!r}. It has {public}")
     if owner is not None and issubclass(owner, BaseExceptionGroup) and use.name in _OF_GROUPS:
         advice = "Catch each exception inside its coroutine, or use gather() with return_exceptions=True"
         raise use.source.error(

@@ -140,7 +140,9 @@ def joined(one: Annotation, other: Annotation, to: Translator) -> Annotation:
 def refuse_member(owner: Operand, name: str, node: ast.AST, to: Translator) -> None:
     if functions_of(type_of(owner)):
         advice = (
-            "Write .options(…) where the collection is defined" if name == "options" else "Use its key or index instead"
+            "Run it at once, as in `await step.options(…)(order)`, or write .options(…) where the collection is defined"
+            if name == "options"
+            else "Use its key or index instead"
         )
         raise to.refuse(
             node, f"a function from a dict or list can only be called, so a workflow cannot read its .{name}. {advice}"
