@@ -29,3 +29,25 @@ def test_the_link_to_a_run_with_such_an_id_opens_it(page, cluster):
         finally:  # Other tests count the runs and workflows of this cluster.
             client.wait_for(client.client.call("DeleteWfRun", DeleteWfRunRequest(id={"id": ID}), Empty))
             client.wait_for(client.client.call("DeleteWfSpec", DeleteWfSpecRequest(id=spec.id), Empty))
+
+
+@workflow
+def choosing() -> None:
+    chosen_id.options(id="eu:7/a_b")()
+
+
+@pytest.mark.thorough
+def test_the_link_to_a_child_with_such_an_id_opens_it(page, cluster):
+    with SyncClient(cluster.addresses) as client:
+        specs = [client.wait_for(each.register(client.client)) for each in (choosing, chosen_id)]
+        client.start(choosing.options(id="top")).result()
+        try:
+            page.goto("/#/runs/top")
+            page.locator('a[href*="top_eu"]').first.click()
+            page.reload()
+            expect(page.get_by_role("heading", level=1)).to_contain_text("top_eu:7/a_b completed")
+            expect(page.locator('a[href="#/runs/top"]').first).to_be_visible()
+        finally:
+            for id, spec in zip(("top", "top_eu:7/a_b"), specs, strict=True):
+                client.wait_for(client.client.call("DeleteWfRun", DeleteWfRunRequest(id={"id": id}), Empty))
+                client.wait_for(client.client.call("DeleteWfSpec", DeleteWfSpecRequest(id=spec.id), Empty))

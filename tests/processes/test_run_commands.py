@@ -3,6 +3,7 @@
 import asyncio
 import itertools
 import json
+import os
 import select
 import signal
 import subprocess
@@ -19,6 +20,7 @@ from konik.sdk import Client, Worker, from_environment
 from konik.sdk.cli.main import app
 from konik.testing import replay
 from tests.processes.server_processes import Cluster, eventually
+from tests.processes.test_http_api import post
 from tests.samples import sample
 
 PROGRAM = """
@@ -37,6 +39,17 @@ def shout(text: str, times: int) -> str:
 @workflow
 def call_out(text: str, times: int = 1) -> str:
     return shout.options(retries=0)(text, times)
+
+opened = Event("opened")
+
+@workflow
+def gate() -> str:
+    opened.wait("gate")
+    return "open"
+
+@workflow
+def gates(ids: list[str]) -> list[str]:
+    return [gate.options(id=id)() for id in ids]
 
 @dataclass
 class Decision:
@@ -157,6 +170,18 @@ def test_an_event_interrupts_a_run(shell: Shell) -> None:
     shell.type("interrupt", "election", "voted", "3")
     assert "It has returned 3" in shell.type("show", "election")
     assert "voted needs content" in shell.ask("interrupt", "election", "voted").output
+
+
+def test_children_with_any_id_take_events_without_content(shell: Shell, shared_cluster: Cluster) -> None:
+    shell.type("run", "gates", 'ids=["eu:7/a", "b_c", "d@e"]', "--id", "yard")
+    shell.type("interrupt", "yard_eu:7/a", "opened")
+    shell.type("send", "opened", "gate")
+    event = {"wfRunId": {"id": "yard_d@e"}, "externalEventDefId": {"name": "opened"}}
+    address = shared_cluster.http[shared_cluster.nodes[0].name]
+    assert post(address, "PutExternalEvent", event, {"tenantid": os.environ["LHC_TENANT_ID"]}).status == 200
+    shell.type("run", "gate", "--id", "started-open", "--event", "opened")
+    for id in ("yard_eu:7/a", "yard_b_c", "yard_d@e", "yard", "started-open"):
+        assert "It has returned" in shell.type("show", id)
 
 
 def test_a_recorded_run_can_be_replayed(shell: Shell, tmp_path: Path) -> None:
