@@ -248,3 +248,23 @@ def test_a_triggered_run_exists_when_the_caller_has_its_id() -> None:
         id = home.call("TriggerSchedule", SCHEDULE, Firing).wf_run_id.id
         assert status_of(cluster.home(id), id) == "RUNNING"
         cluster.wait(1)
+
+
+@workflow
+def leaf() -> None: ...
+
+
+@workflow
+def naming(key: str) -> None:
+    leaf.options(id=key)()
+
+
+def test_ids_that_collide_through_the_separator_meet_in_one_partition() -> None:
+    cluster = Partitioned(3)
+    for each in (leaf, naming):
+        cluster.partitions[0].call("PutWfSpec", each.compiled.request)
+    cluster.deliver()
+    runs, id = cluster.partitions[RUNS], cluster.run_id(RUNS)
+    for parent, child, status in ((id, "b_c:1", "COMPLETED"), (f"{id}_b", "c:1", "ERROR")):
+        runs.call("RunWf", naming.options(id=parent).request(child))
+        assert status_of(runs, parent) == status
