@@ -382,26 +382,26 @@ class Cluster:
         return finish(search())
 
     @overload
-    def send(self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> None: ...
-    @overload
     def send(self, event: Event[None], key: object, *, id: str | UUID | None = None) -> None: ...
+    @overload
+    def send(self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> None: ...
     def send(self, event: Event[Any], key: object, content: Any = NO_CONTENT, *, id: str | UUID | None = None) -> None:
         """Publishes an event to the runs that wait for it with this key, now or later, like `Client.send`."""
         self._do(self._client.send(event, key, content, id=id))
 
     @overload
-    def interrupt(self, run: AnyRun, event: Event[T], content: T) -> None: ...
-    @overload
     def interrupt(self, run: AnyRun, event: Event[None]) -> None: ...
+    @overload
+    def interrupt(self, run: AnyRun, event: Event[T], content: T) -> None: ...
     def interrupt(self, run: AnyRun, event: Event[Any], content: Any = NO_CONTENT) -> None:
         """Sends an event to one run, and interrupts that run."""
         require_event(event)
         self._do(self._client.interrupt(self._remote(run), event, content))
 
     @overload
-    def request(self, run: "Run[Any]", request: Request[T, R], content: T, *, id: str | UUID | None = None) -> R: ...
-    @overload
     def request(self, run: "Run[Any]", request: Request[None, R], *, id: str | UUID | None = None) -> R: ...
+    @overload
+    def request(self, run: "Run[Any]", request: Request[T, R], content: T, *, id: str | UUID | None = None) -> R: ...
     def request(
         self, run: "Run[Any]", request: Request[Any, R], content: Any = NO_CONTENT, *, id: str | UUID | None = None
     ) -> R:

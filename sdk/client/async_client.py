@@ -484,9 +484,9 @@ class Client(Connection):
         return [status_of(each) for each in await list_schedules(self, name)]
 
     @overload
-    async def send(self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> None: ...
-    @overload
     async def send(self, event: Event[None], key: object, *, id: str | UUID | None = None) -> None: ...
+    @overload
+    async def send(self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> None: ...
     async def send(
         self, event: Event[Any], key: object, content: Any = NO_CONTENT, *, id: str | UUID | None = None
     ) -> None:
@@ -506,9 +506,9 @@ class Client(Connection):
         await self.put_correlated_event(str(key), event.name, value, guid=id)
 
     @overload
-    async def interrupt(self, run: "Run[Any] | str", event: Event[T], content: T) -> None: ...
-    @overload
     async def interrupt(self, run: "Run[Any] | str", event: Event[None]) -> None: ...
+    @overload
+    async def interrupt(self, run: "Run[Any] | str", event: Event[T], content: T) -> None: ...
     async def interrupt(self, run: "Run[Any] | str", event: Event[Any], content: Any = NO_CONTENT) -> None:
         """Sends an event to one run. It interrupts the run if the workflow has an `@interrupt` handler for it.
 

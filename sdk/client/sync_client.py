@@ -241,17 +241,17 @@ class SyncClient:
     schedules = _of_client(Client.schedules)
 
     @overload
-    def send(self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> None: ...
-    @overload
     def send(self, event: Event[None], key: object, *, id: str | UUID | None = None) -> None: ...
+    @overload
+    def send(self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> None: ...
     def send(self, event: Event[Any], key: object, content: Any = NO_CONTENT, *, id: str | UUID | None = None) -> None:
         """Publishes an event to the runs that wait for it with this key, now or later, like `Client.send`."""
         self.wait_for(self._client.send(event, key, content, id=id))
 
     @overload
-    def interrupt(self, run: "SyncRun[Any] | str", event: Event[T], content: T) -> None: ...
-    @overload
     def interrupt(self, run: "SyncRun[Any] | str", event: Event[None]) -> None: ...
+    @overload
+    def interrupt(self, run: "SyncRun[Any] | str", event: Event[T], content: T) -> None: ...
     def interrupt(self, run: "SyncRun[Any] | str", event: Event[Any], content: Any = NO_CONTENT) -> None:
         """Sends an event to one run. It interrupts the run if the workflow has an `@interrupt` handler for it."""
         require_event(event)
@@ -328,16 +328,16 @@ class SyncRun(Generic[R]):
 
     @overload
     def request(
+        self, request: Request[None, V], *, timeout: timedelta | float | None = None, id: str | UUID | None = None
+    ) -> V: ...
+    @overload
+    def request(
         self,
         request: Request[T, V],
         content: T,
         *,
         timeout: timedelta | float | None = None,
         id: str | UUID | None = None,
-    ) -> V: ...
-    @overload
-    def request(
-        self, request: Request[None, V], *, timeout: timedelta | float | None = None, id: str | UUID | None = None
     ) -> V: ...
     def request(
         self,

@@ -120,9 +120,9 @@ class Event(Generic[T]):
         return content
 
     @overload
-    def send(self, key: object, content: T) -> None: ...
-    @overload
     def send(self: "Event[None]", key: object) -> None: ...
+    @overload
+    def send(self, key: object, content: T) -> None: ...
     def send(self, key: object, content: Any = NO_CONTENT) -> None:
         """Sends the event from a workflow to the runs that wait for it with this key, now or later, exactly once.
 
@@ -133,9 +133,9 @@ class Event(Generic[T]):
         rehearsal.send(rehearsal.Address(self.name, str(key), is_run=False), content)
 
     @overload
-    def interrupt(self, run: str, content: T) -> None: ...
-    @overload
     def interrupt(self: "Event[None]", run: str) -> None: ...
+    @overload
+    def interrupt(self, run: str, content: T) -> None: ...
     def interrupt(self, run: str, content: Any = NO_CONTENT) -> None:
         """Sends the event from a workflow to the run with this id, exactly once. That run need not exist yet.
 

@@ -243,16 +243,16 @@ class Run(Generic[R]):
 
     @overload
     async def request(
+        self, request: Request[None, V], *, timeout: timedelta | float | None = None, id: str | UUID | None = None
+    ) -> V: ...
+    @overload
+    async def request(
         self,
         request: Request[T, V],
         content: T,
         *,
         timeout: timedelta | float | None = None,
         id: str | UUID | None = None,
-    ) -> V: ...
-    @overload
-    async def request(
-        self, request: Request[None, V], *, timeout: timedelta | float | None = None, id: str | UUID | None = None
     ) -> V: ...
     async def request(
         self,

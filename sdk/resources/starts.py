@@ -219,9 +219,9 @@ class WithOptions(Generic[P, R]):
         """The event and its content, which the outbox checks."""
 
     @overload
-    def with_event(self, event: "Event[T]", content: T, *, id: str | UUID | None = None) -> "WithOptions[P, R]": ...
-    @overload
     def with_event(self, event: "Event[None]", *, id: str | UUID | None = None) -> "WithOptions[P, R]": ...
+    @overload
+    def with_event(self, event: "Event[T]", content: T, *, id: str | UUID | None = None) -> "WithOptions[P, R]": ...
     def with_event(
         self, event: "Event[Any]", content: Any = NO_CONTENT, *, id: str | UUID | None = None
     ) -> "WithOptions[P, R]":
