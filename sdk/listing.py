@@ -115,7 +115,7 @@ def expression(code: walker.Code) -> str:
         case tree.MethodCall(owner, name, arguments, keywords):
             return _call(f"{expression(owner)}.{name}", arguments, keywords)
         case tree.New(kind, fields) | tree.Restore(kind, fields) | tree.Validate(kind, fields):
-            return _call(kind, [], fields)
+            return _call(kind, [], {name: each for name, each in fields.items() if name != tree.UNSET_KEY})
         case tree.NewException(kind, arguments):
             return _call(kind, arguments, {})
         case tree.LambdaExpression(names, body):

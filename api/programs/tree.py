@@ -331,6 +331,10 @@ class Which(Form, Computation, tag="which"):
 # Classes
 
 
+UNSET_KEY = "%unset"
+"""Among the fields of `New` and `Restore`: the names of those that count as unset in a model, separated by spaces."""
+
+
 class New(Form, Computation, tag="new"):
     class_id: str
     fields: Mapping[str, Expression]

@@ -67,8 +67,7 @@ from konik.sdk.language.tasks import Task, needed_versions
 from konik.sdk.refusals import add_refusals
 from konik.sdk.resources.machine_version import EXCEPTIONS, FACTORIES, LANGUAGE, LOCALS, MASKS, RESTARTS, with_language
 from konik.sdk.source_files import declares_workflow
-from konik.sdk.values import schema, transfers
-from konik.sdk.values.conversion import to_value
+from konik.sdk.values import schema
 from konik.sdk.values.typedefs import masks_result, masks_whole_value, structs_in, type_definition
 
 ENTRYPOINT = "entrypoint"
@@ -516,8 +515,7 @@ class Assembler:
             try:
                 definition.type_def.CopyFrom(type_definition(variable.type))
                 if not declared.required:
-                    with transfers.defining():
-                        definition.default_value.CopyFrom(to_value(parameter.default, variable.type))
+                    definition.default_value.CopyFrom(self._to.module.message(parameter.default, variable.type))
             except (TaskSignatureError, ValueConversionError) as error:
                 raise self._to.refuse(
                     parameter_at(self._tree, variable.name), f"{variable.name!r} cannot be an input: {error}"

@@ -262,7 +262,8 @@ class Identities:
         for value, constant in first.items():
             if value in named or counts[value] > 1:
                 # A run that migrates keeps the object for as long as the module has an equal one.
-                digest = hashlib.blake2b(json.dumps(constant, default=ir.as_json).encode(), digest_size=8).hexdigest()
+                stored = json.loads(json.dumps(constant, default=ir.as_json), object_hook=_without_unset)
+                digest = hashlib.blake2b(json.dumps(stored).encode(), digest_size=8).hexdigest()
                 equals[digest] += 1
                 keys[value] = f"{digest}-{equals[digest]}"
         for constant in {id(each): each for each in self._constants}.values():
@@ -270,6 +271,10 @@ class Identities:
                 constant.code = tree.Restore(new.class_id, new.fields, False)  # Validation would copy its lists.
             if id(constant.value) in keys:
                 constant.code = tree.SharedConstant(keys[id(constant.value)], constant.code)
+
+
+def _without_unset(fields: dict[str, Any]) -> dict[str, Any]:
+    return {name: each for name, each in fields.items() if name != tree.UNSET_KEY}
 
 
 def _called_through_classes(entries: Iterable[dict[str, Any]]) -> set[str]:

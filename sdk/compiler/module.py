@@ -13,6 +13,7 @@ from typing import Any, TypeGuard, cast
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
+from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs import tree
 from konik.api.programs.tree import Expression
 from konik.sdk.compiler import catalog
@@ -26,6 +27,7 @@ from konik.sdk.resources import time_zones
 from konik.sdk.values import schema, transfers
 from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of
+from konik.sdk.values.codec.messages import without_unset
 from konik.sdk.values.codec.shape import Dialect
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.narrowing import class_of
@@ -200,11 +202,22 @@ class Module:
         try:
             if schema.round_trip_problem(type(value)) is not None:
                 raise NotData(problem)
-            with transfers.defining():
-                encoded = to_value(value).SerializeToString(deterministic=True)
+            encoded = self.message(value).SerializeToString(deterministic=True)
             return tree.EncodedConstant(encoded.hex(), self.describe(type(value)))
         except (TaskSignatureError, ValueConversionError):
             raise NotData(problem) from None
+
+    def message(self, value: object, declared: Annotation = object) -> VariableValue:
+        """Encodes a constant. Raises ValueConversionError, also for a `Stored` or `Sealed` part."""
+        with transfers.defining():
+            defined = to_value(value, declared)
+        sent = to_value(value, declared)
+        return sent if sent != without_unset(sent) and self.may_improve() else defined
+
+    def with_unset(self, fields: dict[str, Expression], given: Container[str]) -> dict[str, Expression]:
+        """Returns the fields for a new pydantic model, in which only those that are `given` count as set."""
+        unset = " ".join(name for name in fields if name not in given)
+        return {**fields, tree.UNSET_KEY: unset} if unset and self.may_improve() else fields
 
     def _instance(self, value: object) -> Expression:
         kind = type(value)
@@ -243,6 +256,8 @@ class Module:
         assert isinstance(shape, RecordShape), "only such a class has an id"
         if is_model and (getattr(value, "model_extra", None) or not all(each.is_decoded for each in shape.parts())):
             raise NotData(f"this {kind.__name__}, which only pydantic can write")
+        if is_model:
+            fields = self.with_unset(fields, cast(Any, value).model_fields_set)
         has_place_for_mark = shape.form == "object" and kind not in STRUCTS
         is_final = record.validator is not None and has_place_for_mark and shape.would_change(value)
         # `new` validates a model, which could change or refuse the fields that this object already has.

@@ -60,6 +60,9 @@ def form_results(answer: object, asked: UserTaskDef | None = None) -> dict[str, 
                 results[key] = within_json(value, field.type)
             if types is not None and types[key] == DOUBLE and results[key].HasField("int"):
                 results[key].double = results[key].int
+            if name not in getattr(answer, "model_fields_set", [name]):
+                first, *rest = results[key].unset or [0]
+                results[key].unset = bytes([first | 1, *rest])
     return results
 
 

@@ -11,7 +11,7 @@ from konik.sdk.logs import logger
 from konik.sdk.names import is_a_name
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect
-from konik.sdk.values.codec.tags import split
+from konik.sdk.values.codec.tags import UNSET, split
 from konik.sdk.values.schema import holds_envelope
 
 log = logger(__name__)
@@ -77,7 +77,7 @@ def _encode(stream: Stream[T], piece: T) -> str:
     shape = shape_of(stream.content, Dialect.JSON)
     try:
         document, tags = split(shape.write(piece))
-        if lost := sorted({name for _, name, _ in tags}):  # A piece is bare JSON, for browsers.
+        if lost := sorted({name for _, name, _ in tags} - {UNSET}):  # A piece is bare JSON, for browsers.
             warnings.warn(f"a piece of the stream {stream.name} arrives without its tags {lost}", stacklevel=3)
         shape.read(document, exact=False)  # Otherwise every reader would fail, and the writer would not know.
         text = json.dumps(document, ensure_ascii=False, separators=(",", ":"))

@@ -37,7 +37,6 @@ from konik.sdk.values.schema import (
     holds_envelope,
     is_masked,
     warn_of_problem,
-    warn_of_unset_fields,
 )
 from konik.sdk.values.typedefs import remarks, task_type
 
@@ -188,8 +187,6 @@ class Task(Generic[Function]):
             if not parameter.is_context:
                 subject = f"{self.function.__name__}({parameter.name})"
                 warn_of_problem(parameter.annotation, subject, file, line)
-                if code:
-                    warn_of_unset_fields(parameter.annotation, subject, code)
         warn_of_problem(self.returns, f"the result of {self.function.__name__}", file, line)
 
     @property

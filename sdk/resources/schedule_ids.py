@@ -14,6 +14,7 @@ from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.names import TASK_OPTIONS
+from konik.sdk.values.codec.messages import without_unset
 from konik.sdk.values.conversion import from_value, to_value
 from konik.sdk.values.narrowing import is_dict, is_list
 from konik.sdk.values.typedefs import LATEST
@@ -32,8 +33,11 @@ def keep(request: ScheduleWfRequest, stored: Iterable[ScheduledWfRun], function:
     if (found := min(equal, key=lambda each: _differing_inputs(each, request), default=None)) is None:
         return
     for name, value in found.variables.items():
-        is_same_struct = value.HasField("struct") and from_value(value) == from_value(request.variables[name])
-        if not is_hidden(value) and not is_same_struct:
+        old, new = from_value(value), from_value(request.variables[name])
+        # The id ignores which fields are unset, so the request may change that. `repr` also compares the keys' order.
+        sets_others = value.unset != request.variables[name].unset and repr(old) == repr(new)
+        is_same_struct = value.HasField("struct") and old == new
+        if not (is_hidden(value) or is_same_struct or sets_others):
             request.variables[name].CopyFrom(value)
             _remove_types(request.variables[name])
 
@@ -106,7 +110,7 @@ def _has_equal_inputs(stored: ScheduledWfRun, request: ScheduleWfRequest, hints:
     """Compares the inputs as this program reads them. Masked ones are left to the cluster."""
 
     def normal(name: str, value: VariableValue) -> VariableValue:
-        return to_value(from_value(value, hints[name]), hints[name])
+        return without_unset(to_value(from_value(value, hints[name]), hints[name]))
 
     visible = [(name, value) for name, value in stored.variables.items() if not is_hidden(value)]
     try:

@@ -8,7 +8,7 @@ from konik.sdk.errors import ValueConversionError
 from konik.sdk.values import transfers
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.enclosure import adopted
-from konik.sdk.values.codec.messages import document_of, message_of, rendered
+from konik.sdk.values.codec.messages import document_of, message_of, parts_of, rendered
 from konik.sdk.values.codec.shape import IS_PROBING, Dialect, Document
 from konik.sdk.values.codec.tags import Tagged
 from konik.sdk.values.narrowing import class_of, is_plain_dict
@@ -57,8 +57,8 @@ def within_struct(value: object) -> VariableValue:
     parts = [_encode(value, object, Dialect.STRUCT)]
     for part in parts:
         part.ClearField("tags")
-        parts += [*part.array.items, *(each.value for each in part.map.entries)]
-        parts += [each.value for each in part.struct.struct.fields.values()]
+        part.ClearField("unset")
+        parts += parts_of(part)
     return parts[0]
 
 

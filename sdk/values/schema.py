@@ -23,13 +23,12 @@ from konik.sdk.values.codec.classes import RecordShape, Slot
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.containers import AbstractArray, FixedTuple
 from konik.sdk.values.codec.enveloped import Enveloped
-from konik.sdk.values.codec.libraries import Delegated, ModelShape
+from konik.sdk.values.codec.libraries import Delegated
 from konik.sdk.values.codec.secrecy import declares_sealed
 from konik.sdk.values.codec.shape import Dialect, Shape, TypeJson, type_name, walk
 from konik.sdk.values.codec.tags import split
 from konik.sdk.values.codec.wrappers import Wrapper
 from konik.sdk.values.markers import Marking
-from konik.sdk.values.narrowing import class_of
 from konik.sdk.values.records import MISSING, STRUCTS, Field, is_record, library_of, record_of
 
 ClassId = Callable[[type], str]
@@ -73,17 +72,6 @@ def warn_of_problem(annotation: Any, subject: str, file: str, line: int) -> None
     """Issues a warning at the user's line if the type has a `round_trip_problem`."""
     if (problem := round_trip_problem(annotation)) is not None:
         warnings.warn_explicit(f"{subject}: {problem}", UserWarning, file, line)
-
-
-def warn_of_unset_fields(annotation: Any, subject: str, code: types.CodeType) -> None:
-    """Issues a warning if a function receives a pydantic model with defaults, and asks which fields were set."""
-    keywords = (name for each in code.co_consts if class_of(each) is tuple for name in each)
-    if {"exclude_unset", "model_fields_set"}.isdisjoint((*code.co_names, *keywords)):
-        return
-    for shape in walk(shape_of(annotation, Dialect.VARIABLE)):
-        if isinstance(shape, ModelShape) and not all(slot.field.is_required for slot in shape.slots.values()):
-            message = f"{subject}: a {shape.name} arrives with all its fields set; pass a dict for a partial update"
-            warnings.warn_explicit(message, UserWarning, code.co_filename, code.co_firstlineno)
 
 
 def _first_problem(

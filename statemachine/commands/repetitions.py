@@ -16,6 +16,7 @@ from konik.statemachine.rejection import Rejection
 from konik.statemachine.runs import variables
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.tables import KEPT_VALUES, VARIABLES, first_input_part, variable_part
+from konik.statemachine.values.value import without_unset
 
 
 def content_digest(context: Context, event_def: ExternalEventDef, content: VariableValue) -> bytes:
@@ -46,4 +47,6 @@ def differing_inputs(run: Run, given: Mapping[str, VariableValue]) -> Iterator[s
 
 
 def _digest(value: VariableValue) -> bytes:
-    return blake2b(visible(deepcopy(value)).SerializeToString(deterministic=True), digest_size=8).digest()
+    return blake2b(
+        visible(deepcopy(without_unset(value))).SerializeToString(deterministic=True), digest_size=8
+    ).digest()

@@ -227,7 +227,12 @@ class Runtime(Meter):
         # The command that has brought a value has counted the work for its size.
         self.spend(40 + len(text) // (JSON_PER_UNIT if self._has_packed_whole else COPIED_PER_UNIT))
         self._has_packed_whole = True
-        return form.packed(Packed(form, self, text)) if form.matches(text) else None
+        if not form.matches(text):
+            return None
+        if value.unset and version.UNSET_FIELDS.is_in(self.language):
+            text += f"\n{value.unset[: len(text) // 8 + 1].hex()}"  # A text has no more parts than characters.
+        packed: Packable = form.packed(Packed(form, self, text))
+        return packed
 
     def call(self, function_id: str, arguments: list[Value], keywords: dict[str, Value]) -> Value:
         function = self.definitions.functions[function_id]

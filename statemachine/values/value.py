@@ -1,7 +1,7 @@
 """Constructs VariableValues and names their kinds, so that other modules need not handle the oneof."""
 
 from collections.abc import Hashable, Iterable, Iterator
-from typing import Final
+from typing import Final, Literal
 
 from google.protobuf.internal.enum_type_wrapper import EnumTypeWrapper
 
@@ -185,15 +185,28 @@ def with_tags_of(original: VariableValue, made: VariableValue) -> VariableValue:
     """Gives a new value the tags of the one that it was made from, which must have the same parts."""
     if original.tags and made is not NULL:
         made.tags = original.tags
+    if original.unset and made is not NULL:
+        made.unset = original.unset
     return made
 
 
 def without_tags(value: VariableValue) -> VariableValue:
     """Returns a copy for comparisons, which ignore tags."""
+    return _without(value, "tags", "unset")
+
+
+def without_unset(value: VariableValue) -> VariableValue:
+    """Returns the value as a sender before version 5 would have written it."""
+    is_nested = value.WhichOneof("value") in ("struct", "array", "map")
+    return _without(value, "unset") if is_nested or value.unset else value
+
+
+def _without(value: VariableValue, *fields: Literal["tags", "unset"]) -> VariableValue:
     pending = [copy := VariableValue()]
     copy.CopyFrom(value)
     for part in pending:
-        part.ClearField("tags")
+        for field in fields:
+            part.ClearField(field)
         pending += parts(part)
     return copy
 
@@ -215,4 +228,4 @@ def identity(value: VariableValue) -> Hashable:
         case "utc_timestamp":
             return "utc_timestamp", value.utc_timestamp.seconds, value.utc_timestamp.nanos
         case _:
-            return canonical(without_tags(value) if value.tags else value)
+            return canonical(without_tags(value) if value.tags or value.unset else value)

@@ -5,7 +5,6 @@ from collections import deque
 from datetime import datetime, timedelta, tzinfo
 from uuid import UUID
 
-import pydantic
 import pytest
 
 from konik.api.pb.values_pb2 import VariableValue
@@ -152,15 +151,7 @@ def test_what_cannot_travel_causes_a_warning():
         def utcoffset(self, moment):
             return moment and timedelta(hours=moment.month // 6)
 
-    class Patch(pydantic.BaseModel):
-        name: str | None = None
-
-    def update(patch: Patch) -> dict:
-        return patch.model_dump(exclude_unset=True)
-
     with pytest.warns(UserWarning, match="Seasonal arrives without its rules"):
         to_value(datetime(2026, 1, 1, tzinfo=Seasonal()))
-    with pytest.warns(UserWarning, match="Patch arrives with all its fields set"):
-        task(update)
     with pytest.warns(UserWarning, match="without its tags"):
         Stream("ids", str | UUID).write(ID)

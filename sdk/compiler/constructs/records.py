@@ -82,7 +82,8 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
         else:  # Without a default, __post_init__ sets the field.
             is_unset = field.default is MISSING and field.factory is None
             codes[field.name] = None if is_unset else default_of(kind, field, node, to)
-    made: Expression = tree.New(id, {name: codes[name] for name in record.fields if name in codes})
+    fields = {name: codes[name] for name in record.fields if name in codes}
+    made: Expression = tree.New(id, to.module.with_unset(fields, given) if library_of(kind) == "pydantic" else fields)
     for name in members.keys() & POST_INIT:
         instance = to.local(kind)
         hook = partial(_run, members[name], Computed(instance, kind), node, to)

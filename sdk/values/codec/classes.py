@@ -27,7 +27,7 @@ from konik.sdk.values.codec.shape import (
     type_name,
     walk,
 )
-from konik.sdk.values.codec.tags import Tagged
+from konik.sdk.values.codec.tags import Tagged, as_set
 from konik.sdk.values.markers import Marking, marking_of
 from konik.sdk.values.narrowing import is_plain_dict, is_plain_list
 from konik.sdk.values.records import MISSING, STRUCTS, Field, field_types, is_record, library_of, record_of
@@ -194,7 +194,7 @@ class RecordShape(Shape):
             warnings.warn(message, stacklevel=1)
         if FINAL_KEY in document:
             return self._read_final({key: item for key, item in document.items() if key != FINAL_KEY}, exact)
-        is_other_class = self.tag and any(document.get(key, value) != value for key, value in self.tag.items())
+        is_other_class = self.tag and any(as_set(document.get(key, value)) != value for key, value in self.tag.items())
         if is_other_class or (exact and self.distance(document) != (0, 0)):
             raise ValueConversionError(f"{self.name} is expected, and this dict has other fields")
         return self._build(document, exact)
@@ -228,7 +228,7 @@ class RecordShape(Shape):
         """The fields that the document has, under their keys or else under their names in Python."""
         for key, slot in self.slots.items():
             if key in document:
-                yield slot, document[key]
+                yield slot, as_set(document[key])
             elif slot.field.name in document and slot.field.name not in self.slots:
                 yield slot, document[slot.field.name]
 

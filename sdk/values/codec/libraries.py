@@ -16,9 +16,9 @@ from functools import cached_property, partial
 from typing import Annotated, Any
 
 from konik.sdk.errors import ValueConversionError
+from konik.sdk.values import transfers
 from konik.sdk.values.annotations import substituted
-from konik.sdk.values.codec import fields_set
-from konik.sdk.values.codec.classes import RecordShape
+from konik.sdk.values.codec.classes import RecordShape, Slot
 from konik.sdk.values.codec.secrecy import (
     IS_ENCRYPTED,
     annotations_of,
@@ -28,8 +28,18 @@ from konik.sdk.values.codec.secrecy import (
     sealed_class_in,
     writable,
 )
-from konik.sdk.values.codec.shape import Compiler, Describer, Dialect, Document, Shape, TypeJson, opaque, walk
-from konik.sdk.values.codec.tags import untagged
+from konik.sdk.values.codec.shape import (
+    IS_PROBING,
+    Compiler,
+    Describer,
+    Dialect,
+    Document,
+    Shape,
+    TypeJson,
+    opaque,
+    walk,
+)
+from konik.sdk.values.codec.tags import UNSET, Tagged, is_unset, untagged
 from konik.sdk.values.codec.wrappers import Converted, Foreign, Unsupported
 from konik.sdk.values.narrowing import is_plain_dict, is_plain_list
 from konik.sdk.values.records import Field, record_of
@@ -123,13 +133,11 @@ def _dump_model(model: Any, **options: Any) -> Any:
 def _validate(model: Any, data: object, *, strict: bool | None = None) -> Any:
     """Names each error by its place. pydantic's own message would show the value."""
     try:
-        made = model.model_validate(data, strict=strict)
+        return model.model_validate(data, strict=strict)
     except sys.modules["pydantic"].ValidationError as error:
         wrong = error.errors(include_input=False, include_context=False, include_url=False)
         places = "; ".join(f"{'.'.join(map(str, each['loc']))}: {each['msg']}" for each in wrong)
         raise ValueConversionError(f"{model.__name__} refuses its fields: {places}") from None
-    fields_set.watch(made)
-    return made
 
 
 class LibraryWritten(Foreign):
@@ -254,10 +262,14 @@ class ModelShape(RecordShape):
         untyped = self.compile(Any, Dialect.PYDANTIC)
         own = self._serialized(value) if self._delegated or self._computed else {}
         document: dict[str, Document] = {}
+        # The tags would change the definitions that earlier releases have registered.
+        given = value.__dict__ if transfers.is_defining() or IS_PROBING.get() else value.model_fields_set
         for key, (field, shape) in self.slots.items():
             if field.name in value.__dict__:
                 is_own = field.name in self._delegated and key in own
                 document[key] = untyped.write(own[key]) if is_own else shape.write(value.__dict__[field.name])
+                if field.name not in given:
+                    document[key] = Tagged(document[key], UNSET, None)
         if extra := value.model_extra:
             # Input under a second name of a field becomes an extra field.
             document |= self._extra.write({key: item for key, item in extra.items() if key not in self._sealed_keys})
@@ -311,7 +323,14 @@ class ModelShape(RecordShape):
         return 0 if self.keeps_extra else unknown, missing
 
     def _build(self, document: Mapping[str, Document], exact: bool) -> Any:
-        given = list(self._given(document))
+        unset = {slot.field.name for key, slot in self.slots.items() if is_unset(document.get(key))}
+        given = [each for each in self._given(document) if not (each[0].field.name in unset and _is_default(*each))]
+        made = self._build_from(given, document, exact)
+        if unset and isinstance(made, self.kind):  # A validator can return any object.
+            made.model_fields_set.difference_update(slot.field.name for slot, _ in given if slot.field.name in unset)
+        return made
+
+    def _build_from(self, given: list[tuple[Slot, Document]], document: Mapping[str, Document], exact: bool) -> Any:
         decoded: dict[str, Any] = {}
         for slot, item in given:
             try:
@@ -361,6 +380,14 @@ class ModelShape(RecordShape):
         if len(self.slots) < len(self.kind.model_fields):
             return f"two fields of {self.name} have the same key in JSON; rename one"
         return None
+
+
+def _is_default(slot: Slot, document: Document) -> bool:
+    """Whether validation can leave an unset field out. A factory, or another release, may give another default."""
+    factory = slot.field.factory
+    default = factory() if factory is list or factory is dict else slot.field.default
+    is_plain = type(document) in (bool, int, float, str) or document in (None, [], {})
+    return is_plain and type(document) is type(default) and bool(document == default)
 
 
 def _initial_attributes(model: Any) -> dict[str, Any]:

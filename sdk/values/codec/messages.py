@@ -2,6 +2,7 @@
 
 import json
 from contextlib import suppress
+from copy import deepcopy
 from datetime import UTC, datetime, timedelta
 
 from konik.api.pb.ids_pb2 import StructDefId, WfRunId
@@ -10,7 +11,7 @@ from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.codec import generated, times
 from konik.sdk.values.codec.classes import NativeStruct
 from konik.sdk.values.codec.shape import Document, Shape
-from konik.sdk.values.codec.tags import Tagged, join, split
+from konik.sdk.values.codec.tags import UNSET, Tagged, Tags, join, split
 from konik.sdk.values.narrowing import class_of, is_dict, is_list
 
 _SCALAR_CASES = {bool: "bool", int: "int", float: "double", str: "str", bytes: "bytes", WfRunId: "wf_run_id"}
@@ -27,8 +28,7 @@ def message_of(document: Document, *, is_in_struct: bool) -> VariableValue:
             return VariableValue()
         case Tagged():
             message = message_of(document.document, is_in_struct=is_in_struct)
-            message.tags = _compact([[0, document.name, document.detail], *json.loads(message.tags or "[]")])
-            return message
+            return _with_tags(message, [[0, document.name, document.detail], *_tags_of(message)])
         case datetime():
             return _timestamp(document)
         case NativeStruct():
@@ -56,12 +56,44 @@ def rendered(shape: Shape, value: object) -> VariableValue | None:
 
 
 def _json(document: Document) -> VariableValue:
+    tags: Tags = []
     try:
-        text, tags = json.dumps(document), None
-    except TypeError:  # Few documents have tags, so the others are not searched for them.
-        plain, found = split(document)
-        text, tags = json.dumps(plain), _compact(found)
-    return VariableValue(json_arr=text, tags=tags) if is_list(document) else VariableValue(json_obj=text, tags=tags)
+        text = json.dumps(document)
+    except TypeError:  # Most documents have no tags, and are not searched for them.
+        plain, tags = split(document)
+        text = json.dumps(plain)
+    message = VariableValue(json_arr=text) if is_list(document) else VariableValue(json_obj=text)
+    return _with_tags(message, tags) if tags else message
+
+
+def _with_tags(message: VariableValue, tags: Tags) -> VariableValue:
+    if positions := [position for position, name, _ in tags if name == UNSET]:
+        bitmap = bytearray(max(positions) // 8 + 1)
+        for position in positions:
+            bitmap[position // 8] |= 1 << position % 8
+        message.unset = bytes(bitmap)
+    if others := [tag for tag in tags if tag[1] != UNSET]:
+        message.tags = _compact(others)
+    return message
+
+
+def _tags_of(message: VariableValue) -> Tags:
+    positions = (8 * index + bit for index, byte in enumerate(message.unset) for bit in range(8) if byte >> bit & 1)
+    return [*([position, UNSET, None] for position in positions), *json.loads(message.tags or "[]")]
+
+
+def without_unset(message: VariableValue) -> VariableValue:
+    """Returns a copy as release 0.4.0 wrote it."""
+    parts = [deepcopy(message)]
+    for part in parts:
+        part.ClearField("unset")
+        parts += parts_of(part)
+    return parts[0]
+
+
+def parts_of(message: VariableValue) -> list[VariableValue]:
+    fields = (each.value for each in message.struct.struct.fields.values())
+    return [*message.array.items, *(each.value for each in message.map.entries), *fields]
 
 
 def _timestamp(value: datetime) -> VariableValue:
@@ -77,8 +109,8 @@ def document_of(value: VariableValue, *, with_tags: bool = False) -> Document:
     """Only shapes can read a document that has its tags."""
     document = _document(value, with_tags)
     try:
-        return join(document, json.loads(value.tags)) if with_tags and value.tags else document
-    except ValueError:
+        return join(document, _tags_of(value)) if with_tags and (value.tags or value.unset) else document
+    except (TypeError, ValueError):
         raise ValueConversionError("the tags of the value are malformed") from None
 
 

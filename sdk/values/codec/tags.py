@@ -7,13 +7,19 @@ ever. Each names its part by a position: parts are counted in the order of the J
 from collections import defaultdict
 from dataclasses import dataclass
 from itertools import count
-from typing import Any, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.narrowing import is_plain_dict, is_plain_list
 
 Tags: TypeAlias = list[list[Any]]
 """Each has its position, its name and its detail. The tags of one part are listed from the outside in."""
+
+UNSET: Final = "unset"
+"""The tag of a field that is not in pydantic's `model_fields_set`. It is the outermost one, and has no detail.
+
+Most models have such fields, so it travels as a bitmap, in `VariableValue.unset`.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,6 +50,14 @@ def split(document: Any) -> tuple[Any, Tags]:
 
 def untagged(document: Any) -> Any:
     return split(document)[0] if type(document) in (Tagged, list, dict) else document
+
+
+def is_unset(document: Any) -> bool:
+    return type(document) is Tagged and document.name == UNSET
+
+
+def as_set(document: Any) -> Any:
+    return document.document if is_unset(document) else document
 
 
 def join(document: Any, tags: Any) -> Any:

@@ -24,7 +24,7 @@ from konik.sdk.values.codec.shape import (
     type_name,
     walk,
 )
-from konik.sdk.values.codec.tags import Tagged
+from konik.sdk.values.codec.tags import UNSET, Tagged
 from konik.sdk.values.codec.wrappers import Converted, unwrapped
 from konik.sdk.values.narrowing import is_plain_dict
 
@@ -120,7 +120,7 @@ class Alternatives(Shape):
         return self.write(value)
 
     def read(self, document: Document, exact: bool) -> Any:
-        if isinstance(document, Tagged) and document.name == "key":
+        if isinstance(document, Tagged) and document.name in ("key", UNSET):
             return self.read_other(document, exact)
         if document is None and len(self._not_none) < len(self.members):
             return None

@@ -8,6 +8,7 @@ from konik.statemachine import version
 from konik.statemachine.context import Context
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.storage.tables import wf_spec_key
+from konik.statemachine.values.value import without_unset
 
 
 def are_equal(context: Context, before: ScheduledWfRun, after: ScheduledWfRun) -> bool:
@@ -15,7 +16,7 @@ def are_equal(context: Context, before: ScheduledWfRun, after: ScheduledWfRun) -
 
     The version of the workflow that has the field fills it in, and then writes both alike.
     """
-    old, new = before.variables, after.variables
+    old, new = ({name: without_unset(value) for name, value in each.variables.items()} for each in (before, after))
     if old == new:
         return True
     if not version.EQUAL_SCHEDULE_INPUTS.is_active(context.txn) or set(old) != set(new):

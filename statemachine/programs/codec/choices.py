@@ -12,7 +12,7 @@ from konik.statemachine import version
 from konik.statemachine.programs.codec.messages import Document, compact, parse
 from konik.statemachine.programs.codec.records import CLASS_KEY, RecordType
 from konik.statemachine.programs.codec.scalars import NullType
-from konik.statemachine.programs.codec.tags import Tagged, bare, tagged
+from konik.statemachine.programs.codec.tags import Tagged, bare, is_unset, tagged
 from konik.statemachine.programs.codec.untyped import OpaqueType
 from konik.statemachine.programs.codec.wire_type import (
     EXACT,
@@ -140,6 +140,8 @@ class UnionType(WireType):
 
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         meter.spend(3)
+        if meter.has_tags and is_unset(document, meter):  # A model is read as a dict.
+            document = document.document
         if document is None and self.is_optional:
             return None
         if len(self.members) == 1:

@@ -16,12 +16,13 @@ from konik.statemachine import version
 from konik.statemachine.programs.codec import patterns
 from konik.statemachine.programs.codec.messages import Document
 from konik.statemachine.programs.codec.records import FINAL_KEY, RecordType
+from konik.statemachine.programs.codec.tags import Tagged, bare, mark_unset, split, unset_bitmap
 from konik.statemachine.programs.codec.wire_type import INNER, JSON, LAX, STRUCT, VARIABLE, Dialect, WireType
 from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.values.classes import Classes, EnumClass, EnumMember, RecordClass
-from konik.statemachine.programs.values.kinds import Expired, List, Record, Sequence, Tuple
+from konik.statemachine.programs.values.kinds import ALL_SET, Expired, List, Record, Sequence, Tuple
 from konik.statemachine.programs.values.mappings import Dict, key_token
 from konik.statemachine.programs.values.packed import Packable, Packed
 from konik.statemachine.programs.values.pages import PAGE_ITEMS, PagedList
@@ -35,6 +36,8 @@ _MEMBERS_MAX: Final = 1_000
 _PATTERN_MAX: Final = 16_000
 """Compiling a pattern is not metered, so this bounds its time."""
 
+_MARKED_PER_UNIT: Final = 2
+"""The characters that one unit pays for when a text has unset fields, because each part is then visited."""
 _PART_COST: Final = 8
 _SCALAR_COST: Final = 20
 _PLAIN: Final = ("none", "bool", "str", "int", "float")
@@ -134,6 +137,21 @@ class ContainerForm(PartForm):
         value.address, value.packed = 0, packed
         return value
 
+    def parse(self, text: str, meter: Meter) -> Document:
+        text, _, unset = text.partition("\n")
+        document = json_text.parse_stored(text)
+        if unset and version.UNSET_FIELDS.is_in(meter.language):
+            meter.count(len(text) // _MARKED_PER_UNIT)
+            mark_unset(document, bytes.fromhex(unset), meter)
+        return document
+
+    def write(self, document: Document, meter: Meter) -> str:
+        if not version.UNSET_FIELDS.is_in(meter.language):
+            return json_text.write_stored(document)
+        document, tags = split(document, meter)
+        text = json_text.write_stored(document)
+        return f"{text}\n{unset_bitmap(tags).hex()}" if tags else text
+
     @abstractmethod
     def open(self, value: Any, packed: Packed) -> None:
         """See `packed.Form`."""
@@ -170,7 +188,7 @@ class _DictForm(ContainerForm):
 
         def entry(position: int) -> Value:
             key = keys[position // 2]
-            return fields.get(key, other).value(document[key], meter) if position % 2 else key
+            return fields.get(key, other).value(bare(document[key]), meter) if position % 2 else key
 
         hashing = _meter()
         index = {key_token(hashing, key): 2 * number for number, key in enumerate(keys)}
@@ -201,15 +219,21 @@ class _RecordForm(ContainerForm):
     def open(self, value: Record, packed: Packed) -> None:
         document, meter = packed.document, packed.meter
         meter.spend(2 * len(self._fields))
-        fields = {}
+        fields, unset = {}, []
         for name, key, form in self._fields:
-            fields[name] = document[key] if type(form) is PartForm else form.value(document[key], meter)
+            if type(item := document[key]) is Tagged:
+                item = item.document
+                unset.append(name)
+            fields[name] = item if type(form) is PartForm else form.value(item, meter)
         extra = _FINAL if len(document) > self._size else ""
         if self.description is None:
+            unset += value.cls.fields.keys() - fields.keys()
             fields = self._with_current_fields(value.cls, fields, extra, meter)
             value.packed = None
         value.fields = packed.content = fields
-        value.extra = extra
+        value.extra, value.unset = extra, ALL_SET
+        if unset:
+            value.mark_unset(unset, meter)
 
     def _with_current_fields(
         self, cls: RecordClass, old: dict[str, Value], extra: str, meter: Meter

@@ -9,7 +9,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
 from konik.statemachine.limits import JSON_DEPTH_MAX, USE_STORED, VALUE_BYTES_MAX, VALUE_DEPTH_MAX
 from konik.statemachine.programs.codec import times
-from konik.statemachine.programs.codec.tags import Tagged, bare, join, split
+from konik.statemachine.programs.codec.tags import UNSET, Tagged, as_unset, bare, join, mark_unset, split, unset_bitmap
 from konik.statemachine.programs.documents import nesting
 from konik.statemachine.programs.errors import raised, type_error, value_error
 from konik.statemachine.programs.meter import LimitExceeded, Meter
@@ -79,7 +79,11 @@ def document_of(value: VariableValue, meter: Meter, with_tags: bool = False) -> 
     """Only types can read a document that has its tags."""
     document = _document(value, meter, with_tags)
     if with_tags and value.tags and version.TAGGED_VALUES.is_in(meter.language):
-        return join(document, parse(value.tags, meter), meter)
+        document = join(document, parse(value.tags, meter), meter)
+    if with_tags and value.unset and version.UNSET_FIELDS.is_in(meter.language):
+        mark_unset(document, value.unset, meter)
+        if value.unset[0] & 1:  # The value is itself a field, as in the MAP of a model inside a struct.
+            return as_unset(document, meter)
     return document
 
 
@@ -196,6 +200,9 @@ def _fill_tags(message: VariableValue, document: Document, meter: Meter, depth: 
     plain, tags = split(document, meter)
     if depth:
         plain, tags = bare(document), [tag for tag in tags if tag[0] == 0]
+    if version.UNSET_FIELDS.is_in(meter.language) and (bitmap := unset_bitmap(tags)):
+        message.unset = bitmap
+        tags = [tag for tag in tags if tag[1] != UNSET]
     if tags:
         message.tags = compact(tags, meter)
     return plain

@@ -164,7 +164,9 @@ def build(of: RecordType, given: dict[str, Value], meter: Meter) -> Record:
         except Raised as refusal:
             raise within(refusal, f"{of.name}.{field.name}", meter) from None
     meter.leave()
-    return Record(meter, of.cls, values)
+    model = Record(meter, of.cls, values)
+    model.mark_unset(values.keys() - given.keys(), meter)
+    return model
 
 
 def _default(of: RecordType, field: WireField, meter: Meter) -> Value:
@@ -350,7 +352,9 @@ def _revalidated(of: RecordType, value: Record, meter: Meter) -> Record:
     has_extra = bool(value.extra) or len(value.fields) > len(of.cls.fields)
     if of.format.has_validator or of.cls.entry.get("validation_alias") or (has_extra and of.format.keeps_extra):
         raise _unknown(of, value)
-    return build(of, value.all(), meter)
+    model = build(of, value.all(), meter)
+    model.mark_unset(value.unset, meter)
+    return model
 
 
 def _member(of: EnumType, value: Value, strict: bool) -> Value:

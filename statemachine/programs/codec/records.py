@@ -7,7 +7,7 @@ from typing import Final
 from konik.statemachine import version
 from konik.statemachine.programs.codec.containers import CONTAINER_COST
 from konik.statemachine.programs.codec.messages import Document, StructDocument, compact, parse
-from konik.statemachine.programs.codec.tags import Tagged, Tags, join
+from konik.statemachine.programs.codec.tags import Tagged, Tags, as_unset, is_unset, join
 from konik.statemachine.programs.codec.wire_type import (
     EXACT,
     JSON,
@@ -111,18 +111,23 @@ class RecordType(WireType):
             return self.read_other(document, meter, dialect, tolerance)
         elif CLASS_KEY in document:
             return self._read_subclass(document, meter, dialect, tolerance)
-        is_other_class = tags and any(document.get(key, tag) != tag for key, tag in tags.items())
+        is_other_class = tags and any(_given(document.get(key, tag), meter) != tag for key, tag in tags.items())
         if is_other_class or (tolerance == EXACT and self.distance(document, meter) != (0, 0)):
             raise type_error(f"{self.name} is expected, and this dict has other fields")
         meter.enter()
         values, inner, found = {}, self.inner_dialect(dialect), 0
+        unset: list[str] = []
         try:
             for key, each in fields.items():
                 # A field with an alias can also arrive under its name, unless that name is another field's key.
                 if key not in document and (each.name not in document or each.name in fields):
                     values[each.name] = self.default(each, meter)
+                    unset.append(each.name)
                     continue
                 item = document[key] if key in document else document[each.name]
+                if meter.has_tags and is_unset(item, meter):
+                    item = item.document
+                    unset.append(each.name)
                 of = self.types.get(each.name, each.type)
                 values[each.name] = (of.read if tolerance <= LAX else of.read_part)(item, meter, inner, tolerance)
                 found += 1
@@ -130,7 +135,10 @@ class RecordType(WireType):
             raise within(refusal, f"{self.name}.{each.name}", meter) from None
         extra = self._extra(document, meter) if found < len(document) else ""
         meter.leave()
-        return Record(meter, self.cls, values, extra)
+        record = Record(meter, self.cls, values, extra)
+        if unset:
+            record.mark_unset(unset, meter)
+        return record
 
     def read_other(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         is_labelled = type(document) is Tagged and document.name == "member"
@@ -230,6 +238,8 @@ class RecordType(WireType):
             for key, each in format.fields.items():
                 meter.spend(len(key) // 4)
                 document[key] = self.types.get(each.name, each.type).write(value.get(each.name), meter, inner)
+                if each.name in value.unset and version.UNSET_FIELDS.is_in(meter.language):
+                    document[key] = as_unset(document[key], meter)
         except Raised as refusal:
             raise within(refusal, f"{self.name}.{each.name}", meter) from None
         if format.is_root:
@@ -240,6 +250,10 @@ class RecordType(WireType):
             extra = self._copy(parse(text, meter), meter)
             document |= {key: item for key, item in extra.items() if key not in document} if type(extra) is dict else {}
         return StructDocument(format.struct, document) if inner == STRUCT and format.struct is not None else document
+
+
+def _given(item: Document, meter: Meter) -> Document:
+    return item.document if is_unset(item, meter) else item
 
 
 def within(refusal: Raised, place: str, meter: Meter) -> Raised:

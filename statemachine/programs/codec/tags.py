@@ -14,6 +14,9 @@ from konik.statemachine.programs.meter import Meter
 Tags: TypeAlias = list[list[Any]]
 """Each has its position, its name and its detail. The tags of one part are listed from the outside in."""
 
+UNSET: Final = "unset"
+"""The tag of a pydantic model's field that was left to its default. It is the outermost one, and has no detail."""
+
 _TAG_COST: Final = 15
 _TAGS_PER_PART_MAX: Final = 16
 
@@ -34,6 +37,40 @@ def tagged(document: Any, name: str, detail: Any, meter: Meter) -> Any:
     meter.spend(_TAG_COST)
     meter.has_tags = True
     return Tagged(document, name, detail)
+
+
+def as_unset(document: Any, meter: Meter) -> Tagged:
+    meter.has_tags = True
+    return Tagged(document, UNSET, None)
+
+
+def is_unset(document: Any, meter: Meter) -> bool:
+    return type(document) is Tagged and document.name == UNSET and version.UNSET_FIELDS.is_in(meter.language)
+
+
+def unset_bitmap(tags: Tags) -> bytes:
+    """Returns `VariableValue.unset` for the tags that `split` has found."""
+    positions = [position for position, name, _ in tags if name == UNSET]
+    bitmap = bytearray(positions[-1] // 8 + 1 if positions else 0)
+    for position in positions:
+        bitmap[position // 8] |= 1 << position % 8
+    return bytes(bitmap)
+
+
+def mark_unset(document: Any, bitmap: bytes, meter: Meter) -> None:
+    """Tags the members of a document's objects, in place. The bits of other parts are ignored."""
+    pending: list[tuple[Any, Any]] = [([document], 0)]
+    for position in range(8 * len(bitmap)):
+        if not pending:
+            return
+        holder, key = pending.pop()
+        part = bare(holder[key])
+        if bitmap[position // 8] >> position % 8 & 1 and type(holder) is dict:
+            holder[key] = as_unset(holder[key], meter)
+        if type(part) is dict:
+            pending += [(part, each) for each in reversed(part)]
+        elif type(part) is list:
+            pending += [(part, each) for each in reversed(range(len(part)))]
 
 
 def split(document: Any, meter: Meter) -> tuple[Any, Tags]:

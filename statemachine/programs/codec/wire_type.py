@@ -14,7 +14,7 @@ from konik.statemachine.programs.codec.messages import (
     document_of,
     message_of,
 )
-from konik.statemachine.programs.codec.tags import Tagged, bare
+from konik.statemachine.programs.codec.tags import Tagged, bare, is_unset
 from konik.statemachine.programs.errors import Raised, type_error, value_error
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value
@@ -98,6 +98,8 @@ class WireType(ABC):
 
     def read_part(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         """Reads a field or an item with a tolerance above LAX."""
+        if is_unset(document, meter):
+            document = document.document
         # Only pydantic checks annotations, so any other class can hold None in a field of any type.
         is_null = document is None and (tolerance >= UNCHECKED or dialect != PYDANTIC)
         is_kept = is_null or (tolerance >= UNCHECKED and type(document) in (bool, int, float))
@@ -116,9 +118,12 @@ class WireType(ABC):
     def encode(self, value: Value, meter: Meter) -> VariableValue:
         """Returns the VariableValue. None is NULL in every type. Raises TypeError or ValueError in the program."""
         if isinstance(value, Packable) and (packed := self.source_of(value, VARIABLE)) is not None:
-            text = packed.text
+            text, _, unset = packed.text.partition("\n")
             meter.spend(30 + len(text) // COPIED_PER_UNIT)
-            return of_json_arr(text) if text[0] == "[" else of_json_obj(text)
+            message = of_json_arr(text) if text[0] == "[" else of_json_obj(text)
+            if unset:
+                message.unset = bytes.fromhex(unset)
+            return message
         return message_of(None if value is None else self.write(value, meter, VARIABLE), meter)
 
     def inner_dialect(self, dialect: Dialect) -> Dialect:

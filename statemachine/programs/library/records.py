@@ -75,7 +75,7 @@ def _named_tuple_dict(runtime: Runtime, self: Record, /) -> Dict:
 def _copy(runtime: Runtime, value: Value, /) -> Value:
     if type(value) is Record:
         value.cls.refuse("__copy__")
-        return Record(runtime, value.cls, value.fields.copy(), value.extra)
+        return Record(runtime, value.cls, value.fields.copy(), value.extra, value.unset)
     if isinstance(value, Dict):
         return operations.like(runtime, value, value.pairs(runtime))
     if type(value) is Set:
@@ -110,7 +110,7 @@ def _copy_deeply(runtime: Runtime, value: Value, copies: dict[HeapObject, Value]
         copy.items[:] = [_copy_deeply(runtime, item, copies) for item in value.all()]
     elif isinstance(value, Record):
         value.cls.refuse("__deepcopy__")
-        copy = copies[value] = Record(runtime, value.cls, dict.fromkeys(value.fields), value.extra)
+        copy = copies[value] = Record(runtime, value.cls, dict.fromkeys(value.fields), value.extra, value.unset)
         copy.fields.update({name: _copy_deeply(runtime, item, copies) for name, item in value.all().items()})
     elif isinstance(value, Dict | AnySet):
         copy = copies[value] = operations.like(runtime, value, []) if isinstance(value, Dict) else type(value)(runtime)
@@ -170,7 +170,7 @@ def _model_copy(runtime: Runtime, self: Record, /, *, update: Dict | None = None
     for name, value in [] if update is None else update.pairs(runtime):
         if type(name) is not str or len(name) > 200 or name not in copy.fields:
             raise unsupported("model_copy with a name that is not a field")
-        copy.fields[name] = value
+        copy.set(name, value)
     return copy
 
 

@@ -4,6 +4,7 @@ import json
 from collections.abc import Callable
 from typing import Final
 
+from konik.api.programs.tree import UNSET_KEY
 from konik.statemachine import version
 from konik.statemachine.programs import failures
 from konik.statemachine.programs.codec import models
@@ -103,8 +104,18 @@ def _lambda(linking: Linking, parameter_nodes: Node, body: Node) -> Code:
     return lambda frame: Lambda(code, frame)
 
 
+def _unset_fields(linking: Linking, field_nodes: Node) -> tuple[Node, list[str]]:
+    """Returns the real fields, and the names in `UNSET_KEY`."""
+    if type(field_nodes) is not dict or not version.UNSET_FIELDS.is_in(linking.definitions.language):
+        return field_nodes, []
+    fields = dict(field_nodes)
+    names = set(expect(str, fields.pop(UNSET_KEY, ""), "the unset fields").split())
+    return fields, [name for name in fields if name in names]
+
+
 @form("new")
 def _new(linking: Linking, class_id: Node, field_nodes: Node) -> Code:
+    field_nodes, unset = _unset_fields(linking, field_nodes)
     cls, fields = linking.user_class(RecordClass, class_id), _keywords(linking, field_nodes)
     given, declared = field_nodes.keys(), cls.fields.keys()
     if not (given <= declared if cls.library == "pydantic" else given == declared):
@@ -115,7 +126,9 @@ def _new(linking: Linking, class_id: Node, field_nodes: Node) -> Code:
         values = fields(frame)
         if cls.library == "pydantic":
             cls.refuse("__post_init__")  # For other libraries the compiler calls the hook.
-            return codec.build(cls.id, values, frame.runtime)
+            model = codec.build(cls.id, values, frame.runtime)
+            model.mark_unset(unset, frame.runtime)
+            return model
         return Record(frame.runtime, cls, {name: values[name] for name in cls.fields})
 
     return build
@@ -124,6 +137,7 @@ def _new(linking: Linking, class_id: Node, field_nodes: Node) -> Code:
 @form("restore", since=version.RESTORED_RECORDS)
 def _restore(linking: Linking, class_id: Node, field_nodes: Node, is_final: Node) -> Code:
     """A record whose constructor the compiler has run. `is_final` keeps that of a worker from changing it again."""
+    field_nodes, unset = _unset_fields(linking, field_nodes)
     cls, fields = linking.user_class(RecordClass, class_id), _keywords(linking, field_nodes)
     if field_nodes.keys() != cls.fields.keys():
         raise InvalidProgram(f"a restored {cls.name} must be given exactly its fields")
@@ -131,7 +145,9 @@ def _restore(linking: Linking, class_id: Node, field_nodes: Node, is_final: Node
 
     def restore(frame: Frame) -> Value:
         values = fields(frame)
-        return Record(frame.runtime, cls, {name: values[name] for name in cls.fields}, extra)
+        record = Record(frame.runtime, cls, {name: values[name] for name in cls.fields}, extra)
+        record.mark_unset(unset, frame.runtime)
+        return record
 
     return restore
 

@@ -90,19 +90,22 @@ def _model(linking: Linking, class_id: Node, source: Node, field_nodes: Node, ex
         cls.refuse("__post_init__")
         if type(keywords) is not Dict:
             raise unsupported(f"building a {cls.name} from a {type_name(keywords)}")
-        used = 0
+        used, unset = 0, []
         for name, (keys, default) in fields.items():
             if (key := next((each for each in keys if keywords.has(runtime, each)), None)) is not None:
                 values[name], used = keywords.get(runtime, key), used + 1
             elif default is not None:
                 values[name] = default(frame)
+                unset.append(name)
             elif not cls.fields[name].entry.keys() & {"default", "factory"}:
                 raise raised("ValidationError", f"{cls.name}.{name}: Field required")
         if used < len(keywords) and extra == "forbid":
             raise raised("ValidationError", f"{cls.name}: Extra inputs are not permitted")
         if used < len(keywords) and extra != "ignore":
             raise unsupported(f"building a {cls.name} with extra fields")
-        return codec.build(cls.id, values, runtime)
+        model = codec.build(cls.id, values, runtime)
+        model.mark_unset(unset, runtime)
+        return model
 
     return build
 

@@ -209,7 +209,8 @@ class Heap:
             for position, each in enumerate(self._values(state)):
                 setattr(value, attributes[position], loaded(each))
         if kind is Record:
-            class_id, names, fields = content
+            class_id, names, fields, *unset = content
+            value.unset = frozenset(unset)
             value.cls = ISO_CALENDAR_DATE if class_id == ISO_CALENDAR_DATE.id else self._codec.classes.get(class_id)
             if not isinstance(value.cls, RecordClass):
                 return Expired("an object whose class was removed")
@@ -240,6 +241,8 @@ class Heap:
         stored, cls = record.fields, record.cls
         for added in (field for field in cls.fields if field not in stored):
             stored[added] = self._codec.added_field(cls.id, added, loaded(record.extra), self._meter)
+            if not record.extra:  # Otherwise a newer worker may have sent the field.
+                record.mark_unset([added], self._meter)
         record.fields = {field: stored[field] for field in cls.fields}
 
     def _restore_items(self, address: int, layout: list[int] | None, content: list[Any]) -> list[Value] | PagedList:
@@ -371,6 +374,7 @@ class Heap:
         content: list[Any] = []
         if kind is Record:
             content = [value.cls.id, list(value.fields), self._items([value.extra, *value.fields.values()], references)]
+            content += sorted(value.unset)
         elif kind is Error:
             values = [value.cause, value.content, value.failure, *value.arguments]
             content = [value.classes, self._items(values, references), *(["masked"] if value.is_masked else [])]

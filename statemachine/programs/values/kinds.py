@@ -7,12 +7,14 @@ exceptions in `programs/errors.py`. All other classes are here. Constructors cha
 """
 
 import decimal
+from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import date, datetime, time, timedelta, timezone, tzinfo
 from decimal import Decimal
 from types import NoneType
 from typing import ClassVar, Final
 
+from konik.statemachine import version
 from konik.statemachine.programs.errors import Error, Raised, type_error, unsupported
 from konik.statemachine.programs.meter import (
     DECIMAL_DIGITS_MAX,
@@ -168,12 +170,22 @@ class Tuple(Sequence):
     python_name = "tuple"
 
 
+ALL_SET: Final = frozenset[str]()
+
+
 class Record(Packable):
     """An instance of a dataclass, model or named tuple. `fields` has every field of the class, in the class's order."""
 
-    __slots__ = ("cls", "extra", "fields")
+    __slots__ = ("cls", "extra", "fields", "unset")
 
-    def __init__(self, meter: Meter, cls: RecordClass, fields: dict[str, Value], extra: Value = "") -> None:
+    def __init__(
+        self,
+        meter: Meter,
+        cls: RecordClass,
+        fields: dict[str, Value],
+        extra: Value = "",
+        unset: frozenset[str] = ALL_SET,
+    ) -> None:
         meter.spend(OBJECT_COST + ITEM_COST * len(fields))
         self.address, self.packed = 0, None
         self.cls = cls
@@ -181,12 +193,21 @@ class Record(Packable):
         """A value here may be a `Reference`. Read it with `get` or `all`."""
         self.extra = extra
         """The JSON text of fields that the class does not know, for the codec. Read it with `loaded`."""
+        self.unset = unset
+        """The fields that are not in pydantic's `model_fields_set`."""
+
+    def mark_unset(self, names: Iterable[str], meter: Meter) -> None:
+        is_model = self.cls.library == "pydantic" and not self.cls.entry.get("root")
+        if is_model and version.UNSET_FIELDS.is_in(meter.language):
+            self.unset = self.unset.union(names)
 
     def content(self) -> dict[str, Value]:
         return self.fields
 
     def set(self, name: str, value: Value) -> None:
         self.fields[name] = value
+        if name in self.unset:
+            self.unset -= {name}
         self.packed = None
 
     def get(self, name: str) -> Value:

@@ -15,7 +15,6 @@ from msgspec import Struct
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.values.pages import PagedList
-from konik.statemachine.values.text import json_text
 
 JSON_PER_UNIT: Final = 16
 """The characters that one unit pays for when packed text is checked, parsed or serialised."""
@@ -25,7 +24,7 @@ HEAP_BYTES_PACKING_MAX: Final = 4_000_000
 """A larger heap gets no further packed values. That bounds the work of opening them, which the fuel limit therefore
 leaves out: reading one field of each of many results must cost a program no more than if they had been decoded."""
 
-_CONTENT: Final = frozenset(("items", "fields", "extra", "entries", "index", "first", "version"))
+_CONTENT: Final = frozenset(("items", "fields", "extra", "unset", "entries", "index", "first", "version"))
 _is_object: Final = HeapObject.__instancecheck__
 
 
@@ -37,6 +36,12 @@ class Form(Protocol):
     description: Any
     """The type's JSON, or None if its classes are those of another version of the workflow."""
     dialect: int
+
+    def parse(self, text: str, meter: Meter) -> Any:
+        """Returns the document. If the value has unset fields, their bitmap is a second line of the text, in hex."""
+
+    def write(self, document: Any, meter: Meter) -> str:
+        """Reverses `parse`."""
 
     def open(self, value: Any, packed: "Packed") -> None:
         """Sets all attributes for the value's content, or raises before it has set one."""
@@ -65,7 +70,7 @@ class Packed(Struct, eq=False):
         if isinstance(text := self._text, str):
             return text
         if text is None:
-            text = self._text = json_text.write_stored(self._document)
+            text = self._text = self.form.write(self._document, self.meter)
             self.meter.fuel -= 20 + len(text) // JSON_PER_UNIT
         else:
             text = self._text = text()
@@ -76,7 +81,7 @@ class Packed(Struct, eq=False):
         """It is shared, so do not change it."""
         if self._document is None:
             self.meter.count(10 + len(text := self.text) // JSON_PER_UNIT)
-            self._document = json_text.parse_stored(text)
+            self._document = self.form.parse(text, self.meter)
         return self._document
 
 

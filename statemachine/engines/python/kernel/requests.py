@@ -22,6 +22,7 @@ from konik.statemachine.plan.annotations import ANNOTATIONS
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.storage.encoding import milliseconds
+from konik.statemachine.values.value import without_unset
 from konik.statemachine.values.walk import walk
 
 Alarm: Final = TraceCursor.Alarm
@@ -163,7 +164,7 @@ def _add_form(request: Request, node: Node, programs: Interpreter, ms: int) -> N
             request.arguments.append((number, action))
             continue
         call = blake2b(action.task.task.task_def_id.name.encode(), digest_size=16)
-        for each in (value(argument, programs) for argument in _call(action.task.task)):
+        for each in (without_unset(value(argument, programs)) for argument in _call(action.task.task)):
             call.update(b"%d " % each.ByteSize() + each.SerializeToString(deterministic=True))
         due_ms = min(ms + value(action.delay_seconds, programs).int * 1000, 2**62)
         request.alarms.append(Alarm(kind=Alarm.REMINDER, due_ms=due_ms, action=number, call=call.digest()))

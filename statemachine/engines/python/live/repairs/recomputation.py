@@ -17,6 +17,7 @@ from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.programs.session import ProgramFailed
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.tables import TASK_RUNS, task_run_part
+from konik.statemachine.values.value import without_unset
 
 
 class _WatchedHost(RunHost):
@@ -104,7 +105,8 @@ class Recomputation:
                 read = self._search.names_in(argument.program and parse_argument(argument.program))
                 if not dependent.isdisjoint(read):
                     host.is_volatile = not volatile.isdisjoint(read)
-                    if trial.evaluate(self._programs.expression(argument.program), thread) != old:
+                    new = trial.evaluate(self._programs.expression(argument.program), thread)
+                    if old not in (new, without_unset(new)):
                         if not host.is_volatile:
                             return False
                         is_known = False

@@ -22,6 +22,7 @@ from konik.statemachine.programs.values.classes import Classes
 from konik.statemachine.programs.values.kinds import DECIMAL_CONTEXT
 from konik.statemachine.rejection import invalid
 from konik.statemachine.values import work
+from konik.statemachine.values.value import without_unset
 
 _PLAIN_CASES: Final = {"bool": bool, "int": int, "double": float, "str": str, "bytes": bytes}
 
@@ -91,7 +92,7 @@ def reads_alike(context: Context, plan: Plan, pairs: Mapping[str, tuple[Variable
 
     def normal(name: str, value: VariableValue) -> VariableValue:
         declared = codec.link(types.get(name, "any"))
-        return declared.encode(declared.decode(value, meter), meter)
+        return without_unset(declared.encode(declared.decode(value, meter), meter))
 
     try:
         with decimal.localcontext(DECIMAL_CONTEXT):

@@ -14,6 +14,7 @@ from konik.statemachine.programs.meter import FUEL_MAX
 from konik.statemachine.programs.session import ProgramFailed, Session
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.tables import wf_spec_key
+from konik.statemachine.values.value import without_unset
 
 
 def fits(run: Run, step: NodeRunId, result: VariableValue) -> bool:
@@ -30,7 +31,7 @@ def read_alike(run: Run, step: NodeRunId, one: VariableValue, other: VariableVal
         values = _reread(run, step, [one, other], FUEL_MAX)
     except ProgramFailed:
         return False
-    return values[0] == values[1]
+    return without_unset(values[0]) == without_unset(values[1])
 
 
 def _reread(run: Run, step: NodeRunId, values: list[VariableValue], fuel: int) -> list[VariableValue]:

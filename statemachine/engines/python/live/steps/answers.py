@@ -24,6 +24,13 @@ def answer(at: At) -> VariableValue:
             tags += _moved_tags(results[name], start)
             start += _positions(document)
         value.tags = json_text.write(tags)
+    if any(results[name].unset for name in fields):
+        unset, start = 0, 1
+        for name, document in fields.items():
+            count = _positions(document)
+            unset |= (int.from_bytes(results[name].unset, "little") & ((1 << count) - 1)) << start
+            start += count
+        value.unset = unset.to_bytes(start // 8 + 1, "little")
     return value
 
 

@@ -25,6 +25,7 @@ from konik.statemachine.runs.tasks import attempts, changes, creation
 from konik.statemachine.runs.tasks.task_runs import OPEN, Task
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.storage.tables import TASK_RUNS, task_run_part
+from konik.statemachine.values.value import without_unset
 
 _INT32_MAX: Final = 2**31 - 1
 
@@ -77,7 +78,8 @@ def adapt(at: At, task: Task, *, with_call: bool = False) -> None:
 def repeat_or_replace(at: At, earlier: TaskRun) -> None:
     """Like `repeat`, after an operator has set variables. If they change the inputs, it is a new call."""
     inputs = creation.inputs(at.run, at.plan.node.task, Scope(at.run, at.thread))
-    if inputs == [each.value for each in earlier.input_variables]:
+    # The earlier call has no unset fields if the run has since moved from an earlier language version.
+    if [each.value for each in earlier.input_variables] in (inputs, list(map(without_unset, inputs))):
         repeat(at, earlier, is_recomputed=True)
     else:
         _arrive(at)

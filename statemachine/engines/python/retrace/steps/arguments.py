@@ -13,10 +13,12 @@ from konik.statemachine.engines.python.retrace.tracing.tracer import Tracer
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.programs.session import ProgramFailed, Session
 from konik.statemachine.values.text import json_text
+from konik.statemachine.values.value import without_unset
 
 
 def are_same(tracer: Tracer, step: NodePlan, new: Sequence[object], old: Sequence[object]) -> bool:
     """A new optional parameter or a new field is no difference while it has its default."""
+    new, old = list(map(_compared, new)), list(map(_compared, old))
     if new == old or not version.WHOLE_REQUESTS.is_active(tracer.run.context.txn):
         return new == old
     if step.kind == "start_multiple_threads":
@@ -32,6 +34,11 @@ def are_same(tracer: Tracer, step: NodePlan, new: Sequence[object], old: Sequenc
     return all(_reads_as(tracer, *each) for each in zip(given, old, new, strict=False))
 
 
+def _compared(argument: object) -> object:
+    """A run can move between a language version that has unset fields and one that has none."""
+    return without_unset(argument) if isinstance(argument, VariableValue) else argument
+
+
 def equate_reminders(own: Tracer, new: Tracer, thread: int) -> None:
     """Gives each due reminder that has only gained defaults its old digest. Both tracers have just reached the form."""
     if not version.WHOLE_REQUESTS.is_active(new.run.context.txn):
@@ -43,8 +50,8 @@ def equate_reminders(own: Tracer, new: Tracer, thread: int) -> None:
             continue
         defaults = form.action_defaults[after.action] if after.action < len(form.action_defaults) else 0
         if 0 <= len(has.variables) - len(had.variables) <= defaults + len(form.default_digests):
-            old = [requests.value(each, own.evaluator(thread)) for each in had.variables]
-            values = [requests.value(each, new.evaluator(thread)) for each in has.variables]
+            old = [_compared(requests.value(each, own.evaluator(thread))) for each in had.variables]
+            values = [_compared(requests.value(each, new.evaluator(thread))) for each in has.variables]
             is_kept = all(_reads_as(new, *each) for each in zip(has.variables, old, values, strict=False))
             if is_kept and _adds_only_defaults(form, has, defaults, len(old), values):
                 after.call = before.call
@@ -94,7 +101,7 @@ def _reads_as(tracer: Tracer, argument: VariableAssignment, old: object, new: ob
         return False
     session = Session(tracer.plan.programs.module, tracer.host)  # It is not committed, so a default changes nothing.
     try:
-        return session.reread(tracer.plan.programs.expression(argument.program), old) == new
+        return _compared(session.reread(tracer.plan.programs.expression(argument.program), old)) == new
     except ProgramFailed:
         return False
     finally:
