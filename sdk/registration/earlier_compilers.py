@@ -45,7 +45,7 @@ SAME_OUTPUT_SINCE: Final = 4
 _DERIVED: Final = frozenset(
     "places source defaults action_defaults masked mask_correlation_key outgoing_edges failure_edges shielded_if "
     "deadline task_def_revision major_version revision prefers_current passed defaulted starts_all branches "
-    "thread_spec_name user_task_def_version child_wf_run_id child_wf_run_source_node".split()
+    "thread_spec_name user_task_def_version child_wf_run_id child_wf_run_source_node default_digests".split()
 )
 """The fields of a step that the compiler or the registration derives."""
 

@@ -35,10 +35,10 @@ MUTANTS = (
         TESTS + "test_a_run_stays_that_would_stand_in_a_block_that_it_has_left",
     ),
     Mutant(
-        "law 11: a new parameter that is passed is a difference",
+        "law 11: a new parameter that is passed another value is a difference",
         f"{ENGINE}.retrace.steps.arguments",
-        " <= step.node.defaults or",
-        " or",
+        "in range(count, len(arguments) - filled):",
+        "in ():",
         TESTS + "test_a_new_parameter_is_no_difference_while_it_has_its_default",
     ),
     Mutant(

@@ -3,7 +3,7 @@
 import ast
 import inspect
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import timedelta
 from types import NoneType
@@ -13,6 +13,7 @@ from uuid import UUID
 from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.api.programs import tree
+from konik.api.programs.argument_digests import argument_digest
 from konik.api.programs.tree import Expression
 from konik.sdk.builder.threads import LATEST
 from konik.sdk.compiler import ir
@@ -32,6 +33,7 @@ from konik.sdk.language.rehearsal import NOT_IN_AN_ID, InvalidChildId, problem_o
 from konik.sdk.language.retries import CLASS_LISTS, InvalidOption
 from konik.sdk.language.tasks import StartOptions, StepOptions, Task, write_options
 from konik.sdk.names import is_a_name
+from konik.sdk.registration.standalone import public_default
 from konik.sdk.source_files import declares_workflow
 from konik.sdk.values import schema
 
@@ -170,6 +172,15 @@ def fill(step: ir.Step, node: TaskNode, call: TaskCall, at: ast.AST, to: Transla
     for code, (name, annotation) in zip(call.arguments, _annotations(task).items(), strict=True):
         to.masking.on_argument(f"{name!r} of {task.name}", annotation, code)
         _pass(step, node.variables.add(), code, annotation, at, to)
+    step.node.default_digests.extend(_default_digests(task, len(call.arguments) - call.defaults))
+
+
+def _default_digests(task: Task[Any], passed: int) -> Iterator[int]:
+    """Lets a migration recognise a passed default, without storing the value."""
+    parameters = [each for each in task.parameters if not each.is_context]
+    for index, parameter in enumerate(parameters[:passed]):
+        if not parameter.has_default_beyond_json and (default := public_default(parameter)) is not None:
+            yield argument_digest(task.name, index, default)
 
 
 def asked_permits(configured: Configured, at: ast.AST, to: Translator) -> list[ir.Permit]:

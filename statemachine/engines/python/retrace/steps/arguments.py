@@ -1,12 +1,12 @@
 """Decides whether a step's arguments differ from earlier ones only in what the new code adds by default."""
 
 from collections.abc import Sequence
-from hashlib import sha256
 
 from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import Node
+from konik.api.programs.argument_digests import argument_digest
 from konik.statemachine import version
 from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.retrace.tracing.tracer import Tracer
@@ -60,10 +60,9 @@ def equate_reminders(own: Tracer, new: Tracer, thread: int) -> None:
 def _adds_only_defaults(node: Node, call: TaskNode, filled: int, count: int, arguments: Sequence[object]) -> bool:
     """Returns whether each argument after the first `count` is a default. The compiler has `filled` the last ones."""
     for index in range(count, len(arguments) - filled):
-        if not isinstance(value := arguments[index], VariableValue):
+        if not node.default_digests or not isinstance(value := arguments[index], VariableValue):
             return False
-        digest = sha256(f"{call.task_def_id.name} {index} ".encode() + value.SerializeToString(deterministic=True))
-        if int.from_bytes(digest.digest()[:8], "big") not in node.default_digests:
+        if argument_digest(call.task_def_id.name, index, value) not in node.default_digests:
             return False
     return count <= len(arguments)
 
