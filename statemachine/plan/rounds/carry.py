@@ -3,11 +3,13 @@
 These classes are stored as JSON, so a new field needs a default and goes last.
 """
 
-import json
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from functools import reduce
 from typing import Literal, NamedTuple
+
+from konik.api.programs import tree
+from konik.api.programs.serialization import dump
 
 
 class Remark(NamedTuple):
@@ -95,7 +97,7 @@ class Carry:
     def with_override(self, override: Override) -> "Carry":
         statements = [override.statements.get(*each) for each in enumerate(self.setup.statements)]
         if temporaries := [*override.renamed, *override.originals]:
-            statements.append(json.dumps(["forget", *temporaries]))
+            statements.append(dump(tree.Forget(temporaries)))
         variables = (x for x in self.variables if x.kind != "dropped" or x.slot not in override.kept.values())
         return replace(
             self,

@@ -10,14 +10,17 @@ from typing import Final
 
 from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node
+from konik.api.programs import tree
+from konik.api.programs.walker import children
+from konik.statemachine.plan.clauses import undo_calls
 from konik.statemachine.plan.rounds.carry import Remark
-from konik.statemachine.plan.rounds.code import Code, forms_in, shape
+from konik.statemachine.plan.rounds.code import shape
 from konik.statemachine.plan.rounds.graph import Point, expressions_in, with_branches
 from konik.statemachine.plan.rounds.loops import Loop, Version
 from konik.statemachine.programs.class_changes import includes
 
 _FIRST_ARGUMENT: Final = 3
-_ENTRY: Final = ("local", "%entry")
+_ENTRY: Final = tree.Local("%entry")
 
 
 class Compensations:
@@ -35,26 +38,26 @@ class Compensations:
                 if key in owed:
                     self.obstacles.append(Remark(found, owed[key][0][0]))
                 # A run can also owe it from an earlier version. The KeyError then keeps that run from switching.
-                found = "item", ("dict",), found
+                found = tree.Item(tree.DictDisplay([]), found)
             if found != _ENTRY:
                 conversions[key] = found
         self._note_additions(old)
-        stack = "var", new.version.stack
-        self.statements: list[Code] = []
+        stack, entries = tree.Var(new.version.stack), tree.Local("%owed")
+        self.statements: list[tree.Statement] = []
         if conversions:
-            clauses: list[Code] = [
-                ("if", ("compare", "==", ("local", "%key"), key), [("assign", _ENTRY, entry)], [])
+            clauses: list[tree.Statement] = [
+                tree.If(tree.Compare("==", tree.Local("%key"), key), [tree.Assign(_ENTRY, entry)], [])
                 for key, entry in conversions.items()
             ]
-            body = [("assign", ("local", "%key"), ("item", _ENTRY, 0)), *clauses]
+            body = [tree.Assign(tree.Local("%key"), tree.Item(_ENTRY, 0)), *clauses]
             self.statements += [
-                ("assign", ("unpack", ("local", "%owed"), stack), ("tuple", stack, ("list",))),
-                ("for", _ENTRY, ("local", "%owed"), [*body, ("do", ("method", stack, "append", [_ENTRY], {}))], []),
+                tree.Assign(tree.Unpack([entries, stack]), tree.TupleDisplay([stack, tree.ListDisplay([])])),
+                tree.For(_ENTRY, entries, [*body, tree.Do(tree.MethodCall(stack, "append", [_ENTRY]))]),
             ]
         if new.version.stack in new.version.names - old.version.names:
-            self.statements.append(("assign", stack, ("list",)))
+            self.statements.append(tree.Assign(stack, tree.ListDisplay([])))
 
-    def _converted(self, key: str, node: Node) -> Code:
+    def _converted(self, key: str, node: Node) -> tree.Computation | str:
         """Returns the expression for the new entry, or a string with the obstacle."""
         self._new.version.budget.spend(100 + 10 * len(self._news))
         old, locks = node.task, _locks(node)
@@ -72,7 +75,7 @@ class Compensations:
         is_filled = count + len(added[0]) == len(new.variables) and len(set(map(shape, added))) == 1
         types = zip(expressions_in(*new.variables), expressions_in(*old.variables), strict=False)
         # Owed entries lack the new arguments, so those must be the same constants in every `undo` of the task.
-        if not is_filled or any(forms_in(added)) or not all(includes(a[2], b[2]) for a, b in types):
+        if not is_filled or children(added) or not all(includes(a.described, b.described) for a, b in types):
             return f"{owes}, whose parameters have changed. Keep them, and give the changed task another name"
         # The new code may ignore all computed options, unless the keys of locks follow them.
         if _computed_options(new) != _computed_options(old) and (_computed_options(new) or locks):
@@ -89,8 +92,9 @@ class Compensations:
         elif heir == key:
             return _ENTRY
         end = _FIRST_ARGUMENT + count
-        given, options = (("star", ("item", _ENTRY, ("slice", *bounds, None))) for bounds in ((1, end), (end, None)))
-        return "tuple", heir, given, *added[0], options
+        given = tree.Item(_ENTRY, tree.SliceIndex(1, end, None))
+        options = tree.Item(_ENTRY, tree.SliceIndex(end, None, None))
+        return tree.TupleDisplay([heir, tree.Star(given), *added[0], tree.Star(options)])
 
     def _note_additions(self, old: Loop) -> None:
         known = undos_in(old.version, old.approach)
@@ -109,14 +113,14 @@ def undos_in(version: Version, points: Iterable[Point]) -> Counter[str]:
     return Counter(calls.get(key, Node()).task.task_def_id.name for key in found for _ in found[key])
 
 
-def _entries(version: Version, points: Iterable[Point]) -> dict[str, list[tuple[str, list[Code]]]]:
+def _entries(version: Version, points: Iterable[Point]) -> dict[str, list[tuple[str, list[tree.Expression]]]]:
     """Returns the place and the items of each entry that the points push, by its key."""
-    found = defaultdict[str, list[tuple[str, list[Code]]]](list)
+    found = defaultdict[str, list[tuple[str, list[tree.Expression]]]](list)
     for point in with_branches(points) if version.stack in version.names else ():
         version.budget.spend(point.size // 4)
-        for form in forms_in(point.code):
-            match form:
-                case ("method", ("var", stack), "append", [("tuple", str(key), *rest)], _) if "%undo-" in stack:
+        for form in undo_calls(point.code):
+            match form.arguments:
+                case [tree.TupleDisplay([str(key), *rest])]:
                     found[key].append((point.place, [key, *rest]))
     return found
 
@@ -130,7 +134,7 @@ def _calls(version: Version) -> dict[str, Node]:
         while (fork := version.graph.predecessors[way][0]).kind not in ("test", "head") and fork.number:
             way = fork
         match fork.code:
-            case ("compare", "==", ("item", _, 0), str(key)) if way is fork.following[0]:
+            case tree.Compare("==", tree.Item(_, 0), str(key)) if way is fork.following[0]:
                 found[key] = step
     for step in steps:
         if step not in found.values():

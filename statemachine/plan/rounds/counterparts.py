@@ -4,8 +4,9 @@ from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator
 from itertools import filterfalse, product
 
+from konik.api.programs.walker import names_in
 from konik.statemachine.plan.labels import label
-from konik.statemachine.plan.rounds.code import digest, names_in, plain_name
+from konik.statemachine.plan.rounds.code import digest, plain_name
 from konik.statemachine.plan.rounds.first_values import FirstValues
 from konik.statemachine.plan.rounds.graph import with_branches
 

@@ -2,10 +2,12 @@
 
 from collections.abc import Iterator
 
+from konik.api.programs import tree
+from konik.api.programs.walker import contains, names_in
 from konik.statemachine.plan.labels import label
 from konik.statemachine.plan.rounds import steps
 from konik.statemachine.plan.rounds.carry import Remark
-from konik.statemachine.plan.rounds.code import forms_in, names_in, plain_name
+from konik.statemachine.plan.rounds.code import plain_name
 from konik.statemachine.plan.rounds.graph import Point, with_branches
 from konik.statemachine.plan.rounds.loops import Loop, steps_in
 
@@ -31,10 +33,10 @@ def _collects(loop: Loop, point: Point, name: str) -> bool:
     if point.kind != "statement" or not loop.version.affects(loop.version.changes([point]), name, loop.head):
         return False
     match point.code:
-        case ("assign", _, ("inplace" | "binary", "+" | "-", _, 1)):
+        case tree.Assign(_, tree.InPlaceOp("+" | "-", _, 1) | tree.BinaryOp("+" | "-", _, 1)):
             return False
-        case ("assign", ("var" | "attribute", *_), value):
-            return any(form[0] in ("inplace", "binary") or form == ("var", name) for form in forms_in(value))
+        case tree.Assign(tree.Var() | tree.Attribute(), value):
+            return contains(value, tree.InPlaceOp, tree.BinaryOp) or name in names_in(value)
     return True
 
 

@@ -3,9 +3,11 @@
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
+from konik.api.programs import tree
+from konik.api.programs.walker import names_in
 from konik.statemachine.plan.labels import label
 from konik.statemachine.plan.rounds.carry import Remark
-from konik.statemachine.plan.rounds.code import Code, names_in, plain_name, rewritten, shape
+from konik.statemachine.plan.rounds.code import plain_name, rewritten, shape
 from konik.statemachine.plan.rounds.first_values import FirstValues
 from konik.statemachine.plan.rounds.graph import Point, expressions_in, with_branches
 
@@ -33,7 +35,7 @@ def _keys(first: FirstValues, kept: Mapping[str, str]) -> dict[str, dict[str, st
     }
     loop.version.budget.spend(len(points) // 2 + 30 * len(keys))
     needed, used = set[str](), list[Point]()
-    given: dict[str, Code] = {name: ("var", old) for name, old in kept.items()}
+    given: dict[str, tree.Expression] = {name: tree.Var(old) for name, old in kept.items()}
     for point in reversed(points):
         if point in keys or point.writes & needed:
             used.append(point)
@@ -42,17 +44,17 @@ def _keys(first: FirstValues, kept: Mapping[str, str]) -> dict[str, dict[str, st
                     given[name] = first[name].signature  # It also covers conditions and mutations.
                 else:
                     needed.add(name)
-    values, fields = dict[str, Code](), dict[Code, dict[str, Code]]()
+    values, fields = dict[str, tree.Expression](), dict[tree.Expression, Mapping[str, tree.Expression]]()
 
-    def evaluated(form: Code) -> Code:
+    def evaluated(form: tree.Node) -> tree.Expression:
         match form:
-            case ("var", name):
+            case tree.Var(name):
                 return given.get(name, values.get(name, form if name in loop.version.inputs else None))
-            case ("encode", value, _) | ("call", "str", [value], _):
+            case tree.Encode(value) | tree.BuiltInCall("str", [value]):
                 return value
-            case ("attribute", record, field) if field in fields.get(record, ()):
+            case tree.Attribute(record, field) if field in fields.get(record, ()):
                 return fields[record][field]
-            case ("new", _, dict(arguments)):
+            case tree.New(_, arguments):
                 fields[shape(form)] = arguments
         return shape(form)
 
@@ -60,8 +62,8 @@ def _keys(first: FirstValues, kept: Mapping[str, str]) -> dict[str, dict[str, st
         loop.version.budget.spend(10 * point.size)
         if point in keys:
             found[label(point.node.node).name][shape(rewritten(keys[point], evaluated))] = point.place
-        elif name := _assigned(point):
-            value = rewritten(point.code[2], evaluated)
+        elif isinstance(point.code, tree.Assign) and (name := _assigned(point)):
+            value = rewritten(point.code.value, evaluated)
             # A condition may choose between the assignments to a variable. The compiler's names are just used again.
             is_only = name.startswith("%") or values.get(name, value) == value
             values[name] = value if is_only else shape([values[name], value])
@@ -70,4 +72,7 @@ def _keys(first: FirstValues, kept: Mapping[str, str]) -> dict[str, dict[str, st
 
 def _assigned(point: Point) -> str:
     """Returns `a` for the statement `a = ...`, and otherwise ""."""
-    return str(point.code[1][1]) if point.form == "assign" and point.code[1][0] == "var" else ""
+    match point.code:
+        case tree.Assign(tree.Var(name)):
+            return name
+    return ""

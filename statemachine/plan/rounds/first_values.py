@@ -3,11 +3,15 @@
 from bisect import bisect_left
 from collections.abc import Container, Iterable, Iterator
 from functools import cached_property, partial
-from typing import Any
+from typing import cast
 
+from msgspec.structs import replace
+
+from konik.api.programs import tree
+from konik.api.programs.walker import names_in
 from konik.statemachine.plan.dataflow import OUTCOME
 from konik.statemachine.plan.labels import label
-from konik.statemachine.plan.rounds.code import Accesses, Code, digest, names_in, plain_name, rewritten
+from konik.statemachine.plan.rounds.code import Accesses, digest, plain_name, rewritten
 from konik.statemachine.plan.rounds.graph import Point
 from konik.statemachine.plan.rounds.loops import Changes, Loop
 
@@ -53,7 +57,7 @@ class CodeSlice:
                     self._depend_on_handlers(read[point], point)
             elif needed or point in self._forks:
                 changed = self._affected(Changes(self._writes(point), version.objects.mutated[point]), needed, point)
-                if (changed and point.form != "forget") or point in self._forks:
+                if (changed and not isinstance(point.code, tree.Forget)) or point in self._forks:
                     read[point] |= self._include(point, changed)
                 if point.kind == "step":
                     self._depend_on_handlers(read[point], point)
@@ -80,12 +84,11 @@ class CodeSlice:
 
     def _writes(self, point: Point) -> set[str]:
         """Leaves out the `except` blocks that end by raising, unless that exception can lead to the loop."""
-        if point.form != "try" or any(each in self._loop.approach for each in point.failing):
+        if not isinstance(point.code, tree.Try) or any(each in self._loop.approach for each in point.failing):
             return point.writes
         self._version.budget.spend(point.size)
-        _, body, handlers, *rest = point.code
-        continuing = [each for each in handlers if not each[2] or each[2][-1][0] != "raise"]
-        return Accesses(("try", body, continuing, *rest)).writes
+        continuing = [it for it in point.code.handlers if not (it.body and isinstance(it.body[-1], tree.RaiseError))]
+        return Accesses(replace(point.code, handlers=continuing)).writes
 
     def _affected(self, changes: Changes, names: set[str], at: Point) -> set[str]:
         return {x for x in names if self._version.affects(changes, x, at)} if changes.objects else names & changes.names
@@ -107,7 +110,7 @@ class CodeSlice:
         self._depend(objects.unrepeatable.get(point, ""))
         if objects.inside(frozenset(objects.constants[point])) & self._version.anywhere.objects:
             self._depend("an object of the module that the workflow changes")
-        if point.form == "advance":
+        if isinstance(point.code, tree.Advance):
             self._depend("the item of a `for` loop")
         for fork, _ in self._loop.guards[point]:
             self._forks.add(fork)
@@ -159,27 +162,29 @@ class CodeSlice:
         settings = [version.module.get(key) for key in ("decimal", "zones")]
         return [*settings, version.classes_of(touched), *map(version.input_type, self.inputs)]
 
-    def statements(self, inputs: dict[str, Code], places: list[str], prefix: str) -> list[Code]:
+    def statements(self, inputs: dict[str, tree.Var], places: list[str], prefix: str) -> list[tree.Statement]:
         """Returns code that computes each name in the local `prefix + name`. The slice must have no dependency."""
 
-        def taken(fork: Point, way: Point) -> Code:
-            return "local", f"{prefix}{fork.number}-{way.number}"
+        def taken(fork: Point, way: Point) -> tree.Local:
+            return tree.Local(f"{prefix}{fork.number}-{way.number}")
 
-        def localised(borrowed: set[str], form: tuple[Any, ...]) -> Code:
-            if form[0] == "var" and form[1] not in borrowed:
-                return "local", prefix + form[1]
-            return ("do", form[2]) if form[0] == "log" else form
+        def localised(borrowed: set[str], form: tree.Node) -> tree.Node:
+            if isinstance(form, tree.Var) and form.name not in borrowed:
+                return tree.Local(prefix + form.name)
+            return tree.Do(form.message) if isinstance(form, tree.WriteLog) else form
 
-        found: list[Code] = [("assign", ("local", prefix + name), inputs[name]) for name in self.inputs]
+        found: list[tree.Statement] = [tree.Assign(tree.Local(prefix + name), inputs[name]) for name in self.inputs]
         for point in self.points:
             self._version.budget.spend(point.size)
             code = rewritten(point.code, partial(localised, self.borrowed[point]))
             if point.kind == "test":
-                found += [("assign", taken(point, way), False) for way in point.following]
-                code = "if", code, *([("assign", taken(point, way), True)] for way in point.following)
+                found += [tree.Assign(taken(point, way), False) for way in point.following]
+                ways = ([tree.Assign(taken(point, way), True)] for way in point.following)
+                code = tree.If(cast(tree.Expression, code), *ways)
+            statement = cast(tree.Statement, code)  # A step would be a dependency.
             if guards := self._loop.guards[point]:
-                code = "if", ("or", False, *(taken(*each) for each in guards)), [code], []
-            found += [("at", len(places)), code]
+                statement = tree.If(tree.OrOp([False, *(taken(*each) for each in guards)]), [statement])
+            found += [tree.SetPlace(len(places)), statement]
             places.append(point.place)
         return found
 
@@ -211,6 +216,6 @@ class FirstValues(dict[str, CodeSlice]):
 def copied_name(point: Point | None) -> str:
     """Returns `b` for the statement `a = b`, and otherwise ""."""
     match point and point.code:
-        case ("assign", ("var", _), ("var", str(name))):
+        case tree.Assign(tree.Var(), tree.Var(name)):
             return name
     return ""

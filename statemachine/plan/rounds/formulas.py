@@ -10,9 +10,12 @@ from typing import Final, NamedTuple, TypeAlias
 
 from xxhash import xxh3_128_hexdigest
 
+from konik.api.programs import tree
+from konik.api.programs.serialization import stored
+from konik.api.programs.walker import Code
 from konik.statemachine.plan.dataflow import OUTCOME
 from konik.statemachine.plan.labels import label
-from konik.statemachine.plan.rounds.code import Code, plain_name, shape
+from konik.statemachine.plan.rounds.code import plain_name, shape
 from konik.statemachine.plan.rounds.first_values import FirstValues
 from konik.statemachine.plan.rounds.graph import Point, with_branches
 
@@ -70,33 +73,38 @@ class Formulas:
     def of(self, code: Code, point: Point) -> Formula:
         """Returns the formula of a part of the point's code."""
         self._version.budget.spend(5)
-        match code if type(code) is tuple else None:
-            case ("var", name):
+        match code:
+            case tree.Var(name):
                 return self._read(name, point)
-            case ("output", _):
+            case tree.StepOutput():
                 return self._read(OUTCOME, point)
-            case ("local" | "forget" | "log" as kind, *_):
-                return Formula(kind)
-            case ("shared", _, value):
+            case tree.Local() | tree.Forget() | tree.WriteLog():
+                return Formula(f"<{type(code).__name__}>")
+            case tree.SharedConstant(_, value):
                 return self.of(value, point)
-            case ("attribute" | "item", owner, str(field)):
+            case tree.Attribute(owner, field) | tree.Item(owner, str(field)):
                 whole = self.of(owner, point)
                 if whole.uses == {Use(whole.digest)}:
                     return Formula(_digest(whole.digest, field), frozenset([Use(whole.digest, field)]))
                 return self._combined(f".{field}", [whole])
-            case ("binary", "+", *parts):
-                return self._combined("+", [self.of(each, point) for each in parts])
-            case ("lambda", _, body):
+            case tree.BinaryOp("+", left, right):
+                return self._combined("+", [self.of(left, point), self.of(right, point)])
+            case tree.LambdaExpression(_, body):
                 return self._combined("lambda", [self.of(body, point)])
-            case ("function", _, *parts) | ("method", *parts):
+            case tree.FunctionCall() | tree.MethodCall():
+                callee = [code.receiver, code.name] if isinstance(code, tree.MethodCall) else []
+                parts: list[Code] = [*callee, code.arguments, code.keywords]
                 called = _digest(sorted(self._version.objects.functions[point]))
                 return self._combined(called, [self.of(each, point) for each in parts])
-            case (kind, *parts):
+            case tree.Pair() | tree.ForClause() | tree.ExceptClause() | tree.ModelField():
+                code = stored(code)
+            case tree.Node():
+                kind, *parts = stored(code)
                 return self._combined(kind, [self.of(each, point) for each in parts])
         if type(code) is dict:
             return self._combined("", [self._combined(f"{key}=", [self.of(code[key], point)]) for key in code])
         if type(code) is list:
-            return self._combined("", [self.of(x, point) for x in code if type(x) is not tuple or x[0] != "at"])
+            return self._combined("", [self.of(x, point) for x in code if not isinstance(x, tree.SetPlace)])
         return Formula(_digest(code))
 
     def _combined(self, operation: str, operands: list[Formula]) -> Formula:
@@ -121,7 +129,7 @@ class Formulas:
         value = found[0] if len(found) == 1 else self._combined("or", list(found))
         if name not in self.constants:
             return value
-        if any(each.form != "assign" for each in self.first[name].points):
+        if any(not isinstance(each.code, tree.Assign) for each in self.first[name].points):
             value = value._replace(digest=self.first[name].signature)  # It also covers conditions and mutations.
         return value._replace(uses=value.uses | {Use(self.constants[name])})
 
@@ -138,18 +146,20 @@ class Formulas:
     def _execute(self, point: Point) -> _Definitions:
         """Records the point's effect, and returns the definitions that it makes."""
         node = point.node.node
-        if point.is_idle or point.kind == "head" or point.form == "log" or node.compensates:
+        if point.is_idle or point.kind == "head" or isinstance(point.code, tree.WriteLog) or node.compensates:
             return {}
         if point.kind == "step":
             step = _digest(label(node), node.sleep.raw_seconds.literal_value.int)
             self.effects[point] = self._combined(step, [self.of(point.code, point)])
             return dict.fromkeys(point.writes, (Formula(_digest(label(node))),))
         match point.code:
-            case ("assign" | "advance", ("var", name), value, *_):
+            case tree.Assign(tree.Var(name), value) | tree.Advance(tree.Var(name), value):
                 formula = self.of(value, point)
                 if name not in self.kept and name not in self._shared and not self._version.objects.mutated[point]:
                     return {name: (formula,)}
-            case ("assign" | "advance", ("unpack", *_) as target, value, *_) if point.writes:
+            case tree.Assign(tree.Unpack() as target, value) | tree.Advance(tree.Unpack() as target, value) if (
+                point.writes
+            ):
                 formula = self.of(value, point)
                 if not point.writes.isdisjoint(self.kept):
                     self.effects[point] = formula
@@ -158,8 +168,8 @@ class Formulas:
                 formula = self.of(point.code, point)
         self.effects[point] = formula
         temporaries = (x for x in point.reads if x != self._version.stack and not plain_name(x))
-        changed = self.changed_by(point).union(temporaries if point.form == "do" else ())
-        return dict.fromkeys(point.writes if point.form == "advance" else changed, (formula,))
+        changed = self.changed_by(point).union(temporaries if isinstance(point.code, tree.Do) else ())
+        return dict.fromkeys(point.writes if isinstance(point.code, tree.Advance) else changed, (formula,))
 
     def changed_by(self, point: Point) -> set[str]:
         """Returns the names that a statement assigns, and those whose objects it can change."""

@@ -13,10 +13,13 @@ from typing import Final, Literal
 from google.protobuf.message import Message
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
+from konik.api.programs import tree
+from konik.api.programs.serialization import parse_argument, parse_block, stored
+from konik.api.programs.walker import Code, contains, names_in
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.plan.dataflow import OUTCOME, branches_of
 from konik.statemachine.plan.rounds.budget import TooComplex, VisitBudget
-from konik.statemachine.plan.rounds.code import Accesses, Code, forms_in, names_in, parse, plain_name
+from konik.statemachine.plan.rounds.code import Accesses, plain_name
 from konik.statemachine.values.walk import walk
 
 _HEAD: Final = re.compile(r"[0-9]+-loop(-[0-9]+)?-NOP")
@@ -51,17 +54,12 @@ class Point:
     @property
     def is_idle(self) -> bool:
         """Whether it corresponds to nothing in the source."""
-        return self.kind == "join" or self.form == "forget"
-
-    @property
-    def form(self) -> str:
-        """The kind of a statement, such as `assign`. It is empty for any other point."""
-        return str(self.code[0]) if self.kind == "statement" else ""
+        return self.kind == "join" or isinstance(self.code, tree.Forget)
 
 
-def expressions_in(*messages: Message) -> list[Code]:
+def expressions_in(*messages: Message) -> list[tree.Encode]:
     parts = (part for message in messages for _, part in walk(message, ""))
-    return [parse(json.loads(each.program)) for each in parts if isinstance(each, VariableAssignment) and each.program]
+    return [parse_argument(each.program) for each in parts if isinstance(each, VariableAssignment) and each.program]
 
 
 def with_branches(points: Iterable[Point]) -> Iterator[Point]:
@@ -119,7 +117,7 @@ class Graph:
         node = entry.node
         if node.kind in ("nop", "entrypoint"):
             self._budget.spend(len(node.program) // 4)
-            tails = self._add_block(parse(json.loads(node.program or "[]"), "l"), entry)
+            tails = self._add_block(parse_block(node.program), entry)
         else:
             tails = [self._add_step(entry)]
         for tail in tails:
@@ -142,38 +140,38 @@ class Graph:
         step.certain.add(OUTCOME)
         return step
 
-    def _add_block(self, block: list[Code], start: Point) -> list[Point]:
+    def _add_block(self, block: tree.Block, start: Point) -> list[Point]:
         """Returns the points that lead to the statement after the block."""
         tails, node, place = [start], start.node, start.place
         for statement in (part for each in block for part in _separate_assignments(each)):
             if not tails:
                 break
             match statement:
-                case ("at", number):
-                    place = node.places[number]
-                case ("exit", edge):
+                case tree.SetPlace(given):
+                    place = given if isinstance(given, str) else node.places[given]
+                case tree.Exit(edge):
                     for tail in tails:
                         tail.following.append(self._entries[node.edges[edge].sink])
                     tails = []
-                case ("if", test, *blocks):
-                    fork = self._add("test", test, tails, place)
+                case tree.If(test, then, otherwise):
+                    fork, blocks = self._add("test", test, tails, place), (then, otherwise)
                     tails = [end for x in blocks for end in self._add_block(x, self._add("join", None, [fork], place))]
-                case ("advance", target, iterator, exhausted):
+                case tree.Advance(target, iterator, exhausted):
                     fork = self._add("test", iterator, tails, place)
                     tails = self._add_block(exhausted, self._add("join", None, [fork], place))
-                    tails.append(self._add("statement", ("advance", target, iterator, []), [fork], place))
+                    tails.append(self._add("statement", tree.Advance(target, iterator, []), [fork], place))
                 case _:
                     point = self._add("statement", statement, tails, place)
-                    tails = [] if point.form == "raise" else [point]
+                    tails = [] if isinstance(point.code, tree.RaiseError) else [point]
         return tails
 
     def _add(
         self, kind: Literal["join", "test", "statement", "step"], code: Code, tails: list[Point], place: str
     ) -> Point:
-        node, text = tails[0].node, json.dumps(code) if code else ""
+        node, text = tails[0].node, json.dumps(code, default=stored) if code else ""
         size = 5 + len(text) // 4
         self._budget.spend(2 * size + len(node.node.failure_edges))
-        if '["exit"' in text and any(form[0] == "exit" for form in forms_in(code)):
+        if isinstance(code, tree.For | tree.While) and contains(code, tree.Exit):
             raise TooComplex
         found = Accesses(code)
         point = Point(kind, node, place, code, size, found.reads, found.writes, found.certain)
@@ -219,7 +217,7 @@ class Graph:
                 if name in known:
                     point.kind, point.following = "join", [point.following[known[name] != reason]]
             match point.code:
-                case ("assign", ("var", name), int(reason)):
+                case tree.Assign(tree.Var(name), int(reason)):
                     known[name] = reason
             point.following = [copy_of(each, known) for each in point.following]
             point.failing = [copy_of(each, known) for each in point.failing]
@@ -261,7 +259,7 @@ class Graph:
                 if ended := [ending[name] for name in point.certain if name in ending]:
                     after = after.difference(*ended)
                 after = self._union(after, point.certain)
-                if point.form in ("forget", "delete"):
+                if isinstance(point.code, tree.Forget | tree.Delete):
                     after = after - point.writes
                 for names, successors in ((after, point.following), (before, point.failing)):
                     for each in successors:
@@ -276,24 +274,25 @@ class Graph:
 def _tested_reason(point: Point) -> dict[str, int]:
     """The compiler numbers the ways into a `finally` clause, and tests that number at its end."""
     match point.kind, point.code:
-        case "test", ("compare", "==", ("var", name), int(reason)) if not plain_name(name):
+        case "test", tree.Compare("==", tree.Var(name), int(reason)) if not plain_name(name):
             return {name: reason}
     return {}
 
 
 def _can_fail(point: Point) -> bool:
     match point.code:
-        case ("assign", ("var", _), value):
+        case tree.Assign(tree.Var(), value):
             # Assigning a constant or copying a name is taken to be safe. Any other expression may raise.
-            return type(value) is tuple and len(value) > 1 and value[0] != "var"
-    return point.kind != "join" and point.form != "forget" and not _tested_reason(point)
+            return isinstance(value, tree.Node) and len(stored(value)) > 1 and not isinstance(value, tree.Var)
+    return point.kind != "join" and not isinstance(point.code, tree.Forget) and not _tested_reason(point)
 
 
-def _separate_assignments(statement: Code) -> list[Code]:
+def _separate_assignments(statement: tree.Statement) -> tree.Block:
     """Splits `a, b = 0, now()`, so that `a` does not depend on the clock."""
     match statement:
-        case ("assign", ("unpack", *targets), ("tuple", *values)) if len(targets) == len(values):
-            is_plain = all(each[0] == "var" for each in targets) and all(x[0] != "star" for x in forms_in(values))
-            if is_plain and set(names_in(targets)).isdisjoint(names_in(values)):
-                return [("assign", *pair) for pair in zip(targets, values, strict=True)]
+        case tree.Assign(tree.Unpack(targets), tree.TupleDisplay(values)) if len(targets) == len(values):
+            is_plain = all(isinstance(each, tree.Var) for each in targets)
+            if is_plain and not contains(values, tree.Star, tree.StarTarget):
+                if set(names_in(targets)).isdisjoint(names_in(values)):
+                    return list(map(tree.Assign, targets, values))
     return [statement]

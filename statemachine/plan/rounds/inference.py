@@ -6,12 +6,14 @@ Types are JSON, and "any" means unknown.
 from typing import Any, Final
 
 from konik.api.pb.enums_pb2 import BOOL, DOUBLE, INT, STR
-from konik.statemachine.plan.rounds.code import Code
+from konik.api.programs import tree
+from konik.api.programs.walker import Code
 from konik.statemachine.plan.rounds.loops import Version
 
 AMBIGUOUS: Final = ("float", "str")
 """A variable has one of these primitive types also if it is a Decimal, a date, a timedelta, a UUID or an enum."""
 _PRIMITIVES: Final = {BOOL: "bool", DOUBLE: "float", INT: "int", STR: "str"}
+_CONTAINERS: Final = {tree.ListDisplay: "list", tree.SetDisplay: "set", tree.DictDisplay: "dict"}
 _RESULTS: Final = {
     name: result
     for result, names in {
@@ -50,7 +52,7 @@ def of_variable(version: Version, name: str, path: tuple[str, ...] = ()) -> Any:
     found = "any"
     for point in (each for each in version.points if name in each.certain):
         match point.code:
-            case ("assign", ("var", _), value):
+            case tree.Assign(tree.Var(), value):
                 if (assigned := of_expression(version, value, (*path, name))) not in ("any", "int"):
                     return assigned
                 if assigned == "int" and stored == "float":  # As in `total: float = 0`.
@@ -66,31 +68,36 @@ def of_expression(version: Version, code: Code, path: tuple[str, ...] = ()) -> A
     match code if len(path) <= _DEPTH_MAX else None:
         case bool() | int() | float() | str():
             return type(code).__name__
-        case ("var", name):
+        case tree.Var(name):
             return of_variable(version, name, path)
-        case ("output", described) | ("constant", _, described):
+        case tree.StepOutput(described) | tree.EncodedConstant(_, described):
             return described
-        case ("fstring", *_):
+        case tree.FString():
             return "str"
-        case ("member" | "lookup", class_id, _):
+        case tree.MemberByName(class_id) | tree.MemberByValue(class_id):
             return ["enum", class_id]
-        case ("new", class_id, _):
+        case tree.New(class_id):
             return ["record", class_id]
-        case ("list" | "set" | "dict" as kind, *_):
-            return [kind, "any"]
-        case ("call", str(name), *_) | ("method", _, str(name), *_) if name in _RESULTS:
+        case tree.ListDisplay() | tree.SetDisplay() | tree.DictDisplay() as display:
+            return [_CONTAINERS[type(display)], "any"]
+        case tree.BuiltInCall(name) | tree.MethodCall(_, name) if name in _RESULTS:
             return _RESULTS[name]
-        case ("binary" | "inplace", symbol, left, right):
+        case tree.BinaryOp(symbol, left, right) | tree.InPlaceOp(symbol, left, right):
             return _arithmetic(symbol, of(left), of(right))
-        case ("choose", _, one, other) | ("or", one, other) | ("call", "min" | "max", [one, other], _):
+        case tree.Choose(_, one, other) | tree.OrOp([one, other]) | tree.BuiltInCall("min" | "max", [one, other]):
             return found if (found := of(one)) == of(other) else "any"
-        case ("unary", "-", x) | ("call", "abs", [x], _) | ("call", "round", [x, _], _) | ("item", x, ("slice", *_)):
+        case (
+            tree.UnaryOp("-", x)
+            | tree.BuiltInCall("abs", [x])
+            | tree.BuiltInCall("round", [x, _])
+            | tree.Item(x, tree.SliceIndex())
+        ):
             return of(x)
-        case ("item", owner, _):
+        case tree.Item(owner):
             return _item(of(owner), ("list", "vartuple", "dict"))
-        case ("call", "sum" | "min" | "max", [items, *_], _):
+        case tree.BuiltInCall("sum" | "min" | "max", [items, *_]):
             return _item(of(items), ("list", "vartuple", "set"))
-        case ("attribute", owner, name):
+        case tree.Attribute(owner, name):
             match of(owner):
                 case ["record", class_id, *_]:
                     fields = version.module["classes"][class_id].get("fields", ())

@@ -4,10 +4,12 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any
 
+from konik.api.programs import tree
+from konik.api.programs.walker import walk
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.rounds import inference, masks
 from konik.statemachine.plan.rounds.carry import Remark
-from konik.statemachine.plan.rounds.code import forms_in, plain_name
+from konik.statemachine.plan.rounds.code import plain_name
 from konik.statemachine.plan.rounds.first_values import FirstValues, copied_name
 from konik.statemachine.plan.rounds.graph import with_branches
 from konik.statemachine.plan.rounds.loops import Loop
@@ -57,8 +59,10 @@ def type_of(first: FirstValues, name: str) -> Any:
         return primitive if "locals" in version.module else inference.of_variable(version, name)
     for point in reversed(first[name].points) if plain_name(name) else ():
         if not copied_name(point):
-            is_plain = point.form == "assign" and point.code[1][0] == "var"
-            return inference.of_expression(version, point.code[2]) if is_plain else "any"
+            match point.code:
+                case tree.Assign(tree.Var(), value):
+                    return inference.of_expression(version, value)
+            break
     return "any"
 
 
@@ -126,8 +130,8 @@ def own_parts(one: FirstValues, name: str, other: FirstValues, other_name: str) 
 def _own_keys(one: FirstValues, name: str, other: FirstValues, other_name: str) -> set[str]:
     """Compares the keys of two first values, if both are written as dicts."""
     match [point and point.code for point in (one.latest(name), other.latest(other_name))]:
-        case ("assign", _, ("dict", *ours)), ("assign", _, ("dict", *theirs)):
-            return {key for key, _ in ours if type(key) is str} - {key for key, _ in theirs if type(key) is str}
+        case tree.Assign(_, tree.DictDisplay(ours)), tree.Assign(_, tree.DictDisplay(theirs)):
+            return {it.key for it in ours if type(it.key) is str} - {it.key for it in theirs if type(it.key) is str}
     return set()
 
 
@@ -137,10 +141,10 @@ def _missing_key(old: FirstValues, source: str, new: FirstValues, name: str) -> 
     used = set[str]()
     for point in with_branches([*new.loop.future, *new.loop.version.handlers]) if added else ():
         new.loop.version.budget.spend(point.size)
-        for form in forms_in(point.code[2] if point.form == "assign" else point.code):
+        for form in walk(point.code.value if isinstance(point.code, tree.Assign) else point.code):
             match form:
-                case ("method", _, "setdefault", [str(key), *_], _) | ("compare", "in" | "not in", str(key), _):
+                case tree.MethodCall(_, "setdefault", [str(key), *_]) | tree.Compare("in" | "not in", str(key)):
                     added.discard(key)
-                case ("item", _, str(key)):
+                case tree.Item(_, str(key)):
                     used.add(key)
     return min(added & used, default=None)

@@ -6,10 +6,12 @@ from collections.abc import Callable, Hashable, Iterable
 from functools import cached_property, lru_cache
 from typing import NamedTuple
 
+from konik.api.programs import tree
+from konik.api.programs.walker import names_in
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.labels import label
 from konik.statemachine.plan.rounds.budget import TooComplex, VisitBudget
-from konik.statemachine.plan.rounds.code import Code, digest, names_in, plain_name, shape
+from konik.statemachine.plan.rounds.code import digest, plain_name, shape
 from konik.statemachine.plan.rounds.graph import Graph, Point, expressions_in, with_branches
 from konik.statemachine.plan.rounds.objects import Objects
 
@@ -171,10 +173,10 @@ class Loop:
         self.steps, self.changes = steps_in(self.body), version.changes(self.body)
         self.live = graph.live[head] - {version.stack}
         self.bound = graph.bound[head] | version.inputs
-        self.target: Code = None
+        self.target: tree.Assignable | None = None
         self.iterator = ""
         match [each.code for test in head.following if test.kind == "test" for each in test.following]:
-            case [_, ("advance", target, ("var", iterator), _)]:
+            case [_, tree.Advance(target, tree.Var(iterator))]:
                 self.target, self.iterator = target, iterator
 
     @property
@@ -273,7 +275,7 @@ class Loop:
                 match earlier.code if name in earlier.certain else None:
                     case None:
                         source = name
-                    case ("assign", _, ("var", outer) | ("choose", _, None, ("var", outer))):
+                    case tree.Assign(_, tree.Var(outer) | tree.Choose(_, None, tree.Var(outer))):
                         source = outer  # An inner limit ends no later than the outer one.
                         found |= {outer: 0} if earlier not in self.body else {}
                     case _:

@@ -6,9 +6,11 @@ can be in masked programs only because a secret is used next to it.
 
 from itertools import product
 
+from konik.api.programs import tree
+from konik.api.programs.walker import Code, walk
 from konik.statemachine.plan import disclosures
 from konik.statemachine.plan.mask_tables import MaskTable
-from konik.statemachine.plan.rounds.code import Code, names_in, plain_name, rewritten
+from konik.statemachine.plan.rounds.code import plain_name
 from konik.statemachine.plan.rounds.graph import Point, expressions_in, with_branches
 from konik.statemachine.plan.rounds.loops import Loop, Version
 from konik.statemachine.plan.value_flows import Source
@@ -23,7 +25,9 @@ def is_masked(loop: Loop, name: str) -> bool:
         return False
     graph = version.graph
     earlier = graph.reach([loop.head], lambda point: () if name in point.certain else graph.predecessors[point])
-    writers = [each for each in with_branches(earlier) if name in each.writes and each.form not in ("", "forget")]
+    writers = [
+        each for each in with_branches(earlier) if name in each.writes and each.kind == "statement" and not each.is_idle
+    ]
     is_computed = any(
         x.reads - {name} or version.objects.functions[x] or x in version.objects.unrepeatable for x in writers
     )
@@ -59,7 +63,7 @@ def _is_shown(version: Version, start: str, head: Point) -> bool:
             if _reads_whole(_unmasked_code(point), name):
                 return True
             match point.code:
-                case ("assign", ("var", target), value) if _reads_whole(value, name):
+                case tree.Assign(tree.Var(target), value) if _reads_whole(value, name):
                     if target not in types:
                         onward += ((target, each) for each in point.following)
                     elif not types[target].masked:
@@ -77,7 +81,7 @@ def _unmasked_code(point: Point) -> Code:
 
 def _reads_whole(code: Code, name: str) -> bool:
     """Unmasked code may read the other fields of a record with a masked field."""
-    return name in names_in(rewritten(code, lambda form: None if form[0] in ("attribute", "item") else form))
+    return tree.Var(name) in walk(code, descend=lambda form: not isinstance(form, tree.Attribute | tree.Item))
 
 
 def _is_declared(table: MaskTable | None, name: str) -> bool:

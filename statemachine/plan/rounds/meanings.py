@@ -3,9 +3,11 @@
 from collections.abc import Iterator, Set
 from typing import Any, Final
 
+from konik.api.programs import tree
+from konik.api.programs.walker import Code, names_in
 from konik.statemachine.plan.rounds import kept_values
 from konik.statemachine.plan.rounds.carry import Remark
-from konik.statemachine.plan.rounds.code import Code, names_in, plain_name
+from konik.statemachine.plan.rounds.code import plain_name
 from konik.statemachine.plan.rounds.dropped_values import changers_of
 from konik.statemachine.plan.rounds.first_values import FirstValues
 from konik.statemachine.plan.rounds.graph import Point, with_branches
@@ -82,7 +84,7 @@ def _schedules(first: FirstValues) -> list[tuple[Point, list[str], set[str]]]:
         version.budget.spend(len(points) // 4)
         needed, code = set(names_in(step.code)), [step]
         for point in reversed(points[: points.index(step)]):
-            if point.form == "assign" and point.writes & needed:
+            if isinstance(point.code, tree.Assign) and point.writes & needed:
                 needed = needed - point.certain | point.reads
                 code.append(point)
         names = sorted(filter(plain_name, needed))
@@ -105,7 +107,7 @@ def _item_types(first: FirstValues, name: str) -> list[Any]:
     version, found = first.loop.version, []
     for point in with_branches(changers_of(first.loop, name)):
         match point.code:
-            case ("do", ("method", ("var", target), "append" | "add", [item], _)):
+            case tree.Do(tree.MethodCall(tree.Var(target), "append" | "add", [item])):
                 if version.objects.of(target, point) == version.objects.of(name, point) != frozenset():
                     found.append(_type_of(first, item))
     return found
@@ -115,16 +117,18 @@ def _type_of(first: FirstValues, value: Code) -> Any:
     match value:
         case bool() | int() | float() | str():
             return type(value).__name__
-        case ("fstring", *_):
+        case tree.FString():
             return "str"
-        case ("var", name):
+        case tree.Var(name):
             return kept_values.type_of(first, name)
-        case ("output", described):
+        case tree.StepOutput(described):
             return described
-        case ("new", class_id, _):
+        case tree.New(class_id):
             return ["record", class_id]
-        case ("tuple", *items):
+        case tree.TupleDisplay(items):
             return ["tuple", *(_type_of(first, each) for each in items)]
-        case ("list" | "set" | "dict" as kind, *_):
-            return [kind, "any", "any"] if kind == "dict" else [kind, "any"]
+        case tree.ListDisplay() | tree.SetDisplay():
+            return ["list" if isinstance(value, tree.ListDisplay) else "set", "any"]
+        case tree.DictDisplay():
+            return ["dict", "any", "any"]
     return "any"

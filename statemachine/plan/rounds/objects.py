@@ -7,12 +7,15 @@ whereas a variable holds all that is ever assigned to it.
 
 import json
 from collections import defaultdict
-from collections.abc import Hashable, Iterable
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from copy import copy
 from typing import Any, Final, TypeAlias
 
+from konik.api.programs import tree
+from konik.api.programs.serialization import parse_functions, stored
+from konik.api.programs.walker import Code
 from konik.statemachine.plan.rounds.budget import VisitBudget
-from konik.statemachine.plan.rounds.code import Code, parse, parts_of, plain_name, shape
+from konik.statemachine.plan.rounds.code import plain_name, shape
 from konik.statemachine.plan.rounds.graph import Point, with_branches
 
 Held: TypeAlias = frozenset[int]
@@ -46,6 +49,7 @@ _UNREPEATABLE: Final = {
     "uuid.uuid4": "a random value",
     "random": "a random value",
 }
+_REPEATED: Final = (tree.For, tree.ForClause, tree.While, tree.Comprehension, tree.LambdaExpression)
 _ANY_KEY: Final = "*"
 _NONE: Final[Held] = frozenset()
 
@@ -63,12 +67,8 @@ class Objects:
         self.tags = defaultdict[int, set[tuple[str, str]]](set)
         """An object's "class", the name of a "table function", or the key of a "shared" constant."""
         self._budget, self._classes = budget, module.get("classes", {})
-        self._functions = {
-            name: (each["parameters"], parse(each.get("defaults", {})), parse(each["body"], "l"))
-            for name, each in module.get("functions", {}).items()
-            if name != "%language"
-        }
-        self._digests = {name: shape(list(each)) for name, each in self._functions.items()}
+        self._functions = parse_functions(module)
+        self._digests = {name: shape(each) for name, each in self._functions.items()}
         self._numbers: dict[Hashable, int] = {}
         self._contents = defaultdict[int, dict[Hashable, Held]](dict)
         self._names: dict[Hashable, Held] = {}
@@ -139,7 +139,7 @@ class Objects:
         for each in with_branches([point]):
             self._budget.spend(2 + len(each.writes))
             for name in each.writes & point.writes:
-                if held := self._names.get((each, "var", name)):
+                if held := self._names.get((each, tree.Var, name)):
                     leaving[name] = leaving.get(name, _NONE) | held
         others = [*point.failing, *(branch.points[0] for branch in point.branches)]
         for names, successors in ((leaving, point.following + others), (arriving, others)):
@@ -226,23 +226,23 @@ class Objects:
         self.mutated[self._point] |= owners
         self._put(owners, key, objects)
 
-    def _store(self, target: Code, objects: Held) -> None:
+    def _store(self, target: tree.Assignable | None, objects: Held) -> None:
         match target:
-            case ("var", name):
+            case tree.Var(name):
                 self._add(self._names, name, objects)
                 if _is_reused(name):
                     self._latest.pop(name, None)
-                    self._add(self._names, (self._frame, *target), objects)
-            case ("local", _):
-                self._add(self._names, (self._frame, *target), objects)
-            case ("unpack", *targets):
+                    self._add(self._names, (self._frame, type(target), name), objects)
+            case tree.Local(name):
+                self._add(self._names, (self._frame, type(target), name), objects)
+            case tree.Unpack(targets):
                 for each in targets:
                     self._store(each, self._parts(objects))
-            case ("star", inner):
+            case tree.StarTarget(inner):
                 self._store(inner, self._object(self._site(), objects))
-            case (_, owner, ("slice", *bounds)):
-                self._mutate(self._value(owner), None, self._parts(objects) | self._value(bounds))
-            case (_, owner, key):
+            case tree.Item(owner, tree.SliceIndex(start, stop, step)):
+                self._mutate(self._value(owner), None, self._parts(objects) | self._value([start, stop, step]))
+            case tree.Item(owner, key) | tree.Attribute(owner, key) | tree.OwnAttribute(owner, key):
                 self._mutate(self._value(owner), key, objects | self._value(key))
 
     def _site(self) -> Hashable:
@@ -251,15 +251,17 @@ class Objects:
         return self._frame, self._position
 
     def _value(self, code: Code) -> Held:
-        if type(code) is not tuple:
-            if not (parts := parts_of(code)):
+        if isinstance(code, tree.Pair | tree.ExceptClause | tree.ModelField):
+            code = stored(code)
+        if not isinstance(code, tree.Node):
+            if not (parts := code.values() if isinstance(code, dict) else code if isinstance(code, list) else ()):
                 return _NONE
             self._budget.spend(len(parts))
             found = _NONE.union(*map(self._value, parts))
-            if self._latest and any(type(each) is tuple and each[0] == "assign" for each in parts):
+            if self._latest and any(isinstance(each, tree.Assign) for each in parts):
                 self._latest.clear()  # The block may be skipped, or left early.
             return found
-        if code[0] in ("for", "while", "comprehension", "lambda"):
+        if isinstance(code, _REPEATED):
             self._latest.clear()  # This code can also run after later assignments.
         self._depth += 1
         self._budget.spend(4, self._depth)
@@ -269,57 +271,63 @@ class Objects:
             self.touched[self._point] |= found
         return found
 
-    def _form(self, code: Code, site: Hashable) -> Held:
+    def _form(self, code: tree.Node, site: Hashable) -> Held:
         match code:
-            case ("var", name) if not _is_reused(name):
+            case tree.Var(name) if not _is_reused(name):
                 return self._read(name)
-            case ("var", name) if name in self._latest:
+            case tree.Var(name) if name in self._latest:
                 return self._latest[name]
-            case ("var" | "local", name):
+            case tree.Var(name) | tree.Local(name):
                 self._readers[self._point, name].add(self._point)
                 before = self._arriving[self._point].get(name, _NONE) if name in self._point.reads else _NONE
-                return before | self._read((self._frame, *code))
-            case ("assign" | "let", target, value):
+                return before | self._read((self._frame, type(code), name))
+            case tree.Assign(target, value) | tree.Let(target, value):
                 self._store(target, found := self._value(value))
-                if code[0] == "assign" and target[0] == "var" and not plain_name(target[1]):
-                    self._latest[target[1]] = found
+                if isinstance(code, tree.Assign) and isinstance(target, tree.Var) and not plain_name(target.name):
+                    self._latest[target.name] = found
                 return found
-            case ("for" | "advance", target, value, *blocks):
+            case tree.For(target, value) | tree.ForClause(target, value) | tree.Advance(target, value):
                 self._store(target, self._parts(self._value(value)))
-                return self._value(blocks)
-            case ("try", _, handlers, *_):
-                for _, target, _ in handlers:
-                    self._store(target, self._caught(site))
-            case ("delete", target):
+                return self._value(_blocks_of(code))
+            case tree.Try(_, handlers):
+                for handler in handlers:
+                    self._store(handler.target, self._caught(site))
+            case tree.Delete(target):
                 self._store(target, _NONE)
-            case ("return" | "raise" as kind, *values):
-                self._add(self._names, (self._frame if kind == "return" else None, kind), self._value(values))
+            case tree.Return(value):
+                self._add(self._names, (self._frame, "return"), self._value([value]))
                 return _NONE
-            case ("caught",):
+            case tree.RaiseError(error, cause):
+                self._add(self._names, (None, "raise"), self._value([error, *cause]))
+                return _NONE
+            case tree.Caught():
                 self.unrepeatable[self._point] = "an exception"
                 return self._caught(site)
-            case ("choose", test, *choices) | ("item", ("tuple", *test, choices), -1):
+            case tree.Choose(test, then, otherwise):
                 self._value(test)
-                return self._value(choices)
-            case ("item", owner, ("slice", *bounds)):
-                return self._object(site, self._parts(self._value([owner, bounds])))
-            case ("item" | "attribute", owner, key):
+                return self._value([then, otherwise])
+            case tree.Item(tree.TupleDisplay([*earlier, last]), -1):
+                self._value(earlier)
+                return self._value(last)
+            case tree.Item(owner, tree.SliceIndex(start, stop, step)):
+                return self._object(site, self._parts(self._value([owner, [start, stop, step]])))
+            case tree.Item(owner, key) | tree.Attribute(owner, key):
                 owners, _ = self._value(owner), self._value(key)
                 return self._parts(owners, key) | self._call_members("properties", key, site, [owners], {})
-            case ("star", inner):
+            case tree.Star(inner):
                 return self._parts(self._value(inner))
-            case ("inplace", symbol, left, right):
+            case tree.InPlaceOp(symbol, left, right):
                 owners, added = self._value(left), self._value(right)
                 if symbol == "*" or type(right) not in (int, float):
                     self._mutate(owners, None, self._parts(added))
                 return owners | added & self._immutable
-            case ("function", name, arguments, keywords):
+            case tree.FunctionCall(name, arguments, keywords):
                 return self._call(name, site, *self._arguments(arguments, keywords))
-            case ("call", name, arguments, keywords):
+            case tree.BuiltInCall(name, arguments, keywords):
                 if source := _UNREPEATABLE.get(name) or _UNREPEATABLE.get(name.partition(".")[0]):
                     self.unrepeatable[self._point] = source
                 return self._built_in(name, site, *self._arguments(arguments, keywords))
-            case ("method", owner, name, arguments, keywords):
+            case tree.MethodCall(owner, name, arguments, keywords):
                 given, named = self._arguments([owner, *arguments], keywords)
                 found = self._call_members("methods", name, site, given, named)
                 given[0] = frozenset(each for each in given[0] if not self._members("methods", name, [each]))
@@ -328,43 +336,46 @@ class Objects:
                 return found | (self._built_in(name, site, given, named) if given[0] or "split" in name else _NONE)
         return self._construction(code, site)
 
-    def _construction(self, code: Code, site: Hashable) -> Held:
+    def _construction(self, code: tree.Node, site: Hashable) -> Held:
+        tag, *parts = stored(code)
         match code:
-            case ("output", described) | ("constant", _, described):
+            case tree.StepOutput(described) | tree.EncodedConstant(_, described):
                 return self._typed(site, described)
-            case ("list" | "tuple" | "set" | "exception" | "keywords", *items):
-                return self._object(site, self._value(items))
-            case ("dict", *entries):
-                for entry in entries:
-                    self._put(self._object(site), entry[0], self._value(entry))
+            case tree.Display() | tree.NewException() | tree.Keywords():
+                return self._object(site, self._value(parts))
+            case tree.DictDisplay(pairs):
+                for pair in pairs:
+                    self._put(self._object(site), pair.key, self._value(pair))
                 return self._object(site)
-            case ("comprehension", _, element, clauses):
-                self._value([("for", *clause) for clause in clauses])
+            case tree.Comprehension(_, element, clauses):
+                self._value(clauses)
                 return self._object(site, self._value(element))
-            case ("binary" | "unary", _, *operands):
-                found = self._value(operands)
+            case tree.BinaryOp() | tree.UnaryOp():
+                found = self._value([code.left, code.right] if isinstance(code, tree.BinaryOp) else [code.operand])
                 return found and self._object(site, self._parts(found)) | found & self._immutable
-            case ("new" | "restore" | "validate" | "model", name, fields, *rest):
-                return self._record(
-                    name, site, fields if type(fields) is dict else {_ANY_KEY: [("star", fields), rest]}
-                )
-            case ("member" | "lookup" | "class" | "table function" as kind, name, *rest):
-                self._value(rest)
-                return self._symbol(kind if kind == "table function" else "class", name)
-            case ("shared", key, value):
+            case tree.New(name, fields) | tree.Restore(name, fields) | tree.Validate(name, fields):
+                return self._record(name, site, fields)
+            case tree.NewModel(name, keywords, defaults, extra):
+                return self._record(name, site, {_ANY_KEY: [tree.Star(keywords), [defaults, extra]]})
+            case tree.MemberByValue(name, value) | tree.MemberByName(name, value):
+                self._value([value])
+                return self._symbol("class", name)
+            case tree.ClassObject(name) | tree.TableEntry(name):
+                return self._symbol(tag, name)
+            case tree.SharedConstant(key, value):
                 self._add(self._names, ("shared", key), self._value(value))
                 self.constants[self._point] |= (found := self._read(("shared", key)))
                 for each in found:
                     self.tags[each].add(("shared", key))
                 return found
-        found = self._value(list(code[1:]))
+        found = self._value(parts)
         self.mutated[self._point] |= self._consumed_with(found)
-        return _NONE if code[0] in _SCALARS else found
+        return _NONE if tag in _SCALARS else found
 
     def _caught(self, site: Hashable) -> Held:
         return self._typed(site, "any") | self._read((None, "raise"))
 
-    def _record(self, name: str, site: Hashable, fields: dict[str, Code]) -> Held:
+    def _record(self, name: str, site: Hashable, fields: Mapping[str, Code]) -> Held:
         made = self._typed(site, ["record", name])
         for key, value in fields.items():
             self._put(made, key, self._value(value))
@@ -373,16 +384,16 @@ class Objects:
                 self._put(made, field["name"], self._call(field["factory"], site, [], {}))
         return made
 
-    def _arguments(self, arguments: list[Code], keywords: dict[str, Code]) -> tuple[list[Held], dict[str, Held]]:
+    def _arguments(self, arguments: Sequence[Code], keywords: Mapping[str, Code]) -> tuple[list[Held], dict[str, Held]]:
         """A lambda gets the items of the other arguments, and stands for a collection of its results."""
         codes = [*arguments, *keywords.values()]
         found = list(map(self._value, codes))
         given = _NONE.union(*found)
         for number, code in enumerate(codes):
             match code:
-                case ("lambda", parameters, _):
+                case tree.LambdaExpression(parameters):
                     for name in parameters:
-                        self._store(("local", name), given | self._parts(given))
+                        self._store(tree.Local(name), given | self._parts(given))
                     found[number] = self._object(self._site(), found[number])
         return found[: len(arguments)], dict(zip(keywords, found[len(arguments) :], strict=True))
 
@@ -426,18 +437,25 @@ class Objects:
         return _NONE.union(*[self._call(each, site, given, named) for each in self._members(kind, name, given[0])])
 
     def _call(self, name: str, site: Hashable, given: list[Held], named: dict[str, Held]) -> Held:
-        parameters, defaults, body = self._functions[name]
+        function = self._functions[name]
         self.functions[self._point].add(self._digests[name])
         outer, is_recursive = (self._frame, self._position), name in self._calls
         self._frame = frame = self._calls.setdefault(name, min(self._object((site, "call", name))))
         self._position = 0
-        for parameter, objects in (*zip(parameters, given, strict=False), *named.items()):
-            self._store(("local", parameter), objects)
+        for parameter, objects in (*zip(function.parameters, given, strict=False), *named.items()):
+            self._store(tree.Local(parameter), objects)
         if not is_recursive:
-            self._value([*(("assign", ("local", each), value) for each, value in defaults.items()), *body])
+            defaults = (tree.Assign(tree.Local(each), value) for each, value in function.defaults.items())
+            self._value([*defaults, *function.body])
             del self._calls[name]
         self._frame, self._position = outer
         return self._read((frame, "return"))
+
+
+def _blocks_of(loop: tree.For | tree.ForClause | tree.Advance) -> Code:
+    if isinstance(loop, tree.For):
+        return [loop.body, loop.otherwise]
+    return [loop.exhausted if isinstance(loop, tree.Advance) else loop.conditions]
 
 
 def _is_reused(name: str) -> bool:

@@ -7,12 +7,14 @@ Whether the two edits belong together cannot be decided. A single edit that a ru
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Set
+from collections.abc import Iterable, Iterator, Mapping, Set
 from functools import cached_property
 
+from konik.api.programs import tree
+from konik.api.programs.walker import Code, names_in
 from konik.statemachine.plan.labels import label
 from konik.statemachine.plan.rounds.carry import Remark
-from konik.statemachine.plan.rounds.code import Code, names_in, plain_name
+from konik.statemachine.plan.rounds.code import plain_name
 from konik.statemachine.plan.rounds.first_values import CodeSlice
 from konik.statemachine.plan.rounds.formulas import Formulas, Use
 from konik.statemachine.plan.rounds.graph import Point, with_branches
@@ -64,7 +66,7 @@ class _Code(Formulas):
         graph, tests = loop.version.graph, [each for each in loop.body if each.kind == "test"]
         found = [test for test in tests if any(each not in loop.body for each in test.following)]
         flags = {name for test in found for name in test.reads if plain_name(name)}
-        for writer in (each for each in loop.body if each.writes & flags and each.form == "assign"):
+        for writer in (each for each in loop.body if each.writes & flags and isinstance(each.code, tree.Assign)):
             if not self.is_update(writer):
                 leading = graph.reach(
                     [writer], lambda point: (x for x in graph.predecessors[point] if x is not loop.head)
@@ -210,21 +212,23 @@ def _sequence(loop: Loop) -> str:
 def _changed_part(point: Point) -> Code:
     """Returns `a.b` for `a.b = 1` and `a.b.append(1)`."""
     match point.code:
-        case ("assign", ("attribute" | "item", *_) as part, _) | ("do", ("method", part, *_)):
+        case tree.Do(tree.MethodCall(part)) | tree.Assign(tree.Attribute() | tree.Item() as part):
             return part
     return None
 
 
-def _assigned_fields(point: Point | None) -> dict[str, Code]:
+def _assigned_fields(point: Point | None) -> Mapping[str, tree.Expression]:
     """Returns the fields of a new record that the statement assigns to a variable."""
     match point and point.code:
-        case ("assign", ("var", _), ("new", _, dict(fields))):
+        case tree.Assign(tree.Var(), tree.New(_, fields)):
             return fields
     return {}
 
 
 def callee_of(point: Point) -> str:
     match point.code:
-        case ("do", ("method", ("var", stack), "append", [("tuple", str(key), *_)], _)) if "%undo-" in stack:
+        case tree.Do(tree.MethodCall(tree.Var(stack), "append", [tree.TupleDisplay([str(key), *_])])) if (
+            "%undo-" in stack
+        ):
             return f"the `undo` with {key}"
     return label(point.node.node).name if point.kind == "step" and point.node.kind in ("task", "run_child_wf") else ""

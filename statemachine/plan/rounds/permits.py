@@ -4,8 +4,9 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from konik.api.pb.wf_spec_pb2 import AcquireNode
+from konik.api.programs.walker import names_in
 from konik.statemachine.plan.rounds.carry import Remark
-from konik.statemachine.plan.rounds.code import names_in, shape
+from konik.statemachine.plan.rounds.code import shape
 from konik.statemachine.plan.rounds.first_values import CodeSlice
 from konik.statemachine.plan.rounds.graph import expressions_in
 from konik.statemachine.plan.rounds.loops import Loop

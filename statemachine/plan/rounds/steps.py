@@ -5,12 +5,14 @@ from collections.abc import Callable, Hashable, Iterator, Mapping
 from itertools import combinations, product
 from typing import Final, NamedTuple, TypeAlias
 
+from konik.api.programs import tree
+from konik.api.programs.walker import Code, walk
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.dataflow import OUTCOME
 from konik.statemachine.plan.labels import Label, label
 from konik.statemachine.plan.rounds import permits
 from konik.statemachine.plan.rounds.carry import Remark
-from konik.statemachine.plan.rounds.code import Code, forms_in, plain_name, shape
+from konik.statemachine.plan.rounds.code import plain_name, shape
 from konik.statemachine.plan.rounds.first_values import copied_name
 from konik.statemachine.plan.rounds.graph import Point, with_branches
 from konik.statemachine.plan.rounds.loops import Loop, Version, source_order, steps_in
@@ -174,7 +176,7 @@ def _uses(loop: Loop, name: str, is_update: _UpdateTest) -> dict[tuple[str, str]
         if not point.is_idle and version.affects(version.changes([point]), name, loop.head):
             if name in point.writes:
                 writers[""].append(point)
-            elif point.form == "assign" and (part := _part(point.code[1])):
+            elif isinstance(point.code, tree.Assign) and (part := _part(point.code.target)):
                 writers[part].append(point)
     found = defaultdict[tuple[str, str], dict[tuple[bool, bool], str]](dict)
     for part, points in writers.items():
@@ -184,8 +186,8 @@ def _uses(loop: Loop, name: str, is_update: _UpdateTest) -> dict[tuple[str, str]
             if is_update(point, points):
                 continue
             key = part, version.shape(point, name.__eq__)
-            forms = list(forms_in([each.code for each in with_branches([point])]))
-            if ("var", name) in forms and part in map(_part, forms):
+            forms = list(walk([each.code for each in with_branches([point])]))
+            if tree.Var(name) in forms and part in map(_part, forms):
                 found[key][point in later, point in earlier] = point.place
     return found
 
@@ -193,7 +195,7 @@ def _uses(loop: Loop, name: str, is_update: _UpdateTest) -> dict[tuple[str, str]
 def _part(form: Code) -> str:
     """Returns `.total` for `state.total` and `state["total"]`, and otherwise ""."""
     match form:
-        case ("attribute" | "item", _, str(part)):
+        case tree.Attribute(_, part) | tree.Item(_, str(part)):
             return f".{part}"
     return ""
 

@@ -3,9 +3,10 @@
 from collections.abc import Iterator, Set
 from typing import Literal
 
+from konik.api.programs.walker import names_in
 from konik.statemachine.plan.rounds import counterparts, event_keys, kept_values, masks, steps
 from konik.statemachine.plan.rounds.carry import Carried, Remark
-from konik.statemachine.plan.rounds.code import names_in, plain_name, shape
+from konik.statemachine.plan.rounds.code import plain_name, shape
 from konik.statemachine.plan.rounds.dropped_values import unconsumed
 from konik.statemachine.plan.rounds.first_values import CodeSlice, FirstValues, copied_name
 from konik.statemachine.plan.rounds.graph import expressions_in

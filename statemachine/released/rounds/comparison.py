@@ -6,11 +6,12 @@ from typing import Final, TypeAlias
 from weakref import WeakKeyDictionary
 
 from konik.api.pb.internal_pb2 import SwitchOrigin
+from konik.api.programs import tree
+from konik.api.programs.walker import find
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.rounds import step_pairs, steps
 from konik.statemachine.plan.rounds.budget import VisitBudget
 from konik.statemachine.plan.rounds.carry import LoopComparison, Override, Remark
-from konik.statemachine.plan.rounds.code import forms_in
 from konik.statemachine.plan.rounds.comparison import Comparison
 from konik.statemachine.plan.rounds.graph import Point
 from konik.statemachine.plan.rounds.loops import Loop
@@ -67,8 +68,8 @@ def _may_settle(loop: Loop, first: str, second: str) -> bool:
 
 
 def _has_amount(calls: list[Point]) -> bool:
-    forms = forms_in([each.code for each in calls])
-    return any(form[0] == "encode" and form[2] in ("int", "float", "decimal") for form in forms)
+    forms = find([each.code for each in calls], tree.Encode)
+    return any(form.described in ("int", "float", "decimal") for form in forms)
 
 
 def _later_rounds(loop: Loop, name: str) -> list[list[str]]:

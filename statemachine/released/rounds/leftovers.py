@@ -2,14 +2,17 @@
 
 from collections.abc import Collection, Iterable, Iterator, Set
 
+from konik.api.programs import tree
+from konik.api.programs.walker import contains, names_in, walk
 from konik.statemachine.plan.labels import label
 from konik.statemachine.plan.rounds.carry import Remark
-from konik.statemachine.plan.rounds.code import forms_in, names_in, plain_name
+from konik.statemachine.plan.rounds.code import plain_name
 from konik.statemachine.plan.rounds.dropped_values import changers_of
 from konik.statemachine.plan.rounds.first_values import CodeSlice, FirstValues
 from konik.statemachine.plan.rounds.graph import Point, with_branches
 from konik.statemachine.plan.rounds.loops import Loop, steps_in
 from konik.statemachine.plan.rounds.paired_edits import callee_of
+from konik.statemachine.released.untyped.lists import as_lists
 
 
 class Leftovers:
@@ -73,11 +76,11 @@ class Leftovers:
         forms = []
         for point in with_branches(self._old.body) if self._changed else ():
             self._old.version.budget.spend(point.size // 4)
-            forms += list(forms_in(point.code))
-        counters = {name for form in forms if form[0] == "inplace" for name in names_in(form[2])}
+            forms += list(walk(point.code))
+        counters = {name for form in forms if isinstance(form, tree.InPlaceOp) for name in names_in(form.left)}
         for form in forms:
             match form:
-                case ("item", ("var", items), ("var", index)) if items in self._changed and index in counters:
+                case tree.Item(tree.Var(items), tree.Var(index)) if items in self._changed and index in counters:
                     text = f"`{plain_name(items)}` has changed, but a live run keeps its position `{plain_name(index)}`"
                     yield Remark(f"{text}, so it repeats or misses an item if earlier ones have moved", self._new.place)
 
@@ -125,7 +128,8 @@ class Leftovers:
 
     def _edited(self, olds: list[Point], news: list[Point]) -> Point | None:
         """Returns a new point that replaces an old one and computes something else. Names do not count."""
-        if not (self._changed or self._functions_differ) and [x.code for x in olds] == [x.code for x in news]:
+        is_equal = as_lists([x.code for x in olds]) == as_lists([x.code for x in news])  # Here 1 equals 1.0.
+        if is_equal and not (self._changed or self._functions_differ):
             return None
         before = [(self._old.version.shape(each, _anonymous), each) for each in olds]
         after = {self._new.version.shape(each, _anonymous): each for each in news}
@@ -198,8 +202,8 @@ def _assignments(first: FirstValues, name: str) -> list[Point]:
     changers, rounds = changers_of(loop, name), (*loop.enclosing, loop)[0].body
     recurring = set(with_branches([*filter(rounds.__contains__, changers), *version.handlers]))
     for point in with_branches(changers):
-        if point.form == "assign" and version.affects(version.changes([point]), name, loop.head):
-            is_update = any(form[0] == "inplace" or form == ("var", name) for form in forms_in(point.code[2]))
+        if isinstance(point.code, tree.Assign) and version.affects(version.changes([point]), name, loop.head):
+            is_update = contains(point.code.value, tree.InPlaceOp) or name in names_in(point.code.value)
             if point not in first[name].points and not (is_update and point in recurring):
                 found.append(point)
     return found
@@ -211,7 +215,7 @@ def _earlier_calls(loop: Loop) -> dict[str, list[Point]]:
     loop.version.budget.spend(len(approach))
     temporaries: dict[str, Point] = {}
     for point in with_branches(approach):
-        if point.form == "assign":
+        if isinstance(point.code, tree.Assign):
             temporaries |= {name: point for name in point.writes if not plain_name(name)}
         elif callee := callee_of(point):
             operands = (temporaries[name] for name in names_in(point.code) if name in temporaries)

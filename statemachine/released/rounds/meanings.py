@@ -7,8 +7,10 @@ from collections.abc import Iterable, Iterator, Set
 from functools import cached_property
 from typing import Final
 
+from konik.api.programs import tree
+from konik.api.programs.walker import Code, contains, names_in, walk
 from konik.statemachine.plan.rounds.carry import Remark
-from konik.statemachine.plan.rounds.code import Code, forms_in, names_in, plain_name, shape
+from konik.statemachine.plan.rounds.code import plain_name, shape
 from konik.statemachine.plan.rounds.first_values import FirstValues
 from konik.statemachine.plan.rounds.graph import Point, with_branches
 from konik.statemachine.plan.rounds.loops import Loop
@@ -108,38 +110,39 @@ def _forms(loop: Loop, points: list[Point], name: str) -> list[Code]:
     """Returns those of the points that read the variable, other than to update it."""
     readers = [each for each in points if name in each.reads and name not in each.writes]
     loop.version.budget.spend(len(points) // 10 + sum(each.size for each in readers))
-    return list(forms_in([each.code for each in readers]))
+    return list(walk([each.code for each in readers]))
 
 
 def _arithmetic(forms: Iterable[Code], name: str) -> set[tuple[str, float]]:
     """Returns the offsets and factors that the code applies to the variable."""
     return {
-        (form[1], operand)
+        (form.operator, operand)
         for form in forms
-        if form[0] == "binary" and ("var", name) in form
-        for operand in form[2:]
-        if type(operand) in (int, float)
+        if isinstance(form, tree.BinaryOp) and tree.Var(name) in (form.left, form.right)
+        for operand in (form.left, form.right)
+        if type(operand) is int or type(operand) is float
     }
 
 
 def _conditions(loop: Loop, points: list[Point], name: str) -> set[str]:
     """Returns the outlines of the comparisons with the variable, and of the other conditions that read it."""
     forms = _forms(loop, points, name)
-    found = [each for each in forms if each[0] == "compare" and name in names_in(each)]
-    found += (each for each in forms if each[0] == "choose" and each[1] == ("var", name))
+    found: list[Code] = [each for each in forms if isinstance(each, tree.Compare) and name in names_in(each)]
+    found += (each for each in forms if isinstance(each, tree.Choose) and each.test == tree.Var(name))
     tests = [each.code for each in points if each.kind == "test" and name in each.reads]
     for test in tests:  # The list grows, so that a further `and` is no change of the other conditions.
         match test:
-            case ("and" | "or", *parts) | ("unary", "not", ("and" | "or", *parts)):
+            case tree.AndOp(parts) | tree.OrOp(parts) | tree.UnaryOp("not", tree.AndOp(parts) | tree.OrOp(parts)):
                 tests.extend(parts)
-            case _ if name in names_in(test) and all(each[0] != "compare" for each in forms_in(test)):
+            case _ if name in names_in(test) and not contains(test, tree.Compare):
                 found.append(test)
     return set(map(_outline, found))
 
 
 def _equalities(loop: Loop, name: str) -> list[Code]:
     forms = _forms(loop, list(with_branches([*loop.future, *loop.version.handlers])), name)
-    return [x for x in forms if x[0] == "compare" and x[1] in ("==", "!=", "is", "is not") and ("var", name) in x]
+    tests = (x for x in forms if isinstance(x, tree.Compare) and x.operator in ("==", "!=", "is", "is not"))
+    return [x for x in tests if tree.Var(name) in (x.left, x.right)]
 
 
 def _outline(value: Code) -> str:
@@ -148,7 +151,8 @@ def _outline(value: Code) -> str:
 
 def _sought(forms: Iterable[Code], name: str) -> set[str]:
     """Returns the outlines of the values that the code looks for in the variable."""
-    return {_outline(x[2]) for x in forms if x[0] == "compare" and x[1] in ("in", "not in") and x[3] == ("var", name)}
+    tests = (x for x in forms if isinstance(x, tree.Compare) and x.operator in ("in", "not in"))
+    return {_outline(x.left) for x in tests if x.right == tree.Var(name)}
 
 
 def _stored(loop: Loop, points: list[Point], name: str) -> list[Code]:
@@ -159,18 +163,20 @@ def _stored(loop: Loop, points: list[Point], name: str) -> list[Code]:
     for point in (x for x in points if name in x.writes or not held.isdisjoint(version.objects.mutated.get(x, ()))):
         version.budget.spend(3 * point.size)
         match point.code:
-            case ("do", ("method", _, "append" | "add", [item], _)) | ("assign", ("var" | "attribute", *_), item):
+            case tree.Do(tree.MethodCall(_, "append" | "add", [item])) | tree.Assign(
+                tree.Var() | tree.Attribute(), item
+            ):
                 found.append(item)
-            case ("assign", ("item", _, key), item):
+            case tree.Assign(tree.Item(_, key), item):
                 found += key, item
     return found
 
 
 def _is_rearranged(old: Code, new: Code) -> bool:
     match old, new:
-        case ("dict", *olds), ("dict", *news):
-            before, after = ({key for key, _ in each if type(key) is str} for each in (olds, news))
+        case tree.DictDisplay(olds), tree.DictDisplay(news):
+            before, after = ({it.key for it in each if type(it.key) is str} for each in (olds, news))
             return bool(before - after and after - before)
-        case ("tuple", *olds), ("tuple", *news):
-            return sorted(map(shape, olds)) == sorted(map(shape, news))
+        case tree.TupleDisplay(old_items), tree.TupleDisplay(new_items):
+            return sorted(map(shape, old_items)) == sorted(map(shape, new_items))
     return False
