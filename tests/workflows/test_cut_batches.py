@@ -8,6 +8,8 @@ import pytest
 
 from konik.sdk import Aborted, Event, first, interrupt, parallel, sleep, task, timeout, workflow
 from konik.sdk.client.recordings import record
+from konik.statemachine import version
+from konik.statemachine.storage import keys
 from konik.testing import Cluster, replay
 from konik.testing.client import EngineClient, finish
 from tests.samples import sample
@@ -126,9 +128,13 @@ KEPT = [(stores_after, "time"), (stores_in_except, "time"), (stores_in_except, "
 @pytest.mark.parametrize(
     ("flow", "how"), sample(RETURNED + KEPT, every=3), ids=lambda each: getattr(each, "name", each)
 )
-def test_each_event_is_stored_once_and_in_order(flow, how):
+@pytest.mark.parametrize("active", [version.KNOWN, pytest.param(4, marks=pytest.mark.thorough)])
+def test_each_event_is_stored_once_and_in_order(flow, how, active):
     sent = list("abcdefghijklm")
-    cluster = Cluster(flow, drains)
+    cluster = Cluster(tasks=[store])
+    cluster.engine.view.put(version.KEY, keys.number(active))
+    cluster.sync_client().register(flow)
+    cluster.sync_client().register(drains)
     run = cluster.start(flow)
     for each in sent:
         cluster.send(row, "k", each)
