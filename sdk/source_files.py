@@ -11,19 +11,23 @@ import inspect
 import linecache
 import os
 import re
+import sys
+import sysconfig
 import time
 import traceback
 import warnings
 from collections import defaultdict, deque
 from collections.abc import Iterator
 from contextlib import suppress
-from functools import lru_cache
+from functools import cache, lru_cache
 from importlib.machinery import SourceFileLoader
 from types import CodeType, FunctionType
 from typing import Final, NamedTuple
 from zipimport import zipimporter
 
 from konik.sdk.errors import WorkflowError
+
+_LIBRARY_FOLDERS: Final = tuple(sysconfig.get_path(name) for name in ("stdlib", "purelib", "platlib"))
 
 _TEXTS_PER_FILE_MAX: Final = 8
 _STARTED_NS: Final = time.time_ns()
@@ -85,6 +89,13 @@ def names_in(function: FunctionType) -> list[str]:
     """Returns the variables and attributes that the function's body names. Raises SourceLost."""
     nodes = (each for each in syntax_of(function) if isinstance(each, ast.Name | ast.Attribute))
     return list(dict.fromkeys(each.id if isinstance(each, ast.Name) else each.attr for each in nodes))
+
+
+@cache
+def is_library(module: str) -> bool:
+    """Whether an imported module is part of Python, or is installed in its environment."""
+    file = getattr(sys.modules.get(module), "__file__", None) or ""
+    return module.partition(".")[0] in sys.stdlib_module_names or file.startswith(_LIBRARY_FOLDERS)
 
 
 def is_stub(function: object) -> bool:

@@ -46,7 +46,4 @@ def _exists(module: str, path: str) -> bool:
         return False
     outer, _, last = path.rpartition(".")
     owner = getattr(owner, outer, None) if outer else owner
-    # An instance's attribute is annotated in its class, or assigned in its constructor.
-    constructor = getattr(getattr(owner, "__init__", None), "__code__", None)
-    assigned = (*getattr(owner, "__annotations__", ()), *(constructor.co_names if constructor else ()))
-    return hasattr(owner, last) or last in assigned
+    return hasattr(owner, last) or last in getattr(owner, "__annotations__", ())

@@ -6,12 +6,9 @@ the process. The hash shows whether a later attempt has got the same, changed ob
 
 import json
 import secrets
-import sys
-import sysconfig
 from collections import deque
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from functools import cache
 from hashlib import blake2b
 from types import SimpleNamespace
 from typing import Any, Final, NamedTuple, NotRequired, TypedDict, cast
@@ -19,6 +16,7 @@ from typing import Any, Final, NamedTuple, NotRequired, TypedDict, cast
 from konik.sdk.agents.exact_values import Inexact, attributes_of, decode, encode, is_record
 from konik.sdk.errors import WorkerError
 from konik.sdk.logs import logger
+from konik.sdk.source_files import is_library
 
 log = logger(__name__)
 
@@ -27,7 +25,6 @@ UNASKED_BYTES_MAX: Final = 200_000
 """Of the values that are stored without `keep_changes`, so that they leave room for the result."""
 
 _HASH_KEY: Final = secrets.token_bytes(32)
-_LIBRARIES: Final = tuple(sysconfig.get_path(name) for name in ("stdlib", "purelib", "platlib"))
 _MISSING: Final = object()
 
 Path = tuple[str, ...]
@@ -96,7 +93,7 @@ def _parts(value: Any, *, is_root: bool) -> dict[str, Any] | None:
         return items if all(type(key) is str for key in items) else None
     if callable(value) or isinstance(value, list | tuple | set | frozenset | deque):
         return None
-    if isinstance(value, SimpleNamespace) or not _is_library(type(value).__module__):
+    if isinstance(value, SimpleNamespace) or not is_library(type(value).__module__):
         return attributes_of(value)
     # Of a library's object, only the public attributes count, because its private state changes by itself.
     if is_record(value) or (is_root and hasattr(value, "__dict__") and not _is_foreign(value)):
@@ -107,12 +104,6 @@ def _parts(value: Any, *, is_root: bool) -> dict[str, Any] | None:
 def _is_foreign(value: object) -> bool:
     """An installed application is among the libraries. A client or a pool, unlike its context, can be closed."""
     return hasattr(value, "close") or hasattr(value, "aclose") or type(value).__module__.startswith("unittest")
-
-
-@cache
-def _is_library(module: str) -> bool:
-    file = getattr(sys.modules.get(module), "__file__", None)
-    return module.partition(".")[0] in sys.stdlib_module_names or (file or "").startswith(_LIBRARIES)
 
 
 def _digest(value: object, key: bytes = b"") -> str:

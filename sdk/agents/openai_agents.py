@@ -35,8 +35,9 @@ from konik.sdk.language.streams import Stream
 
 __all__ = ["run"]
 
+_TESTED = {"openai-agents": "0.30.0"}
 versions.require(
-    {"openai-agents": "0.30.0"},
+    _TESTED,
     "agents:Handoff._agent_ref",
     "agents:ItemHelpers._convert_tool_output_as_structured",
     "agents:ModelResponse._from_provider_output",
@@ -44,13 +45,16 @@ versions.require(
     "agents.items:_StreamResponseControl.checkpoint_reason",
     "agents.run_internal.model_retry:apply_retry_attempt_usage",
     "agents.tool:_DEFAULT_FAILURE_HANDLED_ATTR",
-    "agents.tool:_FailureHandlingFunctionToolInvoker._invoke_tool_impl",
     "agents.tool:_invoke_function_tool_with_metadata",
-    "agents.tool_context:ToolContext._custom_data",
     "agents.usage:_response_usage_to_usage",
     "agents.usage:_usage_delta",
     "agents.util._approvals:evaluate_function_tool_approval",
 )
+with versions.checked(_TESTED):  # Only instances have these names.
+    if not hasattr(agents.function_tool(lambda: None, name_override="probe").on_invoke_tool, "_invoke_tool_impl"):
+        raise ImportError("the _invoke_tool_impl of a function tool is missing")
+    if not hasattr(ToolContext(None, tool_name="probe", tool_call_id="probe", tool_arguments=""), "_custom_data"):
+        raise ImportError("ToolContext._custom_data is missing")
 _tool, _usage, _approvals = (cast(Any, sys.modules[f"agents.{each}"]) for each in ("tool", "usage", "util._approvals"))
 _retries = cast(Any, sys.modules["agents.run_internal.model_retry"])
 

@@ -1,10 +1,10 @@
 """Calls a user's thread functions, and adds the user's source line to errors."""
 
 import inspect
-import sys
+import sysconfig
 import traceback
 from collections.abc import Callable
-from types import FrameType
+from pathlib import Path
 from typing import TypeVar
 
 from konik.sdk.builder.expressions import Expression, PathExpression
@@ -39,8 +39,8 @@ def record_steps(function: Callable[[Builder], object], builder: Builder) -> Non
 
 def with_line(error: KonikError, function: object) -> WorkflowError:
     """Returns the error with the user's line that caused it, or else with the first line of the function."""
-    lines = [(frame, line) for frame, line in traceback.walk_tb(error.__traceback__) if _is_users(frame)]
-    place = traceback.StackSummary.extract(lines[-1:])
+    frames = [each for each in traceback.extract_tb(error.__traceback__) if _is_users(Path(each.filename))]
+    place = traceback.StackSummary.from_list(frames[-1:])
     code = getattr(function, "__code__", None)
     if not place and code is not None:
         place = traceback.StackSummary.from_list([(code.co_filename, code.co_firstlineno, code.co_name, None)])
@@ -48,7 +48,8 @@ def with_line(error: KonikError, function: object) -> WorkflowError:
     return WorkflowError(message).with_traceback(error.__traceback__)
 
 
-def _is_users(frame: FrameType) -> bool:
-    """Whether a frame is outside the SDK and the standard library, which may call back: `json.dumps(default=str)`."""
-    module = frame.f_globals.get("__name__", "")
-    return not module.startswith("konik.sdk.") and module.partition(".")[0] not in sys.stdlib_module_names
+def _is_users(file: Path) -> bool:
+    """Whether a file is outside the SDK and the standard library, which may call back: `json.dumps(default=str)`."""
+    if file.is_relative_to(Path(__file__).parents[1]):
+        return False
+    return file.is_relative_to(sysconfig.get_path("purelib")) or not file.is_relative_to(sysconfig.get_path("stdlib"))

@@ -12,6 +12,7 @@ import traceback
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from contextlib import AsyncExitStack
 from functools import partial
+from pathlib import Path
 from types import TracebackType
 from typing import Any, Protocol, TypeVar
 
@@ -285,8 +286,8 @@ def _task_traceback(error: BaseException, stage: Stage) -> TracebackType | None:
     """Returns the traceback without its first frames, which are the call in this module and `Task.invoke`."""
     trace = error.__traceback__
     # The last frame always stays, so that an error from the call itself still has a traceback.
-    while stage is FUNCTION and trace is not None and trace.tb_next is not None:
-        if trace.tb_frame.f_globals.get("__name__") not in (__name__, "konik.sdk.language.tasks"):
+    for frame in traceback.extract_tb(trace)[:-1] if stage is FUNCTION else ():
+        if trace is None or Path(frame.filename).parent != Path(__file__).parent:
             break
         trace = trace.tb_next
     return trace

@@ -3,7 +3,7 @@
 from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_TIMEOUT
 from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.sdk.ids import task_run_id_text
-from konik.sdk.language import reports
+from konik.sdk.language import reports, stand_ins
 from konik.sdk.logs import TRACEBACK_CHARACTERS_MAX, logger
 
 log = logger("konik.sdk.worker.attempts")  # Applications find the failures of their tasks under the worker's logger.
@@ -25,7 +25,9 @@ def write(task: str, scheduled: ScheduledTask, verb: str, error: BaseException, 
     key, text = task_run_id_text(scheduled.task_run_id), reports.storable(text, TRACEBACK_CHARACTERS_MAX)
     task = scheduled.task_def_id.name or task  # A carrier also runs the calls of its members.
     if is_final:
-        summary = text.partition("\n")[0] if error.__traceback__ is None else reports.summary(error)
+        # A stand-in has its source lines in a note instead of a traceback.
+        full = reports.summary(error) if isinstance(error, stand_ins.StandIn) else text
+        summary = full.partition("\n")[0] if error.__traceback__ is None else reports.summary(error)
         info = type(error), error, error.__traceback__
         log.error("%s (%s) %s, and is not retried: %s", task, key, verb, summary, exc_info=info)
     else:

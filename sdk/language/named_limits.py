@@ -1,15 +1,15 @@
 """Finds the limits that the body of a task may take, so that they are declared with the task."""
 
-import dis
+import ast
 import inspect
-import sys
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import lru_cache
-from types import CodeType, FunctionType, MethodType, ModuleType
+from types import FunctionType, MethodType, ModuleType
 from typing import Any
 
 from konik.sdk.language.limits import Limit, Permit, permits_of
+from konik.sdk.source_files import SourceLost, is_library, names_in, syntax_of
 
 
 def named_limits(function: object) -> list[Limit]:
@@ -17,6 +17,8 @@ def named_limits(function: object) -> list[Limit]:
 
     Code can name a limit for another purpose, so one of those functions must have a `with` statement.
     """
+    if not Limit._is_in_use:  # pyright: ignore[reportPrivateUsage]
+        return []
     found, has_block = list[Limit](), False
     pending: list[tuple[Any, tuple[str, ...]]] = [(function, ())]
     seen = set[tuple[int, tuple[str, ...]]]()
@@ -31,9 +33,9 @@ def named_limits(function: object) -> list[Limit]:
         elif kind is MethodType:
             pending.append((value.__func__, ()))
             if isinstance(value.__func__, FunctionType):
-                pending.append((value.__self__, _read(value.__func__.__code__)[0]))
+                pending.append((value.__self__, _read(value.__func__)[0]))
         elif kind is FunctionType and _is_own(value.__globals__.get("__name__"), own_package):
-            names, has_with = _read(value.__code__)
+            names, has_with = _read(value)
             has_block |= has_with
             pending += [(each, names) for each in _variables(value, names)]
         elif kind is dict:
@@ -49,7 +51,8 @@ def _class_of(value: object) -> Any:
 
 
 def _variables(function: FunctionType, names: tuple[str, ...]) -> Iterator[object]:
-    yield from (function.__globals__[name] for name in names if name in function.__globals__)
+    local = {*function.__code__.co_varnames, *function.__code__.co_cellvars, *function.__code__.co_freevars}
+    yield from (function.__globals__[name] for name in names if name in function.__globals__ and name not in local)
     yield from function.__defaults__ or ()
     for cell in function.__closure__ or ():
         with suppress(ValueError):  # The variable has no value yet.
@@ -71,11 +74,12 @@ def _attributes(value: Any, names: tuple[str, ...], own_package: str) -> Iterato
 
 
 @lru_cache(maxsize=4_096)
-def _read(code: CodeType) -> tuple[tuple[str, ...], bool]:
-    """Returns the global and attribute names of the code with its nested functions, and whether it has a `with`."""
-    nested = [_read(each) for each in code.co_consts if isinstance(each, CodeType)]
-    has_with = dis.opmap["WITH_EXCEPT_START"] in code.co_code[::2] or any(each for _, each in nested)
-    return (*code.co_names, *(name for names, _ in nested for name in names)), has_with
+def _read(function: FunctionType) -> tuple[tuple[str, ...], bool]:
+    """Returns the names in the function, and whether it has a `with`. One without source may take any global."""
+    with suppress(SourceLost):
+        if nodes := syntax_of(function):
+            return tuple(names_in(function)), any(isinstance(each, ast.With | ast.AsyncWith) for each in nodes)
+    return tuple(function.__globals__), True
 
 
 def _package(module: object) -> str:
@@ -84,8 +88,5 @@ def _package(module: object) -> str:
 
 def _is_own(module: object, own_package: str) -> bool:
     """Whether the module belongs to the application: it is in the task's package, or is not installed."""
-    if (package := _package(module)) == own_package:
-        return True
-    if package in sys.stdlib_module_names or package == "konik":
-        return False
-    return "-packages" not in (getattr(sys.modules.get(package), "__file__", None) or "")
+    package = _package(module)
+    return package == own_package or not (package == "konik" or is_library(package))

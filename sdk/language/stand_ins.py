@@ -1,14 +1,14 @@
 """Makes the stand-in that interceptors, spans and logs get in place of an exception that has met a sealed value.
 
 Monitoring tools export an exception's text, notes and causes, and the local variables of its frames. A stand-in has the
-classes, the attributes and the source lines of the original, so that code can still decide by those, and nothing else.
+classes and the attributes of the original, so that code can still decide by those, and its source lines as a note.
 """
 
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
-from traceback import walk_tb
-from types import BuiltinFunctionType, FunctionType, TracebackType
+from traceback import format_tb
+from types import BuiltinFunctionType
 from typing import Any, Final, cast
 
 from konik.sdk.language.sealed_errors import HIDDEN_TEXT, public_text
@@ -30,8 +30,8 @@ class StandIn:
         """Keeps the original's class from registering this one."""
 
     def __getattribute__(self, name: str) -> Any:
-        if name == "__notes__" and name not in vars(self):  # The class may compute them from the real attributes.
-            raise AttributeError(name)
+        if name == "__notes__":  # The class may compute them from the real attributes.
+            return vars(self)[name]
         if name.startswith("__") or name in _OWN:
             return object.__getattribute__(self, name)
         value = getattr(vars(self)[_ORIGINAL](), name)
@@ -61,9 +61,10 @@ def stand_in(error: BaseException, outer: tuple[int, ...] = ()) -> BaseException
     path = (*outer, id(error))
     made = _blank(error, [linked(each) or Exception() for each in _members(error)])
     vars(made)[_ORIGINAL] = lambda: error
+    lines = "".join(format_tb(error.__traceback__)).rstrip()
+    vars(made)["__notes__"] = [f"Raised at (most recent call last):\n{lines}"] if lines else []
     is_explicit = error.__suppress_context__
     for name, value in (
-        ("__traceback__", _without_variables(error.__traceback__)),
         ("__cause__", linked(error.__cause__)),
         ("__context__", None if is_explicit else linked(error.__context__)),
         ("__suppress_context__", is_explicit),
@@ -94,22 +95,6 @@ def _blank(error: BaseException, members: list[BaseException]) -> BaseException:
                 made.args = (HIDDEN_TEXT,)
                 return made
     raise AssertionError("BaseException can be subclassed")
-
-
-def _without_variables(trace: TracebackType | None) -> TracebackType | None:
-    """Copies a traceback with empty frames. Clearing the real ones would close a generator that is still in use."""
-    copy = None
-    for frame, line in reversed(list(walk_tb(trace))):
-        real = frame.f_code
-        code = _empty.__code__.replace(co_filename=real.co_filename, co_name=real.co_name, co_firstlineno=line or 1)
-        empty = FunctionType(code, {"__name__": frame.f_globals.get("__name__")})().gi_frame
-        copy = TracebackType(copy, empty, -1, line or 1)
-    return copy
-
-
-def _empty() -> Iterator[None]:
-    """The frame of a generator that has not started has no caller."""
-    yield
 
 
 def original(error: BaseException) -> BaseException:

@@ -14,7 +14,6 @@ import os
 import sys
 import threading
 import time
-import traceback
 from collections.abc import Generator, Iterable
 from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
@@ -209,9 +208,8 @@ def _is_worth_logging(record: logging.LogRecord) -> bool:
     call's loop, which may have been closed since the call was cancelled. And the thread that closes the last channel
     closes that socket, perhaps while another loop is about to read it.
     """
-    _, error, trace = record.exc_info or (None, None, None)
-    functions = [frame.f_code.co_name for frame, _ in traceback.walk_tb(trace)]
-    if not any(name.endswith("PollerCompletionQueue._handle_events") for name in functions):
+    _, error, _ = record.exc_info or (None, None, None)
+    if "PollerCompletionQueue._handle_events" not in str(record.msg):
         return True
     is_of_socket = isinstance(error, OSError) and error.errno in (errno.EAGAIN, errno.EWOULDBLOCK, errno.EBADF)
-    return not (is_of_socket or functions[-1].endswith("_check_closed"))
+    return not (is_of_socket or str(error) == "Event loop is closed")

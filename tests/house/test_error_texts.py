@@ -18,6 +18,7 @@ ALLOWED = {
     "json_messages._without_values",
     "runtime._on_unhandled_exception",
     "json_text._problem",
+    "pool._is_worth_logging",
     "stand_ins._blank",
     # gRPC and released nodes say only in their text that they do not know a method. The text is merely replaced.
     "statuses.from_status",

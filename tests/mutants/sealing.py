@@ -62,8 +62,8 @@ MUTANTS = (
     Mutant(
         "sealing: a stand-in has no local variables",
         STAND_INS,
-        "_without_variables(error.__traceback__)",
-        "error.__traceback__",
+        '("__suppress_context__", is_explicit),',
+        '("__suppress_context__", is_explicit), ("__traceback__", error.__traceback__),',
         EXPORTED,
     ),
     Mutant(

@@ -6,6 +6,20 @@ SECRETS = "workflows/test_secrets.py::test_a_secret_stays_masked_through_a_compu
 
 MUTANTS = (
     Mutant(
+        "a model's unset fields stay unset in a packed value",
+        "konik.statemachine.programs.codec.forms",
+        "mark_unset(document, bytes.fromhex(unset), meter)",
+        "pass",
+        "workflows/test_unset_fields.py::test_a_task_sees_the_same_set_fields_as_in_python",
+    ),
+    Mutant(
+        "only coroutines go unguarded across an await",
+        "konik.sdk.compiler.write_guards",
+        "counts_coroutines or not each.is_asyncio",
+        "counts_coroutines",
+        "workflows/branches/test_aliases.py::test_a_coroutine_is_still_guarded_against_the_other_branches_of_parallel",
+    ),
+    Mutant(
         "masked stays masked: in a task that is given masked data",
         "konik.statemachine.runs.tasks.creation",
         "task_run.masked = version.MASKED_TASKS.is_active(run.context.txn)",

@@ -149,6 +149,6 @@ def test_a_loop_that_finds_the_pollers_socket_empty_or_closed_logs_no_error(node
         asyncio.get_running_loop().call_soon(handle_events)
         await asyncio.sleep(0)
 
-    handle_events.__code__ = handle_events.__code__.replace(co_name="PollerCompletionQueue._handle_events")
+    handle_events.__qualname__ = "PollerCompletionQueue._handle_events"
     asyncio.run(main())
     assert bool(caplog.records) == is_logged

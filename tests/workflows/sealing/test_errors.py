@@ -435,12 +435,8 @@ def test_sentry_and_the_span_have_the_class_and_the_line():
     with watching() as exports:
         Cluster(flow, interceptors=[sentry_of_the_guide()]).start(flow, MARKER, "text and attributes")
     (reported,) = next(each for each in exports.events if "exception" in each)["exception"]["values"]
-    frame = reported["stacktrace"]["frames"][-1]
-    assert (reported["type"], reported["value"], frame["context_line"].strip()) == (
-        "Unavailable",
-        "*****",
-        "raise error",
-    )
+    assert reported["type"] == "Unavailable"
+    assert reported["value"].startswith("*****") and "raise error" in reported["value"]
     (span,) = (each for each in exports.spans.get_finished_spans() if each.name == "call")
     assert not span.status.is_ok and span.events[0].attributes["exception.type"].endswith("Unavailable")
 

@@ -1,0 +1,31 @@
+"""The SDK and the test kit read no frames and no bytecode. Both change with each version of Python or a library."""
+
+import re
+from pathlib import Path
+
+ROOT = Path(__file__).parents[2]
+BANNED = re.compile(
+    r"\b(_getframe|_current_frames|currentframe|inspect\.(?:stack|trace)|walk_stack|walk_tb|settrace|setprofile"
+    r"|f_(?:back|code|globals|locals)|(?:tb|gi|cr|ag)_(?:frame|code)|TracebackType(?=\()"
+    r"|co_(?:code|consts|names)|(?:import|from) dis|getclosurevars)\b|(-packages)"
+)
+EXCEPTIONS = {
+    # The name of a folder that `konik worker` does not import.
+    "sdk/cli/sources.py": {"-packages"},
+    # Release 0.4.0 has stored these digests.
+    "sdk/compiler/factory_digests.py": {"getclosurevars"},
+    # It tests whole code objects for equality, to prove that a file is the one that Python has loaded.
+    "sdk/source_files.py": {"co_consts"},
+    # It prints where an attempt has timed out, and decides nothing.
+    "sdk/worker/executors.py": {"_current_frames", "cr_frame"},
+    # asyncio has no other way to tell that a task waits for its Lock. A test would last as long as the timeout.
+    "testing/attempts.py": {"cr_code"},
+}
+
+
+def test_only_the_listed_files_name_frames_or_bytecode():
+    found = {}
+    for file in (*ROOT.glob("sdk/**/*.py"), *ROOT.glob("testing/**/*.py")):
+        if names := {each[0] for each in BANNED.finditer(file.read_text())}:
+            found[file.relative_to(ROOT).as_posix()] = names
+    assert found == EXCEPTIONS
