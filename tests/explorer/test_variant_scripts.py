@@ -26,6 +26,10 @@ SCRIPTS = {
         "[Repairable(), Tasks([Task(), Count(), Emit()], [Wait(), Count()])], "
         "[Start(), Succeed(0), Migrate(), Send('a')]"
     ),
+    "migrated-and-rescued-list": (
+        "[Repairable(), StoredCalls([Task(), Count()], [Wait()])], "
+        "[Start(), Migrate(), Fail(0), Rescue(), Succeed(0), Send('a')]"
+    ),
     "migrated-race": "[Repairable(), FirstOfItems([Wait()], [Sleep()])], [Start(), Migrate(), Send('a')]",
     "aborted-send": (
         "[Wait('own'), Emit(), Task()], [Start(), Disconnect(), Send('own'), Abort(), Reconnect()], TwoPartitions"

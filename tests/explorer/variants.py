@@ -71,6 +71,18 @@ class Tasks(Parallel):
         to.mark(site, "joined", f"[each.result() for each in {tasks}]")
 
 
+class StoredCalls(Parallel):
+    """A list of coroutines that is gathered. Like `Tasks`, it cannot stand in a `first`."""
+
+    is_async = True
+
+    def write(self, site, to):
+        names, calls = self.write_branches(site, to), f"calls_{site.number}"
+        to.line(f"{calls} = [{', '.join(f'{name}()' for name in names)}]")
+        with to.indented(f"if await asyncio.gather(*{calls}):", site):
+            to.mark(site, "joined")
+
+
 class Varied(NamedTuple):
     """Another campaign, in whose workflows most groups and children are variants, and some statements count or send."""
 
@@ -106,7 +118,9 @@ def _varied(block, random, is_racing):
         if isinstance(each, Compound):
             kind = _VARIANTS.get(type(each), type(each)) if random.random() < 0.8 else type(each)
             blocks = [_varied(inner, random, is_racing or isinstance(each, First)) for inner in each.blocks]
-            each = (type(each) if is_racing and kind is Tasks else kind)(*blocks)
+            if kind is Tasks:
+                kind = type(each) if is_racing else random.choice((Tasks, Tasks, StoredCalls))
+            each = kind(*blocks)
         found.append(each)
         if not isinstance(each, Deadline | OnInterrupt | Repairable | Raise) and random.random() < 0.6:
             place = len(found) - random.randint(0, 1)

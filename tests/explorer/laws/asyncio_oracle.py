@@ -333,5 +333,6 @@ _CONSTRUCTS = {
     variants.Emit: _Model.emit,
     variants.NamedChild: _Model.child,
     variants.FirstOfItems: _Model.first,
+    variants.StoredCalls: _Model.parallel,
     variants.Tasks: _Model.tasks,
 }

@@ -106,6 +106,8 @@ STARTS = [
     "async with asyncio.timeout(60):\n        found = await {call}",
     "async with asyncio.TaskGroup() as group:"
     "\n        group.create_task({call})\n        group.create_task({later_call})",
+    "calls = [{call}]\n    for n in (1, a):\n        calls.append({call})\n    found = await asyncio.gather(*calls)",
+    "call = {call}\n    n = {argument}\n    found = await call",
     "found = first(partial(echo, {argument}), partial(never.wait, {argument}))",
 ]
 BEFORE_START = """\
