@@ -97,7 +97,7 @@ def _is_own(run: Run, start: NodeRunId, child: Run) -> bool:
     return position > run.wf_run.first_position and not recording.is_rewound(run, position)
 
 
-# Legacy
+# Legacy: the behaviour and the data of earlier versions.
 
 
 def _legacy_chosen(at: At) -> str:
