@@ -14,18 +14,18 @@ from konik.sdk.transport.interfaces import ApiClient
 _BLOCK = ""
 
 
-async def warnings(client: ApiClient, destinations: Iterable[Destination]) -> list[str]:
-    """`destinations` are the new versions of workflows whose live runs keep their code."""
+async def warnings(client: ApiClient, destinations: Iterable[Destination], *, from_now_on: bool = False) -> list[str]:
+    """`destinations` are the new versions of workflows whose live runs keep their code, at least for a round."""
     found = list[str]()
     for new in (each.candidate for each in destinations if each.candidate is not None):
         wanted = _limits_by_task(new)
+        until = "switch or finish" if from_now_on else f"finish. To apply it to them, run `konik migrate {new.name}`"
         with suppress(PermissionDenied):  # A deploy needs no permission to read runs.
             for id, _ in await specs.live_versions(client, new.name) if any(wanted.values()) else ():
                 old = await specs.readable(client, id)
                 found += (
                     f"live runs of {id.name} {specs.version_text(id)} {f'call {task}' if task else 'continue'} without "
-                    f"the limit {limit}, so it can be exceeded until they finish. "
-                    f"To apply it to them, run `konik migrate {id.name}`"
+                    f"the limit {limit}, so it can be exceeded until they {until}"
                     for task, asked in ({} if old is None else _limits_by_task(old)).items()
                     for limit in sorted(wanted.get(task, asked) - asked)
                 )

@@ -67,11 +67,17 @@ def test_new_code_names_the_runs_that_lack_its_limit(cluster, way, new, action, 
     assert f"live runs of visit 0.0 {action} without the limit crm" in caplog.text
 
 
-def test_a_rollback_that_restores_a_limit_warns_too(caplog):
+def test_a_deploy_from_now_on_warns_too(cluster, caplog):
+    cluster.deploy(with_limited_task, from_now_on=True)
+    assert "call sync without the limit crm, so it can be exceeded until they switch" in caplog.text
+
+
+@pytest.mark.parametrize("from_now_on", [False, True])
+def test_a_rollback_that_restores_a_limit_warns_too(from_now_on, caplog):
     cluster = Cluster(with_limited_task)
     cluster.deploy(visit)
     cluster.start(visit)
-    cluster.sync_client().rollback(visit)
+    cluster.sync_client().rollback(visit, from_now_on=from_now_on)
     assert "live runs of visit 0.1 call sync without the limit crm" in caplog.text
 
 

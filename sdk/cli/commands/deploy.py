@@ -118,7 +118,7 @@ def deploy(
         for change in plan.changes:
             await _show_workflow(client, change, plan, migrates=change.name in reached)
         await _show_callers(client, plan.changes, "deploy")
-        await _show_warnings(client, rollouts.without_rule(plan, () if migrate else reached), migrates=migrate)
+        _show_warnings(await rollouts.deploy_warnings(client, plan, reached, migrates=migrate))
         called = {task.name for each in plan.workflows for task in each.compiled.tasks}
         for job in (of_jobs := await jobs.plan(client, tasks, called)):
             _show_job(job)
@@ -240,7 +240,7 @@ def rollback(
         await _show_workflow(client, change, None, migrates=from_now_on)
         await _show_needed_workers(client, change)
         await _show_callers(client, [change], "roll back")
-        await _show_warnings(client, [] if from_now_on else [change.candidate])
+        _show_warnings(await rollouts.warnings(client, [change.candidate], from_now_on=from_now_on))
         return version_text(target), change
 
     with redirect_stdout(sys.stdout if output is Format.TABLE else sys.stderr):
@@ -445,8 +445,8 @@ async def _show_callers(client: Client, changes: Sequence[WorkflowChange], verb:
                 typer.echo(f"{name} keeps calling {id.name} {version_text(id)} until you {verb} {name} too")
 
 
-async def _show_warnings(client: Client, destinations: Sequence[Destination], *, migrates: bool = False) -> None:
-    for warning in await rollouts.warnings(client, destinations, migrates=migrates):
+def _show_warnings(warnings: Sequence[str]) -> None:
+    for warning in warnings:
         typer.secho(printable(f"warning: {warning}"), bold=True)
 
 

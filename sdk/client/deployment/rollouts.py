@@ -1,6 +1,6 @@
 """A client's deploy or rollback, together with what it does to the live runs."""
 
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -51,15 +51,19 @@ def reached(workflows: Iterable[WorkflowFunction[..., Any]], *, is_asked: bool) 
     return {each.name for workflow in workflows for each in with_children(workflow) if is_asked or each.from_now_on}
 
 
-def without_rule(plan: plans.DeployPlan, switching: Collection[str]) -> list[Destination]:
-    """Returns the candidates of the workflows that the deploy changes, but not from now on."""
-    return plans.destinations(plan, {each.name for each in plan.changes if each.is_changed} - {*switching})
+async def deploy_warnings(client: ApiClient, plan: plans.DeployPlan, names: set[str], *, migrates: bool) -> list[str]:
+    """Returns the risks for live runs. `names` are the workflows whose runs the deploy reaches."""
+    changed = {each.name for each in plan.changes if each.is_changed}
+    if migrates:
+        return await crossings.warnings(client, plans.destinations(plan, changed))
+    staying = await warnings(client, plans.destinations(plan, changed - names), from_now_on=False)
+    return staying + await warnings(client, plans.destinations(plan, changed & names), from_now_on=True)
 
 
-async def warnings(client: ApiClient, destinations: Sequence[Destination], *, migrates: bool = False) -> list[str]:
-    """Returns the risks for live runs if these versions become current, but not from now on."""
-    exceeded = [] if migrates else await added_limits.warnings(client, destinations)
-    return await crossings.warnings(client, destinations) + exceeded
+async def warnings(client: ApiClient, destinations: Sequence[Destination], *, from_now_on: bool) -> list[str]:
+    """Returns the risks for live runs if these versions become current without a migration."""
+    crossed = [] if from_now_on else await crossings.warnings(client, destinations)  # A rule needs consents for those.
+    return crossed + await added_limits.warnings(client, destinations, from_now_on=from_now_on)
 
 
 async def deploy(
@@ -78,8 +82,7 @@ async def deploy(
         return await _reach(client, plans.destinations(plan, names), consents, options)
     if not options.migrate:
         await migrations.require_consents(client, plans.destinations(plan, names), consents)
-    unswitched = without_rule(plan, () if options.migrate else names)
-    for warning in await warnings(client, unswitched, migrates=options.migrate):
+    for warning in await deploy_warnings(client, plan, names, migrates=options.migrate):
         log.warning("%s", warning)
     registered = await plans.deploy(client, plan, force=options.force)
     on_deployed()
@@ -107,9 +110,8 @@ async def roll_back(
         return await _reach(client, [change.candidate], consents, options)
     if options.from_now_on:
         await migrations.require_consents(client, [change.candidate], consents)
-    else:
-        for warning in await warnings(client, [change.candidate]):
-            log.warning("%s", warning)
+    for warning in await warnings(client, [change.candidate], from_now_on=options.from_now_on):
+        log.warning("%s", warning)
     spec = await plans.roll_back(client, change, force=options.force)
     return await _reach(client, [Destination(spec.id)], consents, options) if options.from_now_on else spec
 
