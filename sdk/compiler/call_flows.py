@@ -10,8 +10,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from konik.api.programs import walker
-from konik.sdk.compiler.ir import Variable
+from konik.api.programs import tree, walker
+from konik.sdk.compiler.ir import Sensitivity, Variable
 from konik.sdk.compiler.source import Source
 from konik.sdk.compiler.types import is_immutable
 
@@ -48,6 +48,8 @@ class Value:
     site: Site | None = None
     replaces: bool = False
     """Whether the rest of its region cannot see the variable's earlier values."""
+    owners: list["Value"] = field(default_factory=list)
+    """The values whose object it is, or is a part of."""
     read_in: set[Region] = field(default_factory=set)
     """The loops after the assignment that read it."""
 
@@ -72,6 +74,7 @@ class CallFlows:
 
     def on_assignment(self, variable: Variable, code: walker.Code, regions: Regions, *, replaces: bool = False) -> None:
         value = Value(regions, [] if is_immutable(variable.type) else self.read(code, regions), replaces=replaces)
+        value.owners = self._owners(code, regions)
         # Code of a loop that reads a value from before the loop reads this one in the next round.
         for earlier in self.values[variable]:
             if loops_of(regions) & earlier.read_in:
@@ -79,8 +82,17 @@ class CallFlows:
         self.values[variable].append(value)
 
     def on_mutation(self, receiver: walker.Code, given: walker.Code, regions: Regions) -> None:
-        for value in self.read(receiver, regions):
+        for value in self._owners(receiver, regions):
             value.parts += self.read(given, regions)
+
+    def _owners(self, code: walker.Code, regions: Regions) -> list[Value]:
+        match code:
+            case Variable():
+                return list({owner for each in self.read(code, regions) for owner in (each, *each.owners)})
+            case Sensitivity(inner) | tree.Attribute(inner) | tree.Item(inner) | tree.MethodCall(inner):
+                return self._owners(inner, regions)
+            case _:
+                return []
 
     def read(self, code: walker.Code, regions: Regions) -> list[Value]:
         """Returns the values that the variables of an expression can have at this place."""

@@ -510,6 +510,7 @@ class Translator:
     def mutate(self, receiver: Expression, given: walker.Code, node: ast.AST) -> None:
         """Records that the object of `receiver` is changed in place, and may keep something of `given`."""
         self.masking.on_mutation(receiver, given)
+        self.call_flows.on_mutation(receiver, given, self.context.regions)
         self.omissions.on_store(ir.root_of(receiver), given)
         variable, seen = ir.root_of(receiver), set[Variable]()
         # An alias shares its object with the variable that it came from, so that one is changed too.
@@ -519,7 +520,6 @@ class Translator:
             self.accesses.append(Access(variable, node, self.context.scope.source, True, True))
             seen.add(variable)
             variable = variable.origin
-        self.call_flows.on_mutation(list(seen) or receiver, given, self.context.regions)
 
     # Types
 

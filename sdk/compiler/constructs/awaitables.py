@@ -35,7 +35,9 @@ from konik.sdk.compiler.translator import Context, Translator, expression
 from konik.sdk.compiler.types import Annotation, class_of, common
 
 GATHER_INSTEAD = "Gather plain calls instead: `calls.append(fetch(x))`, then `await asyncio.gather(*calls)`"
-OUTLIVES_SCOPE = f"a task must be awaited in the function and the round of the loop that create it. {GATHER_INSTEAD}"
+OUTLIVES_SCOPE = (
+    f"a task must be awaited in the function, timeout or round of the loop that creates it. {GATHER_INSTEAD}"
+)
 
 _RACE_INSTEAD = "To stop one call when another ends, write `first(lambda: a(), lambda: b())`"
 _NO_CALL = (
@@ -66,9 +68,25 @@ class TaskSite(CallSite):
     listing: tree.Do = field(init=False)
     """The statement that adds a task to the queue."""
     returns: Annotation = None
-    waits: list[tuple[ir.Step, Context]] = field(default_factory=list)
+    waits: list["TaskWait"] = field(default_factory=list)
     borrowed: list[Variable] = field(default_factory=list)
     """The variables outside its thread that it uses."""
+
+
+@dataclass(eq=False)
+class TaskWait:
+    """The alternative of an `await` that waits for tasks."""
+
+    task: Expression
+    sites: list[CallSite]
+    """The sites of all alternatives, in the order of the source."""
+    alternative: ir.If
+    step: ir.Step
+    context: Context
+
+    def exclude(self, site: TaskSite) -> None:
+        self.sites.remove(site)
+        self.alternative.test = _is_from(self.task, *(each for each in self.sites if isinstance(each, TaskSite)))
 
 
 # Making them
@@ -238,8 +256,11 @@ def await_value(node: ast.expr, to: Translator) -> Operand:
     result, selection, types = to.temporary(), ir.Inlined(), list[Annotation]()
     if tasks := [each for each in sites if isinstance(each, TaskSite)]:
         with to.collecting() as body:
-            _await_task(value, tasks, result, node, to)
-        selection.body.append(ir.If(_is_from(value, *tasks), [*body, ir.Return(selection)]))
+            step = _await_task(value, tasks, result, node, to)
+        selection.body.append(alternative := ir.If(_is_from(value, *tasks), [*body, ir.Return(selection)]))
+        wait = TaskWait(value, sites, alternative, step, to.context)
+        for each in tasks:
+            each.waits.append(wait)
         types += [each.returns for each in tasks]
     for site in (each for each in sites if each not in tasks):
         with to.collecting(is_conditional=True) as body:
@@ -271,14 +292,13 @@ def _is_from(value: Expression, *sites: Site) -> Expression:
     )
 
 
-def _await_task(task: Expression, sites: list[TaskSite], result: Variable, node: ast.expr, to: Translator) -> None:
+def _await_task(task: Expression, sites: list[TaskSite], result: Variable, node: ast.expr, to: Translator) -> ir.Step:
     if completions := [each for each in sites if each.kind is Completion]:
         to.emit(ir.If(_is_from(task, *completions), [tree.Do(method(task, "_claim_outcome", node, to))]))
     step = wait_unless(tree.Attribute(task, "_outcome"), "await", node, to)
-    for site in sites:
-        site.waits.append((step, to.context))
     to.masking.on_assignment(result, task)
     to.emit(tree.Assign(result, method(task, "result", node, to)))
+    return step
 
 
 def _run(site: CallSite, value: Expression, to: Translator) -> Operand:

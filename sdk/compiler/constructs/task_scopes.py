@@ -1,7 +1,7 @@
 """Starts the threads of `asyncio.create_task`, once the whole workflow is translated.
 
-A thread cannot continue while its children run. The rest of a task's *scope*, which is the innermost function or loop
-body with a step, therefore becomes a branch too. Beside it, one branch for each `create_task` starts that site's tasks.
+A thread cannot continue while its children run. The rest of a task's *scope*, which is the innermost function, timeout
+or loop body with a step, therefore becomes a branch too. Beside it, one branch for each `create_task` starts its tasks.
 The variables and compensations of the moved code stay those of the original thread.
 """
 
@@ -43,11 +43,22 @@ def _unscoped(block: Block, sites: list[TaskSite], to: Translator) -> Iterator[T
         yield from (each for each in sites if each.listing is statement)
         for inner in ir.blocks_of(statement):
             found = list(_unscoped(inner, sites, to))
-            is_body = isinstance(statement, ir.Inlined | ir.For | ir.While) and inner is statement.body
-            if found and is_body and _has_step([*inner, *getattr(statement, "before", ())]):
+            if found and inner is _scope_of(statement):
                 _rewrite(inner, found, to)
             else:
                 yield from found
+
+
+def _scope_of(statement: tree.Statement) -> Block | None:
+    match statement:
+        case ir.Inlined(body=body) | ir.For(body=body) if _has_step(body):
+            return body
+        case ir.While(body=body, before=test) if _has_step([*test, *body]):
+            return body
+        case ir.Try(body=body, handlers=[clause]) if clause.classes == [DEADLINE_REACHED]:
+            return body
+        case _:
+            return None
 
 
 def _has_step(block: Block) -> bool:
@@ -60,9 +71,8 @@ def _rewrite(scope: Block, sites: list[TaskSite], to: Translator) -> None:
     _check_waits(rest.body, sites, to)
     _check_clauses(rest.body, first, to)
     del scope[start:]
-    assert context.thread is not None
     position = {"thread": context.thread, "scope": context.scope, "place": context.place}
-    with to.within(block=scope, deadline=context.thread.deadline, **position):
+    with to.within(block=scope, deadline=context.deadline, **position):
         is_closed, taken = to.temporary(is_lasting=True), to.temporary(is_lasting=True)
         to.announce()
         to.emit(tree.Assign(is_closed, False), tree.Assign(first.latest, tree.ListDisplay([True])), first.setup)
@@ -160,24 +170,26 @@ def _starter(site: TaskSite, is_closed: Variable, to: Translator) -> Thread:
 def _check_waits(rest: Block, sites: list[TaskSite], to: Translator) -> None:
     code = [*rest, *(statement for each in sites for statement in each.thread.body)]
     steps = [each for each in effects.nodes_with_branches(code, to.threads) if isinstance(each, ir.Step)]
-    special = list(effects.nodes_with_branches([x for x in steps if _has_own_cancellation(x, to)], to.threads))
+    deadline, inside = sites[0].context.deadline, {each.name for each in steps}
+    special = list(effects.nodes_with_branches([x for x in steps if _has_own_cancellation(x, deadline)], to.threads))
     for site in sites:
-        for wait, context in site.waits:
-            if not any(each is wait for each in steps):
-                raise site.source.error(site.node, OUTLIVES_SCOPE)
-            if any(each is wait for each in special):
-                raise wait.refuse(
-                    "a task cannot be awaited under a timeout, in first() or in clean-up. Remove create_task(), or "
-                    "limit the call itself: `create_task(asyncio.wait_for(fetch(x), 5))`"
+        for wait in site.waits:
+            if wait.step.name not in inside:
+                if site is wait.sites[-1] or site.waits[0].step.name not in inside:
+                    raise site.source.error(site.node, OUTLIVES_SCOPE)
+                wait.exclude(site)  # A later call shares a name with it. If this task does get there, the run stops.
+            elif any(each is wait.step for each in special):
+                raise wait.step.refuse(
+                    "a task cannot be awaited under a timeout of its own, in first() or in clean-up. Remove "
+                    "create_task(), or limit the call itself: `create_task(asyncio.wait_for(fetch(x), 5))`"
                 )
-            for variable in site.borrowed:
-                if not awaitables.keeps_value(variable, site, context, to):
-                    raise awaitables.lost_variable(variable, site)
+            elif lost := [each for each in site.borrowed if not awaitables.keeps_value(each, site, wait.context, to)]:
+                raise awaitables.lost_variable(lost[0], site)
 
 
-def _has_own_cancellation(step: ir.Step, to: Translator) -> bool:
+def _has_own_cancellation(step: ir.Step, deadline: Variable | None) -> bool:
     """Whether the step can be cancelled without the tasks, or the tasks without the step."""
-    node, deadline = step.node, to.threads[0].deadline
+    node = step.node
     has_timeout = node.HasField("deadline") and not any(each.code is deadline is not None for each in step.arguments)
     return has_timeout or node.start_multiple_threads.group.first or _is_cleanup(step)
 

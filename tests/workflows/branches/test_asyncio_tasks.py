@@ -105,6 +105,28 @@ CASES = {
         """,
         [[2, 1, "A"], [4, 2, "A"]],
     ),
+    "a timeout around the creation cancels the tasks": (
+        """
+        try:
+            async with asyncio.timeout(2):
+                await asyncio.gather(*[asyncio.create_task(work(n)) for n in (1, 3)])
+        except TimeoutError:
+            await work(5)
+        return log
+        """,
+        [1, 3, -1, -3, 5, -5],
+    ),
+    "a name is used again after its loop": (
+        """
+        for n in (1, 2):
+            task = asyncio.create_task(work(n))
+            await task
+        if log:
+            task = asyncio.create_task(work(3, "last"))
+        return await task
+        """,
+        "last",
+    ),
     "as_completed": (
         """
         calls = [after(4, 4), asyncio.create_task(after(1, KeyError())), after(2, 2)]
@@ -225,6 +247,25 @@ def test_a_released_slot_wakes_only_one_waiter(monkeypatch):
         LOGGED + "slots = asyncio.Semaphore()\nawait asyncio.gather(*(bounded(slots, 1) for _ in range(11)))"
     )
     assert len(evaluated) == 2 * 10
+
+
+@pytest.mark.parametrize(("end", "expected"), [("return", [1, 3, -1, -3, "done"]), ("raise KeyError", [1, 3, -1, -3])])
+def test_unlike_in_asyncio_a_task_ends_with_its_function(end, expected):
+    body = f"""
+        async def finish():
+            log.append(await work(3, "done"))
+        async def part():
+            task = asyncio.create_task(finish())
+            if await work(1, True):
+                {end}
+            await task
+        await asyncio.gather(part(), return_exceptions=True)
+        return log
+        """
+    cluster = Cluster(flow := flow_of(LOGGED + textwrap.dedent(body)))
+    run = cluster.start(flow)
+    cluster.skip(timedelta(seconds=3))
+    assert run.result == expected
 
 
 def test_a_run_restarts_after_a_task():

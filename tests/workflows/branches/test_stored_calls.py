@@ -102,6 +102,11 @@ CASES = {
         """,
         ["A!", "B", "A!", "B!"],
     ),
+    "lists inside a dict": (
+        "groups = {}\nfor x in 'aba':\n  groups.setdefault(x, []).append(fetch(x))\n"
+        "return [await asyncio.gather(*each) for each in groups.values()]",
+        [["A", "A"], ["B"]],
+    ),
     "exceptions are returned": (
         "calls = [after(1, KeyError(1)), after(2, 2)]\n"
         "return [repr(x) for x in await asyncio.gather(*calls, return_exceptions=True)]",
