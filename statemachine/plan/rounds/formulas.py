@@ -5,17 +5,17 @@ helper function, and it does change with every constant that it contains.
 """
 
 from collections import defaultdict
-from collections.abc import Hashable, Mapping
+from collections.abc import Hashable, Iterable, Mapping
 from typing import Final, NamedTuple, TypeAlias
 
 from xxhash import xxh3_128_hexdigest
 
 from konik.api.programs import tree
 from konik.api.programs.serialization import stored
-from konik.api.programs.walker import Code
+from konik.api.programs.walker import Code, contains, find
 from konik.statemachine.plan.dataflow import OUTCOME
 from konik.statemachine.plan.labels import label
-from konik.statemachine.plan.rounds.code import plain_name, shape
+from konik.statemachine.plan.rounds.code import Accesses, plain_name, shape
 from konik.statemachine.plan.rounds.first_values import FirstValues
 from konik.statemachine.plan.rounds.graph import Point, with_branches
 
@@ -54,6 +54,9 @@ class Formulas:
         """Those of the steps, the conditions, and the statements that do more than define another name."""
         self.definitions = defaultdict[Point, _Definitions](dict)
         """The formulas that each name can have on arrival at a point."""
+        self._parts = {each: _parts_of(each) for each in with_branches(version.points)}
+        """A loop or `try` without steps is one point of the graph. Here each of its statements counts by itself."""
+        self._whole = {part: point for point, parts in self._parts.items() for part in parts}
         self._executed: dict[Hashable, _Definitions] = {}
         self._kept = frozenset(kept.values())
         self._fixed = {old for name, old in {**kept, **constants}.items() if self.loop.is_fixed(name)}
@@ -78,8 +81,8 @@ class Formulas:
                 return self._read(name, point)
             case tree.StepOutput():
                 return self._read(OUTCOME, point)
-            case tree.Local() | tree.Forget() | tree.WriteLog():
-                return Formula(f"<{type(code).__name__}>")
+            case tree.Local():
+                return Formula("<local>")
             case tree.SharedConstant(_, value):
                 return self.of(value, point)
             case tree.Attribute(owner, field) | tree.Item(owner, str(field)):
@@ -94,7 +97,7 @@ class Formulas:
             case tree.FunctionCall() | tree.MethodCall():
                 callee = [code.receiver, code.name] if isinstance(code, tree.MethodCall) else []
                 parts: list[Code] = [*callee, code.arguments, code.keywords]
-                called = _digest(sorted(self._version.objects.functions[point]))
+                called = _digest(sorted(self._version.objects.functions[self._whole[point]]))
                 return self._combined(called, [self.of(each, point) for each in parts])
             case tree.Pair() | tree.ForClause() | tree.ExceptClause() | tree.ModelField():
                 code = stored(code)
@@ -104,7 +107,7 @@ class Formulas:
         if type(code) is dict:
             return self._combined("", [self._combined(f"{key}=", [self.of(code[key], point)]) for key in code])
         if type(code) is list:
-            return self._combined("", [self.of(x, point) for x in code if not isinstance(x, tree.SetPlace)])
+            return self._combined("", [self.of(x, point) for x in code])
         return Formula(_digest(code))
 
     def _combined(self, operation: str, operands: list[Formula]) -> Formula:
@@ -136,12 +139,21 @@ class Formulas:
     def _visit(self, point: Point) -> None:
         before = self.definitions[point]
         if (key := (point, *map(before.get, point.reads))) not in self._executed:
-            self._executed[key] = self._execute(point)
+            self._executed[key] = self._execute(point) if point in self._whole else self._execute_parts(point)
         after = before | self._executed[key]
         for each in point.following:
             self._pass_on(after, each)
         for each in (*point.failing, *(branch.points[0] for branch in point.branches)):
             self._pass_on(before, each)
+
+    def _execute_parts(self, point: Point) -> _Definitions:
+        """Any part may be skipped, so a variable also keeps its earlier definitions."""
+        made: _Definitions = {}
+        for part in self._parts[point]:
+            self.definitions[part] = before = self.definitions[point] | made
+            for name, formulas in self._execute(part).items():
+                made[name] = before.get(name, ()) + formulas if plain_name(name) else formulas
+        return made
 
     def _execute(self, point: Point) -> _Definitions:
         """Records the point's effect, and returns the definitions that it makes."""
@@ -155,7 +167,7 @@ class Formulas:
         match point.code:
             case tree.Assign(tree.Var(name), value) | tree.Advance(tree.Var(name), value):
                 formula = self.of(value, point)
-                if name not in self.kept and name not in self._shared and not self._version.objects.mutated[point]:
+                if name not in self.kept and name not in self._shared and not self._mutated(point):
                     return {name: (formula,)}
             case tree.Assign(tree.Unpack() as target, value) | tree.Advance(tree.Unpack() as target, value) if (
                 point.writes
@@ -173,7 +185,18 @@ class Formulas:
 
     def changed_by(self, point: Point) -> set[str]:
         """Returns the names that a statement assigns, and those whose objects it can change."""
-        return point.writes.union(*(self._holders[each] for each in self._version.objects.mutated[point]))
+        return point.writes.union(*(self._holders[each] for each in self._mutated(point)))
+
+    def _mutated(self, point: Point) -> set[int]:
+        objects, whole = self._version.objects, self._whole[point]
+        if point is whole:
+            return objects.mutated[point]
+        can_mutate = not point.writes or contains(point.code, tree.MethodCall, tree.FunctionCall, tree.InPlaceOp)
+        return objects.mutated[whole] & {each for name in point.reads if can_mutate for each in objects.ever_of(name)}
+
+    def effects_in(self, points: Iterable[Point]) -> list[Point]:
+        parts = (part for point in with_branches(points) for part in self._parts.get(point, [point]))
+        return [each for each in dict.fromkeys(parts) if each in self.effects]
 
     def _pass_on(self, definitions: _Definitions, point: Point) -> None:
         arriving, live = self.definitions[point], self._version.graph.live.get(point, definitions)
@@ -181,6 +204,24 @@ class Formulas:
         for name, formulas in definitions.items():
             if name in live and name not in self.kept and arriving.setdefault(name, formulas) is not formulas:
                 arriving[name] = tuple(dict.fromkeys(arriving[name] + formulas))
+
+
+def _parts_of(point: Point) -> list[Point]:
+    if not isinstance(point.code, tree.For | tree.While | tree.Try):
+        return [point]
+    parts = []
+    for statement in find(point.code, tree.Statement):
+        code: Code = statement
+        match statement:
+            case tree.Try() | tree.SetPlace():
+                continue
+            case tree.For(target, iterable):
+                code = tree.Advance(target, iterable, [])
+            case tree.If(test) | tree.While(test):
+                code = test
+        names = Accesses(code)
+        parts.append(Point("statement", point.node, point.place, code, reads=names.reads, writes=names.writes))
+    return parts
 
 
 def _digest(*parts: object) -> str:

@@ -17,7 +17,7 @@ from konik.statemachine.plan.rounds.carry import Remark
 from konik.statemachine.plan.rounds.code import plain_name
 from konik.statemachine.plan.rounds.first_values import CodeSlice
 from konik.statemachine.plan.rounds.formulas import Formulas, Use
-from konik.statemachine.plan.rounds.graph import Point, with_branches
+from konik.statemachine.plan.rounds.graph import Point
 from konik.statemachine.plan.rounds.loops import Loop, steps_in
 from konik.statemachine.plan.rounds.variables import Variables
 
@@ -28,7 +28,7 @@ class _Code(Formulas):
     @cached_property
     def ahead(self) -> list[Point]:
         """The effects that can follow the switch."""
-        return [x for x in with_branches([*self.loop.future, *self.loop.version.handlers]) if x in self.effects]
+        return self.effects_in([*self.loop.future, *self.loop.version.handlers])
 
     @cached_property
     def written(self) -> dict[Point, set[tuple[str, str]]]:
@@ -54,7 +54,7 @@ class _Code(Formulas):
     def writers(self) -> dict[str, dict[tuple[str, str], Point]]:
         """The statements that can have given each variable its value, by their fields and formulas."""
         found = defaultdict[str, dict[tuple[str, str], Point]](dict)
-        for point in with_branches(self.loop.past):
+        for point in self.effects_in(self.loop.past):
             for variable, field in self.written[point]:
                 parts = {name: self.of(code, point) for name, code in _assigned_fields(point).items()}
                 for name, formula in (parts or {field: self.effects[point]}).items():
@@ -193,8 +193,8 @@ class PairedEdits:
 
     def _edited(self, olds: Iterable[Point], news: Iterable[Point]) -> tuple[list[Point], list[Point]]:
         """Returns the effects of each side that the other side has less often."""
-        before = {x: self._old.effects[x].digest for x in with_branches(olds) if x in self._old.effects}
-        after = {x: self._new.effects[x].digest for x in with_branches(news) if x in self._new.effects}
+        before = {x: self._old.effects[x].digest for x in self._old.effects_in(olds)}
+        after = {x: self._new.effects[x].digest for x in self._new.effects_in(news)}
         surplus = Counter(before.values())
         surplus.subtract(after.values())
         return [x for x in before if surplus[before[x]] > 0], [x for x in after if surplus[after[x]] < 0]

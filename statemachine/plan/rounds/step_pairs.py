@@ -13,8 +13,10 @@ from konik.statemachine.plan.rounds.first_values import CodeSlice
 from konik.statemachine.plan.rounds.loops import Loop
 
 
-def _later_steps(loop: Loop, name: str) -> int:
-    return _counts(loop)[-1][name]
+def _later_steps(loop: Loop, name: str) -> list[int]:
+    """Returns for each such step after the loop the number of loops around it."""
+    later = [step for key, zones in steps.zones(loop).items() if key.name == name for step in zones[-1]]
+    return [sum(step in each.body for each in loop.version.loops) for step in later]
 
 
 def broken(
