@@ -369,12 +369,23 @@ def check(to: Translator) -> None:
                 advice = "Make the call above that `await`, or keep its arguments instead of the call"
                 raise site.source.error(site.node, f"a line above can await this call in the next round. {advice}")
     for site in flows.sites:
-        if not site.is_awaited:
+        if isinstance(site, CallSite) and not site.is_awaited:
             raise site.source.error(site.node, _never_awaited(site))
 
 
-def _never_awaited(site: Site) -> str:
+def _never_awaited(site: CallSite) -> str:
     if isinstance(site, TaskSite):
         return f"nothing awaits this task. Await it, or start an independent workflow with spawn(). {_RACE_INSTEAD}"
     name = ast.unparse(site.node.func)
-    return f"{name} is async, and nothing awaits this call. Write `await {name}(…)`, or pass it to asyncio.gather()"
+    return f"{name} is async, and nothing awaits this call. {how_to_await(name, site.context)}"
+
+
+def how_to_await(name: str, context: Context) -> str:
+    caller = context.calls[-1].tree
+    if isinstance(caller, ast.Lambda):
+        advice = " in an `async def` function, and use that instead of the lambda"
+    elif isinstance(caller, ast.FunctionDef):
+        advice = f", and `async def` for {caller.name if len(context.calls) > 1 else 'the workflow'}"
+    else:
+        advice = ", or pass the call to asyncio.gather()"
+    return f"Write `await {name}(…)`{advice}"

@@ -291,16 +291,10 @@ def _check_await(called: Any, node: ast.Call, to: Translator) -> None:
     # Unlike a coroutine, gather() belongs to the event loop that has called it, so a local run could not race it.
     if node in to.context.raced and called is not asyncio.gather:
         return
-    name, caller = ast.unparse(node.func), to.context.calls[-1].tree
+    name = ast.unparse(node.func)
     if not is_async:
         raise to.refuse(node, f"{name} is not async, so it cannot be awaited. Call it without `await`")
-    if isinstance(caller, ast.Lambda):
-        advice = " in an `async def` function, and use that instead of the lambda"
-    elif isinstance(caller, ast.FunctionDef):
-        advice = f", and `async def` for {caller.name if len(to.context.calls) > 1 else 'the workflow'}"
-    else:
-        advice = ", or pass the call directly to asyncio.gather()"
-    raise to.refuse(node, f"{name} is async. Write `await {name}(…)`{advice}")
+    raise to.refuse(node, f"{name} is async. {awaitables.how_to_await(name, to.context)}")
 
 
 def _folded(called: Any, node: ast.Call, to: Translator) -> Known | None:
