@@ -383,6 +383,18 @@ def anonymous_json(node: tree.Node) -> tree.Json:
     return [node.code] if isinstance(node, Sensitivity) else as_json(node)
 
 
+def released_tags(node: tree.Node) -> list[tuple[object, object]]:
+    """The node's tag and first field, and the same positions of its arguments.
+
+    Release 0.4.0 took `{"model": "small"}` and `get("output")` for nodes with those tags. Use this only where a stored
+    digest or fingerprint depends on that.
+    """
+    lists = [stored(node)] if isinstance(node, tree.Form) and isinstance(node, tree.Computation | tree.Pair) else []
+    if isinstance(node, tree.BuiltInCall | tree.MethodCall | tree.NewException):
+        lists.append(node.arguments)
+    return [(each[0], each[1] if len(each) > 1 else None) for each in lists if each]
+
+
 def depth_of(code: walker.Code) -> int:
     """How deeply the lists of its JSON are nested."""
     level, depth = [code], 0

@@ -13,7 +13,6 @@ from typing import Any
 
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.programs import tree, walker
-from konik.api.programs.serialization import stored
 from konik.api.programs.tree import Assignable, Statement
 from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.constructs.deadlines import DEADLINE_REACHED
@@ -212,7 +211,7 @@ class _Slicer:
                 # A wait decides the order in which branches update their shared variables.
                 line.writes.update(each for each in parents if isinstance(each.statement, ir.Step))
         awaits_child = isinstance(statement, ir.Step) and statement.node.HasField("wait_for_child_wf")
-        if awaits_child or any(tag == "output" for each in walker.walk(code) for tag, _ in _tags(each)):
+        if awaits_child or any(tag == "output" for each in walker.walk(code) for tag, _ in ir.released_tags(each)):
             line.reads.add(self._step)
         for number, block in enumerate(blocks):
             self._add_block(block, parents | {line: number})
@@ -262,23 +261,16 @@ class _Slicer:
                     case {"factory": str(id)}:
                         used = [module.functions.get(id)]
                     case tree.Node():
-                        ids = [first for tag, first in _tags(node) if tag in _CLASS_TAGS and isinstance(first, str)]
+                        ids = [
+                            first
+                            for tag, first in ir.released_tags(node)
+                            if tag in _CLASS_TAGS and isinstance(first, str)
+                        ]
                         used = [*self._called(node), *map(module.classes.get, ids)]
                     case _:
                         used = []
                 found.extend(each for each in used if each not in found)
         return found[1:]
-
-
-def _tags(node: tree.Node) -> list[tuple[object, object]]:
-    """The node's tag and first field, and the same positions of its arguments.
-
-    Release 0.4.0 took `{"model": "small"}` and `get("output")` for nodes with those tags, and its digests are stored.
-    """
-    lists = [stored(node)] if isinstance(node, tree.Form) and isinstance(node, tree.Computation | tree.Pair) else []
-    if isinstance(node, tree.BuiltInCall | tree.MethodCall | tree.NewException):
-        lists.append(node.arguments)
-    return [(each[0], each[1] if len(each) > 1 else None) for each in lists if each]
 
 
 def _fields_read(code: walker.Code, record: Variable, passed: Sequence[walker.Code]) -> list[str]:

@@ -351,11 +351,8 @@ def _collect(
             found = element()
             codes = [to.code(each, node) for each in found]
             to.masking.on_assignment(results, codes)
-            to.emit(
-                tree.Assign(
-                    tree.Item(results, tree.BranchIndex()), tree.TupleDisplay(codes) if is_wrapped else codes[0]
-                )
-            )
+            result = tree.TupleDisplay(codes) if is_wrapped else codes[0]
+            to.emit(tree.Assign(tree.Item(results, tree.BranchIndex()), result))
     hint = generic({"dict": dict, "set": set}.get(kind, list), *map(type_of, found))
     if not is_wrapped:
         return Computed(ir.call("set", results) if kind == "set" else results, hint)

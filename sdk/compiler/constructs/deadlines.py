@@ -60,9 +60,8 @@ def time_limit(time: Operand, node: ast.AST, to: Translator) -> Generator[None]:
     if outer is not None:
         unset, is_later = tree.Compare("is", deadline, None), tree.AndOp([outer, tree.Compare(">", deadline, outer)])
         to.emit(ir.If(tree.OrOp([unset, is_later]), [tree.Assign(deadline, outer)]))
-        handler.insert(
-            0, ir.If(tree.Compare("==", deadline, outer), [tree.RaiseError(caught)])
-        )  # the outer block's to handle
+        # The outer block handles its own deadline.
+        handler.insert(0, ir.If(tree.Compare("==", deadline, outer), [tree.RaiseError(caught)]))
     with to.collecting(deadline=deadline) as body:
         yield
     to.emit(ir.Try(body, [ir.Handler([DEADLINE_REACHED], caught, handler)]))

@@ -106,7 +106,8 @@ def call_standard(name: str, node: ast.Call, to: Translator) -> Operand:
 
 def _looks_up_or_computes(operand: Operand) -> bool:
     """Whether the operand has a subscript or an operator, which raise for ordinary data."""
-    return isinstance(operand, Computed) and walker.contains(operand.code, tree.Item, tree.BinaryOp)
+    nodes = walker.walk(operand.code) if isinstance(operand, Computed) else ()
+    return any(tag in ("item", "binary") for node in nodes for tag, _ in ir.released_tags(node))
 
 
 # structlog and loguru

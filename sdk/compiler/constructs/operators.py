@@ -96,9 +96,8 @@ def unpacking(kinds: Sequence[type | None]) -> Callable[[list[Operand], bool], l
                 if may_change or class_of(each.type) is None or may_be_none(each.type):  # The latter two can raise.
                     kind, star = pending.pop(index), tree.Star(each.code)
                     hint = each.type if kind is dict else generic(list, element_of(each.type))
-                    found[index] = Computed(
-                        tree.DictDisplay([tree.Pair(star, None)]) if kind is dict else tree.ListDisplay([star]), hint
-                    )
+                    copied = tree.DictDisplay([tree.Pair(star, None)]) if kind is dict else tree.ListDisplay([star])
+                    found[index] = Computed(copied, hint)
         return found if len(pending) < count else None
 
     return consume
@@ -139,9 +138,8 @@ def _(node: ast.JoinedStr, to: Translator) -> Operand:
         if of in formatted:
             return tree.FormatField(to.code(value, of))
         to.use(Operation.TEXT, of.value, type_of(value))
-        return tree.FormatField(
-            _printable(value, of, to), None if of.conversion == -1 else chr(of.conversion), to.code(spec, of)
-        )
+        conversion = None if of.conversion == -1 else chr(of.conversion)
+        return tree.FormatField(_printable(value, of, to), conversion, to.code(spec, of))
 
     def consume(operands: list[Operand], may_change: bool) -> list[Operand] | None:
         found, count = list(operands), len(formatted)

@@ -179,9 +179,8 @@ def _computed_race(options: Sequence[ast.Call | Functions], node: ast.Call, to: 
     threads, branches, types = list[str](), list[sharing.Branch](), list[Annotation]()
     for index, option in enumerate(options):
         first_index, start = to.temporary(), len(to.accesses)
-        to.emit(
-            tree.Assign(first_index, ir.call("sum", tree.TupleDisplay(list(counts[:index]))))
-        )  # A length passes no mask on.
+        # A length passes no mask on.
+        to.emit(tree.Assign(first_index, ir.call("sum", tree.TupleDisplay(counts[:index]))))
         with concurrency.new_thread(concurrency.next_name(to), to) as thread:
             found = _item(option, first_index, to) if isinstance(option, Functions) else _raced(option, to)
             to.masking.on_assignment(results, code := to.code(found, node))

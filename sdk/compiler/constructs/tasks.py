@@ -44,6 +44,8 @@ _NEVER_IDS = ("int", "float", "list", "tuple", "set", "dict")
 _COMPUTABLE = ("retries", "timeout", "queue")
 """The options of a task that may be values of the run."""
 
+_EMPTY = (tree.ListDisplay([]), tree.TupleDisplay([]))
+
 
 @dataclass(frozen=True)
 class Configured:
@@ -78,14 +80,11 @@ def options(task: Task[Any], node: ast.Call, to: Translator) -> Operand:
         if not isinstance(value := given.pop(name), Known) or value.value is not None:
             raise to.refuse(node, ONLY_FOR_STARTS)
     for name in CLASS_LISTS:
-        if isinstance(classes := given[name], Computed) and ir.built(classes.code) in (
-            tree.ListDisplay([]),
-            tree.TupleDisplay([]),
-        ):
+        if isinstance(classes := given[name], Computed) and ir.built(classes.code) in _EMPTY:
             given = {**given, name: Known(())}  # An empty literal counts as data.
     limit = given.pop("limit")
     # The limits of a step are part of its node, so only their arguments can be computed.
-    if not isinstance(limit, Known) and limit.code not in (tree.ListDisplay([]), tree.TupleDisplay([])):
+    if not isinstance(limit, Known) and ir.built(limit.code) not in _EMPTY:
         raise to.refuse(node, "the limit must be known at compile time. Write limit=crm(key), and choose with `if`")
     asked = permits.read(limit.value, node, to) if isinstance(limit, Known) and limit.value is not None else ()
     if isinstance(given["queue"], Computed):
