@@ -28,10 +28,10 @@ _BUDGET_SHARE: Final = 5
 
 def compare(old: Plan, new: Plan) -> LoopComparison:
     """It can take seconds. The server calls it through `runs/switch_plans.py`."""
-    return Comparison(VisitBudget(_BUDGET_SHARE)).result(old, new)
+    return SwitchPlanner(VisitBudget(_BUDGET_SHARE)).result(old, new)
 
 
-class Comparison:
+class SwitchPlanner:
     """`released/rounds/` overrides the rules that have changed, and alone passes `pinned` and `head`."""
 
     _match = staticmethod(matching.match)

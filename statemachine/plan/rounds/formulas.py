@@ -16,7 +16,7 @@ from konik.api.programs.walker import Code, contains, find
 from konik.statemachine.plan.dataflow import OUTCOME
 from konik.statemachine.plan.labels import label
 from konik.statemachine.plan.rounds.code import Accesses, plain_name, shape
-from konik.statemachine.plan.rounds.first_values import FirstValues
+from konik.statemachine.plan.rounds.first_values import FirstValues, copied_name
 from konik.statemachine.plan.rounds.graph import Point, with_branches
 
 _CARRIERS: Final = ("", "and", "dict", "fstring", "list", "new", "or", "tuple")
@@ -164,6 +164,8 @@ class Formulas:
             step = _digest(label(node), node.sleep.raw_seconds.literal_value.int)
             self.effects[point] = self._combined(step, [self.of(point.code, point)])
             return dict.fromkeys(point.writes, (Formula(_digest(label(node))),))
+        if _is_write_guard(point):
+            return {}
         match point.code:
             case tree.Assign(tree.Var(name), value) | tree.Advance(tree.Var(name), value):
                 formula = self.of(value, point)
@@ -204,6 +206,14 @@ class Formulas:
         for name, formulas in definitions.items():
             if name in live and name not in self.kept and arriving.setdefault(name, formulas) is not formulas:
                 arriving[name] = tuple(dict.fromkeys(arriving[name] + formulas))
+
+
+def _is_write_guard(point: Point) -> bool:
+    """The compiler's checks for lost updates are no uses. They test, set and copy temporaries of their own."""
+    own = {name for name in point.reads | point.writes if name.startswith(("%read-", "%write-"))}
+    if isinstance(point.code, tree.Statement):
+        return bool(point.writes) and (point.writes <= own or copied_name(point) in own)
+    return bool(own)
 
 
 def _parts_of(point: Point) -> list[Point]:

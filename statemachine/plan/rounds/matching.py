@@ -13,7 +13,7 @@ from konik.statemachine.plan.rounds.first_values import CodeSlice
 from konik.statemachine.plan.rounds.loops import Loop
 
 
-class _Traits(NamedTuple):
+class _LoopTraits(NamedTuple):
     steps: frozenset[Hashable]
     head: tuple[str, ...]
     """The code of its target or its condition."""
@@ -22,7 +22,7 @@ class _Traits(NamedTuple):
     """Its statements and its helper's arguments."""
 
 
-_RELATIONS: Final[tuple[Callable[[_Traits, _Traits], bool], ...]] = (
+_RELATIONS: Final[tuple[Callable[[_LoopTraits, _LoopTraits], bool], ...]] = (
     lambda old, new: old.code == new.code,
     lambda old, new: old.steps == new.steps and old.head == new.head,
     lambda old, new: old.steps == new.steps,
@@ -50,15 +50,15 @@ def match(olds: list[Loop], news: list[Loop]) -> dict[Loop, list[Loop]]:
     return {old: [pairs[old]] if old in pairs else doubts.get(old, []) for old in olds}
 
 
-def _traits(loop: Loop) -> _Traits:
+def _traits(loop: Loop) -> _LoopTraits:
     head = [loop.target] if loop.iterator else [each.code for each in loop.head.following if each.kind == "test"]
     arguments = sorted(CodeSlice(loop, [name]).signature for name in loop.live if name.startswith("%"))
     code = digest([loop.version.shape(each) for each in loop.body if not each.is_idle], arguments)
     steps = frozenset(label(each.node.node) for each in loop.steps)
-    return _Traits(steps, tuple(map(shape, head)), len(loop.enclosing), code)
+    return _LoopTraits(steps, tuple(map(shape, head)), len(loop.enclosing), code)
 
 
-def _keep_their_positions(olds: list[_Traits], news: list[_Traits]) -> bool:
+def _keep_their_positions(olds: list[_LoopTraits], news: list[_LoopTraits]) -> bool:
     """Returns whether the loops are nested alike, and none has moved to the position of another."""
     if [each.depth for each in olds] != [each.depth for each in news]:
         return False

@@ -12,7 +12,7 @@ from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.rounds import step_pairs, steps
 from konik.statemachine.plan.rounds.budget import VisitBudget
 from konik.statemachine.plan.rounds.carry import LoopComparison, Override, Remark
-from konik.statemachine.plan.rounds.comparison import Comparison
+from konik.statemachine.plan.rounds.comparison import SwitchPlanner
 from konik.statemachine.plan.rounds.graph import Point
 from konik.statemachine.plan.rounds.loops import Loop
 from konik.statemachine.plan.rounds.transfer import HeapTransfer
@@ -35,7 +35,7 @@ def compare(old: Plan, new: Plan, pinned: frozenset[str] = frozenset(), head: st
     if (found := cached.pop((pinned, head), None)) is None:
         if len(cached) >= _CACHED_PER_PAIR_MAX:
             del cached[next(iter(cached))]  # The least recently used.
-        found = _ReleasedComparison(VisitBudget(), pinned, head).result(old, new)
+        found = _ReleasedPlanner(VisitBudget(), pinned, head).result(old, new)
     cached[pinned, head] = found
     return found
 
@@ -44,7 +44,7 @@ def of_run(origin: SwitchOrigin, old: Plan, new: Plan) -> LoopComparison:
     return compare(old, new, frozenset(origin.pinned), origin.head) if origin.pinned else compare(old, new)
 
 
-class _ReleasedComparison(Comparison):
+class _ReleasedPlanner(SwitchPlanner):
     _match = staticmethod(matching.match)
     _variables = ReleasedVariables
 
