@@ -1,6 +1,5 @@
 """Plays a script with deploys on the state machine, and compares what has happened with `oracle.py`."""
 
-import ast
 import json
 from decimal import Decimal
 from functools import lru_cache
@@ -16,11 +15,12 @@ from konik.sdk import from_value, to_value
 from konik.statemachine import limits
 from konik.statemachine.engines.python.live.switches import attempts
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.rounds.comparison import compare
+from konik.statemachine.runs import switch_plans
 from konik.statemachine.storage import keys, tables
 from konik.statemachine.version import KNOWN
 from tests.migrations.cluster import KEY, ROOT, Cluster, arguments_of, is_live
 from tests.migrations.comparison import Violation
+from tests.migrations.rounds import safety
 from tests.migrations.rounds.oracle import Promise, Release, Rule, Undecided, World
 from tests.migrations.rounds.programs import LINES_MAX, ORDINARY, SETTABLE
 from tests.migrations.rounds.versions import Version, original
@@ -106,7 +106,7 @@ class SwitchingCluster(Cluster):
             plan, code = release.plans[name], release.plans[name].spec.fingerprint
             olds = {it.numbers[name]: it for it in earlier if it.plans.get(name, plan).spec.fingerprint != code}
             # A dry run omits the versions without runs, but an old parent can still start such a child.
-            loops = {numbers: compare(it.plans[name], plan).loops.values() for numbers, it in olds.items()}
+            loops = {numbers: _announced(it.plans[name], plan) for numbers, it in olds.items()}
             carries = [each.carry for found in loops.values() for each in found if each.carry]
             required = {each.consent for it in self._dry_run(id, ()) for each in it.refusals}
             accepts_all = accepts or bool(required)
@@ -185,12 +185,9 @@ class SwitchingCluster(Cluster):
         for path in version.paths(version.functions[name.replace("-", "_")].body):
             if (id := path[-1].id) == version.periodic_loop:
                 around = [found[each.id] for each in path if each.id in found]
-                # A run finishes its old sequence, so what changes with that sequence needs a consent.
-                sequences = [ast.unparse(each.iter) for each in path if isinstance(each, ast.For)]
-                has_new_fee = any(each.name == "change_constant" for each in edits)
-                may_ask = has_new_fee and any("FEE" in each or "tiers" in each for each in sequences)
+                allowed = () if safety.is_single_edit(version, new.version) else ("reset:", "value:")
                 asked = [each.carry.consents for each in around if each.carry]
-                if not any(all(may_ask and "finishes the old" in it.text for it in each) for each in asked):
+                if not any(all(it.consent.startswith(allowed) for it in each) for each in asked):
                     remarks = [each.obstacles or each.carry.consents for each in around]
                     raise Violation("an ordinary edit is not refused", str(remarks))
                 begins_with_wait = all(each.version.begins_with_wait(id) for each in (old, new))
@@ -273,6 +270,13 @@ class SwitchingCluster(Cluster):
         return switches, published
 
 
+def _announced(old, new):
+    """Returns the engine's claims, which are under test. They say when a run switches, not whether it may."""
+    return switch_plans.compare(
+        *(switch_plans.copy_from(switch_plans.serialized(x)) for x in (old, new))
+    ).loops.values()
+
+
 def _consents_of_single_runs(carries):
     """A `set` or an earlier switch can make a run need these. The oracle models what happens with them."""
     names = {each.name for carry in carries for each in carry.variables if original(each.name) in SETTABLE}
@@ -284,10 +288,7 @@ def _consents_of_single_runs(carries):
 def _promise(loop, accepts):
     consents = frozenset(each.consent for each in loop.carry.consents) if loop.carry else frozenset()
     switches = loop.carry is not None and (accepts or not consents)
-    asked = loop.carry.consents if loop.carry and not switches else ()
-    is_about_values = all("finishes the old" in each.text and each.consent.startswith("reset:") for each in asked)
-    unless_set = frozenset(each.consent.removeprefix("reset:") for each in asked if is_about_values)
-    return Promise(switches, bool((switches or unless_set) and loop.carry.waits), consents, unless_set)
+    return Promise(switches, bool(switches and loop.carry.waits), consents)
 
 
 def _numbers(id):

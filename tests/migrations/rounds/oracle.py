@@ -1,6 +1,7 @@
 """Runs a workflow on CPython: the old code up to the start of a round, and the new code from there.
 
 From the engine it takes only the loops at which a deploy has promised a switch, and which runs retracing has moved.
+It does not trust that promise: `safety.py` and the ledgers decide whether a switch without a consent was safe.
 """
 
 import ast
@@ -21,6 +22,7 @@ from konik.sdk import Aborted, Task
 from konik.sdk.language.primitives import NotInTime
 from tests.migrations.cluster import KEY
 from tests.migrations.comparison import Violation
+from tests.migrations.rounds import safety
 from tests.migrations.rounds.variables import FirstValues
 from tests.migrations.rounds.versions import Version, blocks, original
 
@@ -44,8 +46,6 @@ class Promise(NamedTuple):
     switches: bool
     at_wait: bool
     consents: frozenset[str]
-    unless_set: frozenset[str]
-    """The variables whose new values are the only obstacle. A run in which they were all set switches anyway."""
 
 
 class Rule(NamedTuple):
@@ -496,20 +496,10 @@ class Run:
             return None
         promise = promises[self._paths(self.version, path[-1]).index(path) if len(set(promises)) > 1 else 0]
         self._has_tried = True
-        is_set = promise.unless_set and promise.unless_set <= {each.rpartition(".")[2] for each in self.pinned}
-        if is_set and not self._feeds_a_constant(promise.unless_set, path):
-            promise = promise._replace(switches=True, consents=frozenset())
         if promise.switches and self.number == 0 and self.world.sleeping_handlers:
             self.world.features.add("a running handler delays the switch")
             return None
         return promise if promise.switches else None
-
-    def _feeds_a_constant(self, names, path):
-        """Whether a recomputed variable gets its first value from one of these, so that their lines still count."""
-        constant = _first_values(self.version, self.workflow, path, frozenset(self.pinned)).constant
-        assignments = (each for each in self.version.statements if isinstance(each, ast.Assign))
-        values = (each.value for each in assignments if getattr(each.targets[0], "id", "") in constant)
-        return any(getattr(it, "id", "").rpartition(".")[2] in names for each in values for it in ast.walk(each))
 
     def _durations(self):
         """Of the current wait, as it would compute them now. A handler or an operator may have changed a variable."""
@@ -583,6 +573,9 @@ class Run:
         }
         recomputed = {it for it in new.constant if constant.get(original(it)) not in (None, repr(first[it]))} | reset
         kept = {name: values[original(name)] for name in version.variables - recomputed if original(name) in values}
+        is_unasked = not consents and version is self.world.rules[self._spec].release.version
+        if is_unasked and (danger := safety.danger(self.version, path[-1], version, target[-1], recomputed)):
+            self.world.stop(Violation("a dangerous switch needs a consent", danger))
         if recomputed:
             self.world.features.add("a recomputed value differs")
         # A new name for a kept list must not become a second list.

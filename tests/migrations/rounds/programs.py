@@ -231,7 +231,7 @@ ORDINARY = (
     *("change_constant", "change_duration", "change_word", "change_result", "add_step", "add_event"),
     *("add_variable", "add_compensation", "add_logging", "add_parameter"),
 )
-"""After one of these edits, runs must switch at the periodic loop, and need no consent."""
+"""After one of these edits, runs must switch at the periodic loop, and need no consent for a single line."""
 EDITS = (
     *ORDINARY,
     "hasten_race",

@@ -100,3 +100,24 @@ def test_a_refactoring_changes_no_run(group):
     pairs = permutations(SPELLINGS[group], 2)
     changed = [(old, new) for old, new in pairs if any(calls(old, new, day) != calls(old) for day in (0, 2))]
     assert not changed, "\n".join(map(str, changed))
+
+
+INSTALMENTS = (
+    "for _ in range({n}): charge(12 // {n}); sleep(DAY)",
+    "count = {n}; part = 12 // count\nfor _ in range(count): charge(part); sleep(DAY)",
+    "for part in [12 // {n}] * {n}: charge(part); sleep(DAY)",
+    "n = 0\nwhile n < {n}: charge(12 // {n}); n += 1; sleep(DAY)",
+    "n = {n}\nwhile n: part = 12 // {n}; charge(part); n -= 1; sleep(DAY)",
+    "n = 0\nwhile True:\n    charge(12 // {n}); n += 1; sleep(DAY)\n    if n >= {n}: break",
+    "n = 0; part = (look() + 5) // {n}\nwhile n < {n}: charge(part); n += 1; sleep(DAY)",
+    "end = datetime.now(UTC) + {n} * DAY\nwhile datetime.now(UTC) < end: charge(12 // {n}); sleep(DAY)",
+)
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("old", INSTALMENTS)
+def test_no_other_number_of_instalments_changes_their_sum(old):
+    def total(new):
+        return sum(call[1] for call in calls(old.format(n=6), new.format(n=3), 1)[-1] if call[0] == "charge")
+
+    assert [new for new in INSTALMENTS if total(new) != 12] == []

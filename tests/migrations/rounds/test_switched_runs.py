@@ -1,7 +1,11 @@
 """A run that switches does what CPython does with the old code for some rounds, and the new code after them."""
 
+from functools import cache
+
 import pytest
 
+from konik.statemachine.plan.rounds.paired_edits import PairedEdits
+from konik.statemachine.runs import switch_plans
 from tests.campaigns import FIRST_SEED, sized
 from tests.migrations.rounds import campaigns
 from tests.samples import sample
@@ -96,3 +100,16 @@ RARE_CASES = {
 @pytest.mark.parametrize("name", RARE_CASES)
 def test_the_oracle_models_a_rare_case(name):
     campaigns.check_seed(RARE_CASES[name]).require_no_failure()
+
+
+@pytest.mark.thorough
+def test_a_first_value_that_a_handler_can_change_during_the_wait_for_a_lock_is_kept():
+    campaigns.check_seed(434086, "change_constant").require_no_failure()
+
+
+@pytest.mark.thorough
+def test_the_oracle_notices_if_the_engine_does_not_ask(monkeypatch):
+    monkeypatch.setattr(PairedEdits, "remarks", lambda self: ())
+    monkeypatch.setattr(switch_plans, "compare", cache(switch_plans.compare.__wrapped__))
+    failures = (each for seed in range(40) for each in campaigns.check_seed(seed, "change_constant", 1).failures)
+    assert any(each.violation.rule == "a dangerous switch needs a consent" for each in failures)

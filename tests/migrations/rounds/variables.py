@@ -119,6 +119,8 @@ class FirstValues:
             elif isinstance(statement, ast.Try):
                 self._forget([] if block is statement.body else statement.body)
                 self.changed |= self._written([it for each in inside if each is not block for it in each])
+            elif isinstance(statement, ast.With) and "lock" in ast.unparse(statement.items[0]):
+                self.known -= self._during_steps  # A handler can run while the run waits for the lock.
             elif helper := version.helper(statement):
                 self.changed |= self._written(getattr(statement, "targets", ()))
                 pairs = zip(version.parameters[helper.name], statement.value.args, strict=True)
