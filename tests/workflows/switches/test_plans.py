@@ -134,7 +134,7 @@ def test_a_first_value_that_can_have_read_a_set_variable_is_kept_too(started):
 
 
 def secret():
-    pin: Annotated[str, Var(masked=True)] = note("1")
+    pin: Annotated[str, Var(masked=True)] = "1234"
     count = 0
     while pin:
         count += charge(1)
