@@ -67,30 +67,6 @@ def definitions_of(function: FunctionType) -> tuple[tuple[str, ...], list[Defini
     return lines, _definitions(lines).get((code.co_firstlineno, code.co_name), [])
 
 
-@lru_cache(maxsize=4_096)
-def syntax_of(function: FunctionType) -> tuple[ast.AST, ...]:
-    """Returns all nodes of the function's body in their order, or none if it has no source. Raises SourceLost.
-
-    Lambdas with the same line and the same number of parameters count as one function.
-    """
-    roots: list[ast.AST] = []
-    for each in definitions_of(function)[1]:
-        if len(each.args.posonlyargs + each.args.args) == function.__code__.co_argcount:
-            roots += [each.body] if isinstance(each, ast.Lambda) else each.body
-    nodes: list[ast.AST] = []
-    pending = roots[::-1]
-    while pending:
-        nodes.append(node := pending.pop())
-        pending += reversed(list(ast.iter_child_nodes(node)))
-    return tuple(nodes)
-
-
-def names_in(function: FunctionType) -> list[str]:
-    """Returns the variables and attributes that the function's body names. Raises SourceLost."""
-    nodes = (each for each in syntax_of(function) if isinstance(each, ast.Name | ast.Attribute))
-    return list(dict.fromkeys(each.id if isinstance(each, ast.Name) else each.attr for each in nodes))
-
-
 @cache
 def is_library(module: str) -> bool:
     """Whether an imported module is part of Python, or is installed in its environment."""

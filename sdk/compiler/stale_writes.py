@@ -17,7 +17,7 @@ from konik.api.programs.tree import Expression, Statement
 from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.ir import Block, Thread, Variable
 from konik.sdk.compiler.translator import Translator
-from konik.sdk.source_files import is_stub, syntax_of
+from konik.sdk.source_files import SourceLost, definitions_of, is_stub
 
 _PATH_LENGTH_MAX = 8
 _PATHS_MAX = 32
@@ -199,7 +199,11 @@ class Flow:
         function = inspect.unwrap(getattr(called.function, "__func__", called.function))
         if not inspect.isfunction(function) or is_stub(function):
             return True
-        return any(isinstance(each, ast.Await | ast.AsyncWith | ast.AsyncFor) for each in syntax_of(function))
+        try:
+            nodes = [node for each in definitions_of(function)[1] for node in ast.walk(each)]
+        except SourceLost:  # The write keeps its guard, as it does if the function has no source.
+            return False
+        return any(isinstance(each, ast.Await | ast.AsyncWith | ast.AsyncFor) for each in nodes)
 
     def _adopted(self, value: _Value, branches: Sequence[Thread], start: Site) -> _Value:
         """What a branch has read before a step counts as read by its parent, at the start of the branches."""

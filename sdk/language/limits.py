@@ -107,9 +107,6 @@ class Limit(_Block):
     any other count.
     """
 
-    _is_in_use = False
-    """Whether this process has made a limit. Until then, no task's source needs to be read for one."""
-
     def __init__(
         self, name: str, *, concurrent: int | None = None, rate: Rate | None = None, lock: bool | None = None
     ) -> None:
@@ -124,7 +121,6 @@ class Limit(_Block):
             raise WorkflowError(f"the limit {name} needs concurrent=1 to be a lock")
         self.name, self.concurrent, self.rate = name, concurrent, rate
         self._is_no_lock = concurrent == 1 and lock is False
-        Limit._is_in_use = True
 
     def __call__(
         self, key: object = None, *, cost: int = 1, priority: int = 0, share: object = None, weight: int = 1

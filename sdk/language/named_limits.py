@@ -1,15 +1,14 @@
 """Finds the limits that the body of a task may take, so that they are declared with the task."""
 
-import ast
 import inspect
 from collections.abc import Iterator
 from contextlib import suppress
-from functools import lru_cache
 from types import FunctionType, MethodType, ModuleType
 from typing import Any
 
 from konik.sdk.language.limits import Limit, Permit, permits_of
-from konik.sdk.source_files import SourceLost, is_library, names_in, syntax_of
+from konik.sdk.released_bytecode import all_names_in, has_with_statement
+from konik.sdk.source_files import is_library
 
 
 def named_limits(function: object) -> list[Limit]:
@@ -17,8 +16,6 @@ def named_limits(function: object) -> list[Limit]:
 
     Code can name a limit for another purpose, so one of those functions must have a `with` statement.
     """
-    if not Limit._is_in_use:  # pyright: ignore[reportPrivateUsage]
-        return []
     found, has_block = list[Limit](), False
     pending: list[tuple[Any, tuple[str, ...]]] = [(function, ())]
     seen = set[tuple[int, tuple[str, ...]]]()
@@ -33,10 +30,10 @@ def named_limits(function: object) -> list[Limit]:
         elif kind is MethodType:
             pending.append((value.__func__, ()))
             if isinstance(value.__func__, FunctionType):
-                pending.append((value.__self__, _read(value.__func__)[0]))
+                pending.append((value.__self__, all_names_in(value.__func__.__code__)))
         elif kind is FunctionType and _is_own(value.__globals__.get("__name__"), own_package):
-            names, has_with = _read(value)
-            has_block |= has_with
+            names = all_names_in(value.__code__)
+            has_block |= has_with_statement(value.__code__)
             pending += [(each, names) for each in _variables(value, names)]
         elif kind is dict:
             pending += [(each, ()) for each in value.copy().values() if type(each) in (Limit, Permit)]
@@ -51,8 +48,7 @@ def _class_of(value: object) -> Any:
 
 
 def _variables(function: FunctionType, names: tuple[str, ...]) -> Iterator[object]:
-    local = {*function.__code__.co_varnames, *function.__code__.co_cellvars, *function.__code__.co_freevars}
-    yield from (function.__globals__[name] for name in names if name in function.__globals__ and name not in local)
+    yield from (function.__globals__[name] for name in names if name in function.__globals__)
     yield from function.__defaults__ or ()
     for cell in function.__closure__ or ():
         with suppress(ValueError):  # The variable has no value yet.
@@ -71,15 +67,6 @@ def _attributes(value: Any, names: tuple[str, ...], own_package: str) -> Iterato
             yield MethodType(attribute, value)
         elif attribute is not None:
             yield attribute
-
-
-@lru_cache(maxsize=4_096)
-def _read(function: FunctionType) -> tuple[tuple[str, ...], bool]:
-    """Returns the names in the function, and whether it has a `with`. One without source may take any global."""
-    with suppress(SourceLost):
-        if nodes := syntax_of(function):
-            return tuple(names_in(function)), any(isinstance(each, ast.With | ast.AsyncWith) for each in nodes)
-    return tuple(function.__globals__), True
 
 
 def _package(module: object) -> str:

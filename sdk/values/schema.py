@@ -3,8 +3,6 @@
 `statemachine/programs/codec/linker.py` gives the grammar of the descriptions.
 """
 
-import ast
-import builtins
 import enum
 import types
 import warnings
@@ -16,7 +14,7 @@ from typing import Any
 from uuid import UUID
 
 from konik.sdk.errors import TaskSignatureError, ValueConversionError
-from konik.sdk.source_files import syntax_of
+from konik.sdk.released_bytecode import uses_only_constants
 from konik.sdk.values import transfers
 from konik.sdk.values.codec.choices import Enumeration, has_missing_hook, is_portable
 from konik.sdk.values.codec.classes import RecordShape, Slot
@@ -304,7 +302,6 @@ def _reading(annotation: Any) -> Generator[None]:
 
 _SCALARS = (str, bytes, int, float, bool, Decimal, UUID, date, datetime, time, timedelta, timezone)
 _COLLECTIONS = (list, dict, set, frozenset, tuple)
-_NOT_CONSTANT = (ast.Global, ast.Import, ast.ImportFrom, ast.FunctionDef, ast.ClassDef, ast.Lambda, ast.GeneratorExp)
 
 
 def constant_default(field: Field) -> object:
@@ -331,20 +328,8 @@ def _is_constant(factory: Any, enclosing: tuple[Any, ...]) -> bool:
         record = record_of(factory)
         factories = [field.factory for field in record.fields.values() if field.factory is not None]
         return record.validator is None and all(_is_constant(each, (*enclosing, factory)) for each in factories)
-    return isinstance(factory, types.FunctionType) and _uses_only_constants(factory, enclosing)
-
-
-def _uses_only_constants(function: types.FunctionType, enclosing: tuple[Any, ...]) -> bool:
-    """Whether its source names only its own variables, scalars, members of enums and constant factories."""
-    code = function.__code__
-    if code.co_argcount or code.co_freevars or not (nodes := syntax_of(function)):
+    if not isinstance(factory, types.FunctionType):
         return False
-    members = set[str]()
-    for name in {each.id for each in nodes if isinstance(each, ast.Name)}.difference(code.co_varnames):
-        used = function.__globals__.get(name, getattr(builtins, name, None))
-        if isinstance(used, enum.EnumType):
-            members.update(used.__members__)
-        elif type(used) not in _SCALARS and not _is_constant(used, (*enclosing, function)):
-            return False
-    attributes = {each.attr for each in nodes if isinstance(each, ast.Attribute)}
-    return attributes <= members and not any(isinstance(each, _NOT_CONSTANT) for each in nodes)
+    return uses_only_constants(
+        factory, lambda used: type(used) in _SCALARS or _is_constant(used, (*enclosing, factory))
+    )

@@ -1,4 +1,4 @@
-"""The SDK and the test kit read no frames and no bytecode. Both change with each version of Python or a library."""
+"""Only listed files of the SDK and the test kit read frames or bytecode, which change with Python and libraries."""
 
 import re
 from pathlib import Path
@@ -14,6 +14,8 @@ EXCEPTIONS = {
     "sdk/cli/sources.py": {"-packages"},
     # Release 0.4.0 has stored these digests.
     "sdk/compiler/factory_digests.py": {"getclosurevars"},
+    # Released programs depend on these checks, also for functions without a source file.
+    "sdk/released_bytecode.py": {"import dis", "co_code", "co_consts", "co_names"},
     # It tests whole code objects for equality, to prove that a file is the one that Python has loaded.
     "sdk/source_files.py": {"co_consts"},
     # It prints where an attempt has timed out, and decides nothing.

@@ -16,7 +16,7 @@ from konik.sdk.compiler.translator import Translator, expression
 from konik.sdk.compiler.uses import Operation
 from konik.sdk.errors import TaskException
 from konik.sdk.language.primitives import Failure
-from konik.sdk.source_files import names_in
+from konik.sdk.released_bytecode import names_in
 
 _HOOKS = ("__new__", "__setattr__", "__getattribute__")
 
@@ -125,5 +125,5 @@ def attribute_names(kind: type) -> set[str]:
             found.update(name for name, member in vars(base).items() if not inspect.isfunction(member))
             found.update(inspect.get_annotations(base))
             if inspect.isfunction(initializer := vars(base).get("__init__")):
-                found.update(names_in(inspect.unwrap(initializer)))
+                found.update(names_in(inspect.unwrap(initializer).__code__))
     return found - {"name", "message", "content"} if issubclass(kind, TaskException) else found

@@ -22,7 +22,8 @@ from konik.sdk.compiler.types import IMMUTABLE, Annotation, class_of, common, el
 from konik.sdk.compiler.uses import Operation
 from konik.sdk.errors import WorkflowSyntaxError
 from konik.sdk.language.primitives import Failure
-from konik.sdk.source_files import Definition, names_in
+from konik.sdk.released_bytecode import names_in
+from konik.sdk.source_files import Definition
 from konik.sdk.values import schema
 from konik.sdk.values.records import is_record, library_of, record_of
 
@@ -80,7 +81,7 @@ def _varies(owner: object, name: str) -> bool:
         is_changing = isinstance(first, IMMUTABLE) and first != second
     except Exception:  # Reading it once more reports that.
         return False
-    return is_changing or not _CLOCKS.isdisjoint(names_in(member.fget))
+    return is_changing or not _CLOCKS.isdisjoint(names_in(member.fget.__code__))
 
 
 def _attribute_type(kind: type[object] | None, name: str) -> Annotation:

@@ -22,7 +22,7 @@ from konik.sdk.compiler.translator import NeedsInlining, Translator
 from konik.sdk.compiler.types import is_exception_class
 from konik.sdk.compiler.uses import COMPARISON, Operation, Reach, Use
 from konik.sdk.errors import ValueConversionError, WorkflowError
-from konik.sdk.source_files import names_in, syntax_of
+from konik.sdk.released_bytecode import assigns_attribute
 from konik.sdk.values import schema
 from konik.sdk.values.codec.classes import RecordShape, Slot
 from konik.sdk.values.codec.compiler import shape_of
@@ -135,13 +135,8 @@ def is_assigned_by(kind: type, name: str) -> bool:
     """Whether a method of the class assigns to an attribute of this name."""
     for _, member in own_members(kind):
         function = inspect.unwrap(getattr(member, "__func__", member))
-        for each in syntax_of(function) if inspect.isfunction(function) else ():
-            if isinstance(each, ast.Attribute) and isinstance(each.ctx, ast.Store) and each.attr == name:
-                return True
-            # A frozen class assigns with `object.__setattr__(self, "name", …)`.
-            if isinstance(each, ast.Constant) and each.value == name:
-                if {"setattr", "__setattr__"}.intersection(names_in(function)):
-                    return True
+        if inspect.isfunction(function) and assigns_attribute(function.__code__, name):
+            return True
     return False
 
 
