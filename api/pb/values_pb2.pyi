@@ -1,3 +1,4 @@
+import builtins as _builtins
 import datetime
 
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
@@ -119,7 +120,7 @@ class VariableValue(_message.Message):
     map: Map
     time_zone: str
     tags: str
-    unset: bytes
+    unset: _builtins.bytes
     def __init__(self, json_obj: _Optional[str] = ..., json_arr: _Optional[str] = ..., double: _Optional[float] = ..., bool: bool = ..., str: _Optional[str] = ..., int: _Optional[int] = ..., bytes: _Optional[bytes] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., utc_timestamp: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., struct: _Optional[_Union[Struct, _Mapping]] = ..., array: _Optional[_Union[Array, _Mapping]] = ..., map: _Optional[_Union[Map, _Mapping]] = ..., time_zone: _Optional[str] = ..., tags: _Optional[str] = ..., unset: _Optional[bytes] = ...) -> None: ...
 
 class Map(_message.Message):

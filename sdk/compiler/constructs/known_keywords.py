@@ -18,7 +18,7 @@ def keywords_in(node: ast.expr, to: Translator) -> Keywords | None:
         case ast.Dict() if all(map(_is_string, node.keys)):
             return {ast.literal_eval(key): value for key, value in zip(node.keys, node.values, strict=True) if key}
         case ast.Dict() if all(key is None or _is_string(key) for key in node.keys):
-            entries += zip((key and ast.literal_eval(key) for key in node.keys), node.values, strict=True)
+            entries += zip((ast.literal_eval(key) if key else None for key in node.keys), node.values, strict=True)
         case ast.Call(args=[] | [_]) if to.object_at(node.func) is dict:
             entries += [(None, each) for each in node.args]
             entries += [(each.arg, each.value) for each in node.keywords]
