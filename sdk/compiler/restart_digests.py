@@ -14,6 +14,7 @@ from typing import Any
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.programs import tree, walker
 from konik.api.programs.tree import Assignable, Statement
+from konik.sdk.values.type_json import record_id
 from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.constructs.deadlines import DEADLINE_REACHED
 from konik.sdk.compiler.ir import Variable
@@ -253,8 +254,9 @@ class _Slicer:
         found = [code, *(each for id, each in module.functions.items() if id.endswith("__"))]
         for part in found:
             for node in walker.walk_values(part):
+                id = node.class_id if isinstance(node, tree.New) else record_id(node)
                 match node:
-                    case tree.New(id) | ["record", str(id), *_] if id in module.classes:
+                    case _ if id is not None and id in module.classes:
                         used: list[walker.Code] = [
                             [id, {key: it for key, it in module.classes[id].items() if isinstance(it, bool)}]
                         ]

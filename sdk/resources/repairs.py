@@ -13,7 +13,6 @@ from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, RepairWfRunRequ
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import ThreadSpec, WfSpec
-from konik.api.programs import walker
 from konik.sdk.errors import FailedPrecondition, InvalidArgument, ValueConversionError, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.forms import form_name
@@ -100,6 +99,12 @@ def require_fit(spec: WfSpec, values: Mapping[str, object], types: Mapping[str, 
         raise InvalidArgument("RepairWfRun", grpc.StatusCode.INVALID_ARGUMENT, problem)
 
 
+def _has_sealed_type(spec: WfSpec) -> bool:
+    from konik.api.programs import walker  # It loads msgspec, which a program's start does not need.
+
+    return not _SEALED_KEYS.isdisjoint(walker.scalars_in(json.loads(spec.module or "{}")))
+
+
 def _problems(spec: WfSpec, values: Mapping[str, object], types: Mapping[str, Any]) -> Iterator[str]:
     variables = spec.thread_specs[spec.entrypoint_thread_name].variable_defs
     masked = {each.var_def.name for each in variables if each.var_def.type_def.masked}
@@ -107,7 +112,7 @@ def _problems(spec: WfSpec, values: Mapping[str, object], types: Mapping[str, An
     names = sorted(each.var_def.name for each in variables)
     for name, value in values.items():
         # It may be a misspelt sealed one, and a command that the cluster refuses stays in its log.
-        if name not in names and _SEALED_KEYS.intersection(walker.scalars_in(json.loads(spec.module or "{}"))):
+        if name not in names and _has_sealed_type(spec):
             yield f"the workflow has no variable {abridged(name)}; it has {', '.join(names) or 'none'}"
         declared = types.get(name, object)
         if holds_envelope(declared):  # A client has only its own type for the content of an envelope.

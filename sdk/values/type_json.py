@@ -149,6 +149,15 @@ def _parse_shared(stored: TypeJson, parse: Callable[[TypeJson], Type]) -> Type:
             return Unrecognized(str(stored), (), stored)
 
 
+def record_id(part: object) -> str | None:
+    """Returns the id of the class if this part of a stored type is a record."""
+    match part:
+        case ["record", str(id), *_]:
+            return id
+        case _:
+            return None
+
+
 def parse_field(stored: Mapping[str, Any]) -> Field:
     type = parse_type(stored["type"])
     return Field(stored["name"], type, stored["has_default"], stored.get("attribute"), stored.get("constraints"))
