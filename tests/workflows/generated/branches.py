@@ -109,6 +109,9 @@ STARTS = [
     "calls = [{call}]\n    for n in (1, a):\n        calls.append({call})\n    found = await asyncio.gather(*calls)",
     "call = {call}\n    n = {argument}\n    found = await call",
     "found = first(partial(echo, {argument}), partial(never.wait, {argument}))",
+    "started = asyncio.ensure_future({call})\n    found = await started",
+    "for each in asyncio.as_completed([{call}]):\n        found = await each",
+    "async with asyncio.Semaphore(a + 1), asyncio.BoundedSemaphore(), asyncio.Lock():\n        found = await {call}",
 ]
 BEFORE_START = """\
 n, count, xs, account = a, 0, [1, 2, 3], Account()

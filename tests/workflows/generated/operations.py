@@ -91,6 +91,7 @@ STATEMENTS = [
     "match n or None:\n    case None:\n        v = 0\n    case 1 | 2 as v if n: pass\n    case v: pass",
     "match [{1: Item(n)}, *xs]:\n    case [{1: Item(3)}, *v]:\n        pass\n    case _:\n        v = 0",
     "def add(more):\n    nonlocal v\n    added = echo(more)\n    v += added\n    return v\nv = 1\nv = v + add(n) + v",
+    "import math as maths\nfrom math import gcd as divisor\nv = maths.floor(x) + divisor(n, 6)",
 ]
 OPERANDS = {
     "n": listed("n; n; n; echo(n); (n - 1); len(xs); xs.pop(); (6 // n); call_api(n)"),
