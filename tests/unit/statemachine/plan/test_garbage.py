@@ -49,6 +49,7 @@ _SCALARS: dict[int, Callable[[Random], Any]] = {
     FieldDescriptor.CPPTYPE_INT32: lambda random: random.choice(NUMBERS),
     FieldDescriptor.CPPTYPE_UINT32: lambda random: random.choice((0, 1, 2, 2**32 - 1)),
     FieldDescriptor.CPPTYPE_INT64: lambda random: random.choice([*NUMBERS, 2**63 - 1, -(2**63)]),
+    FieldDescriptor.CPPTYPE_UINT64: lambda random: random.choice([0, 1, 2**64 - 1]),
     FieldDescriptor.CPPTYPE_ENUM: lambda random: random.choice([0, 1, 2, 3, 4, 5, 5, 6, 9, 77]),
     FieldDescriptor.CPPTYPE_BOOL: lambda random: random.random() < 0.5,
     FieldDescriptor.CPPTYPE_DOUBLE: lambda random: random.choice(FRACTIONS),
