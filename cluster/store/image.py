@@ -219,27 +219,6 @@ class Image:
             raise _corrupt(start, ValueError("keys are out of order"))
         return key
 
-    def verify(self, start: bytes, records: int, pause: Callable[[], None] = lambda: None) -> bytes | None:
-        """Verify up to `records` records from `start`. Returns the key to continue at, or None at the end.
-
-        Runs on the state thread, because it may wait for the disk. `pause` is as for `write`. Raises CorruptState.
-        """
-        last = None
-        try:
-            with self._slow_read.cursor() as cursor:
-                for number, (key, record) in enumerate(islice(cursor, records) if cursor.set_range(start) else (), 1):
-                    unseal(key, record)
-                    if key == HEAD:
-                        break
-                    last = key
-                    if number % SLICE_KEYS == 0:
-                        pause()
-        except DAMAGE as error:
-            raise _corrupt(start, error) from error
-        if last is not None and last < start:  # a caller that continued at `last` would loop forever
-            raise _corrupt(start, ValueError("keys are out of order"))
-        return None if last is None else last + b"\0"
-
     def records(
         self, start: bytes, count_max: int, bytes_max: int, pause: Callable[[], None], last: bytes = HEAD
     ) -> list[Record]:

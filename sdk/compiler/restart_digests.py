@@ -14,11 +14,11 @@ from typing import Any
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.programs import tree, walker
 from konik.api.programs.tree import Assignable, Statement
-from konik.sdk.values.type_json import record_id
 from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.constructs.deadlines import DEADLINE_REACHED
 from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.translator import Translator
+from konik.sdk.values.type_json import record_id
 
 _CLOCK = "the clock"
 """Waits write it, and handlers and `now()` read it."""

@@ -289,9 +289,9 @@ _START = (
 _SNAPSHOTS = (
     Mutant(
         "no copy is made of a damaged state",
-        "konik.cluster.store.image",
-        "                    unseal(key, record)\n                    if key == HEAD",
-        "                    if key == HEAD",
+        "konik.cluster.store.packing",
+        "elif crc32c(page[start : end + size]) != RESIDUE:",
+        "elif False:",
         SNAPSHOT + "test_no_copy_is_made_of_a_damaged_state",
     ),
     Mutant(
