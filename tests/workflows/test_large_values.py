@@ -56,6 +56,7 @@ def cost(flow, count, monkeypatch):
     return result, sum(fuel), len(sizes), sum(sizes)
 
 
+@pytest.mark.no_oracle
 def test_passing_on_a_megabyte_of_records_costs_no_fuel_or_key_for_each(monkeypatch):
     size = len(json.dumps([asdict(row) for row in fetch.function(12_000)], separators=(",", ":")))
     _, base_fuel, base_keys, _ = cost(pass_on, 100, monkeypatch)

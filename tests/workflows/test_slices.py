@@ -108,6 +108,7 @@ def paused_computations(cluster):
     return [key for key in cluster.engine.view.pairs if key.endswith(wakeups.COMPUTING + keys.number(0))]
 
 
+@pytest.mark.no_oracle
 def test_no_entry_computes_much_more_than_a_slice_and_the_limit_stays_the_same(monkeypatch):
     cluster, spent, spend = Cluster(spinning), [0], Meter.spend
 

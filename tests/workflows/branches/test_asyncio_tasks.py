@@ -240,6 +240,7 @@ def test_a_semaphore_without_slots_is_an_incident():
     assert len(cluster.incidents()) == 1
 
 
+@pytest.mark.no_oracle
 def test_a_released_slot_wakes_only_one_waiter(monkeypatch):
     evaluated, evaluate = [], waits.condition
     monkeypatch.setattr(waits, "condition", lambda *given: evaluated.append(1) or evaluate(*given))
