@@ -64,11 +64,12 @@ def delete(
     """
     start, end = period(since, until)
     assert end is not None
-    name = ask_cluster(server, certificates, lambda client: current_spec(client, workflow)).id.name
     try:
-        operations = deletions.select(name, status, start, end)
+        deletions.select(workflow, status, start, end)  # A mistake in the options needs no cluster.
     except ValueError as error:
         raise UsageError(str(error)) from None
+    name = ask_cluster(server, certificates, lambda client: current_spec(client, workflow)).id.name
+    operations = deletions.select(name, status, start, end)
     with spinner("Counting the runs…"):
         count = ask_cluster(server, certificates, lambda client: deletions.count(client, operations))
     runs = f"{counted(count)} of {name}"

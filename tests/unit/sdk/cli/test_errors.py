@@ -31,6 +31,7 @@ WRONG = {
     "--config": NOWHERE,
     "--data-dir": A_FILE,
     "--directory": A_FILE,
+    "--event": "=nameless",
     "--http": "1822",
     "--json": NOWHERE,
     "--file": NOWHERE,
@@ -61,6 +62,11 @@ RIGHT = {
     "url": "http://127.0.0.1/hooks",
 }
 """What makes sense as an argument of that name. The others are files."""
+
+REQUIRED = {"--keep": "7d", "--status": "completed", "--to": "charge", "--until": "2020-01-01"}
+"""What makes sense for an option, where a command requires it."""
+WITH_SUBJECT = ("resume", "retention set", "retention reset", "queue pause", "queue resume", "queue abort", "queue move")
+"""These need their optional argument, unless an option takes its place."""
 
 ANY_TEXT = {
     "--after",
@@ -105,10 +111,12 @@ def options(command: Any) -> list[str]:
 def needed(command: Any) -> list[str]:
     """Arguments with which nothing is wrong as yet."""
     arguments = [each.name for each in command.params if each.param_type_name == "argument" and each.required]
+    arguments += ["name" for each in WITH_SUBJECT if COMMANDS[tuple(each.split())] is command]
+    required = [each.opts[0] for each in command.params if each.required and each.opts[0] in REQUIRED]
     return [
         *(RIGHT.get(name, A_FILE) for name in arguments),
         *(("--config", A_FILE) if "--config" in options(command) else ()),
-        *(("--to", "charge") if any(each.opts[0] == "--to" and each.required for each in command.params) else ()),
+        *(word for option in required for word in (option, REQUIRED[option])),
     ]
 
 
