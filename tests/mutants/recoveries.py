@@ -51,8 +51,7 @@ MUTANTS = (
         "konik.statemachine.runs.permits.sweeps",
         "if partition != routing.own_number(context.txn):",
         "if False:",
-        SIMULATION,
-        first_seed=11,
+        "engine/partitions/test_limits.py::test_a_request_that_a_recovered_partition_has_lost_is_served",
     ),
     Mutant(
         "a recovery skips the terms of the lost entries",

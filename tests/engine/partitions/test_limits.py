@@ -19,6 +19,8 @@ from tests.engine import permits
 from tests.engine.partitions import routed
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.partitions.splitting import Splitting, visible
+from tests.engine.partitions.recovering import Survivor
+from tests.engine.reading import status_of
 from tests.samples import sample
 
 SECOND = timedelta(seconds=1)
@@ -127,3 +129,25 @@ def test_no_permit_is_granted_beyond_its_limit_or_left_behind(seed):
             story.report()
     cluster.wait(60)
     permits.check_nothing_is_left(*story.views)
+
+
+@workflow
+def rest(key: int) -> None:
+    with imports(key):
+        sleep(SECOND)
+
+
+def test_a_request_that_a_recovered_partition_has_lost_is_served():
+    cluster = Partitioned(2)
+    home, other = cluster.partitions
+    finish(register_workflows(EngineClient(home), [rest.compiled]))
+    cluster.deliver()
+    survivor = Survivor(other)
+    ids = [cluster.run_id(0, f"run{number}") for number in range(KEYS * (imports.concurrent + 1))]
+    for number, id in enumerate(ids):
+        home.start(id, "rest", key=number % KEYS)
+    cluster.deliver()
+    survivor.recover()
+    for _ in range(60):
+        cluster.wait(1)
+    assert {status_of(home, id) for id in ids} == {"COMPLETED"}
