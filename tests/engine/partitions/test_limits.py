@@ -18,8 +18,8 @@ from konik.testing.engine import Refused
 from tests.engine import permits
 from tests.engine.partitions import routed
 from tests.engine.partitions.harness import Partitioned
-from tests.engine.partitions.splitting import Splitting, visible
 from tests.engine.partitions.recovering import Survivor
+from tests.engine.partitions.splitting import Splitting, visible
 from tests.engine.reading import status_of
 from tests.samples import sample
 

@@ -65,7 +65,15 @@ RIGHT = {
 
 REQUIRED = {"--keep": "7d", "--status": "completed", "--to": "charge", "--until": "2020-01-01"}
 """What makes sense for an option, where a command requires it."""
-WITH_SUBJECT = ("resume", "retention set", "retention reset", "queue pause", "queue resume", "queue abort", "queue move")
+WITH_SUBJECT = (
+    "resume",
+    "retention set",
+    "retention reset",
+    "queue pause",
+    "queue resume",
+    "queue abort",
+    "queue move",
+)
 """These need their optional argument, unless an option takes its place."""
 
 ANY_TEXT = {
