@@ -125,7 +125,7 @@ _FIELDS_BY_LIMIT: Final = {
         SearchWorkflowEventRequest.bookmark SearchWorkflowMigrationPlanRequest.bookmark
         PreviewMigrationRequest.bookmark ListLimitsRequest.bookmark ListLimitKeysRequest.bookmark
         ListCallsRequest.bookmark
-        ListClaimsRequest.bookmark ReadStreamRequest.after StreamChunk.pieces[] Header.value
+        ListClaimsRequest.bookmark ReadStreamRequest.after StreamChunk.pieces[] StreamChunk.tags[] Header.value
     """,
     # First the data, and then the references.
     STORED_BYTES_MAX: """
@@ -187,6 +187,7 @@ _FIELDS_BY_LIMIT: Final = {
         LHPath.path ThreadVarDef.json_indexes ServerACL.resources ServerACL.allowed_actions
         AwaitWorkflowEventRequest.event_def_ids WorkRequest.reports ClassOrigins.paths ClassOrigins.namesakes
         WorkRequest.chunks StreamChunk.pieces RunWfRequest.headers RunWfsRequest.starts WorkRequest.shared_polls
+        StreamChunk.tags
     """,
     DEFINITION_ITEMS_MAX: """
         PutTaskDefRequest.input_vars PutUserTaskDefRequest.fields PutWfSpecRequest.thread_specs

@@ -173,7 +173,7 @@ class Run(Generic[R]):
                 items = [each for each in items if each.task_guid != item.task_guid]
             elif item.HasField("json"):
                 items.append(item)
-        return [decode(stream, each.json) for each in items]
+        return [decode(stream, each.json, each.tags) for each in items]
 
     @property
     def logs(self) -> list[tuple[str, str]]:

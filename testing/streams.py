@@ -10,7 +10,7 @@ from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.worker_pb2 import StreamChunk
 from konik.sdk.ids import wf_run_id_text
-from konik.sdk.language.pieces import Sink
+from konik.sdk.language.pieces import Sink, append_to
 from konik.statemachine.queries.shared.stream_cursors import StreamPosition, is_wanted
 from konik.statemachine.storage.encoding import milliseconds
 
@@ -35,7 +35,7 @@ class Streams:
                 chunk.offset = counts[name] = counts[name] + text
             else:
                 chunk.offset, counts[name] = counts[name], counts[name] + 1
-                chunk.pieces.append(text)
+                append_to(chunk, text)
             if (found := run()) is not None:
                 self._chunks.setdefault(_identity(found), {})[next(self._numbers)] = chunk
 

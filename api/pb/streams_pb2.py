@@ -26,7 +26,7 @@ from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__
 from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16konik/v1/streams.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\"V\n\x11ReadStreamRequest\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\r\n\x05\x61\x66ter\x18\x03 \x01(\t\"\xdc\x01\n\x0cStreamPieces\x12*\n\x05items\x18\x01 \x03(\x0b\x32\x1b.konik.v1.StreamPieces.Item\x12\x0f\n\x07is_last\x18\x02 \x01(\x08\x1a\x8e\x01\n\x04Item\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x11\n\ttask_guid\x18\x02 \x01(\t\x12\x0e\n\x04json\x18\x03 \x01(\tH\x00\x12\x12\n\x08is_reset\x18\x04 \x01(\x08H\x00\x12\x10\n\x06missed\x18\x05 \x01(\x04H\x00\x12\x14\n\nhas_failed\x18\x07 \x01(\x08H\x00\x12\x0e\n\x06\x63ursor\x18\x06 \x01(\tB\t\n\x07\x63ontent\"}\n\x17GetStreamAddressRequest\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x0c\n\x04name\x18\x02 \x01(\t\x12.\n\nexpires_at\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"\x1d\n\rStreamAddress\x12\x0c\n\x04path\x18\x01 \x01(\t\"d\n\x0bStreamGrant\x12\x0e\n\x06tenant\x18\x01 \x01(\t\x12\x11\n\tprincipal\x18\x02 \x01(\t\x12\x32\n\x07request\x18\x03 \x01(\x0b\x32!.konik.v1.GetStreamAddressRequest\"\xe0\x02\n\x0cStreamCursor\x12\x34\n\x07\x62uffers\x18\x01 \x03(\x0b\x32#.konik.v1.StreamCursor.BuffersEntry\x12.\n\x07outputs\x18\x02 \x03(\x0b\x32\x1d.konik.v1.StreamCursor.Output\x12.\n\x07retries\x18\x03 \x03(\x0b\x32\x1d.konik.v1.StreamCursor.Output\x12\x15\n\rhas_forgotten\x18\x04 \x01(\x08\x1as\n\x06Output\x12\n\n\x02id\x18\x01 \x01(\x06\x12\x16\n\x0e\x61ttempt_number\x18\x02 \x01(\x05\x12\x0e\n\x06offset\x18\x03 \x01(\x04\x12\x13\n\x0bis_complete\x18\x04 \x01(\x08\x12\x0c\n\x04name\x18\x05 \x01(\t\x12\x12\n\nhas_failed\x18\x06 \x01(\x08\x1a.\n\x0c\x42uffersEntry\x12\x0b\n\x03key\x18\x01 \x01(\x07\x12\r\n\x05value\x18\x02 \x01(\x04:\x02\x38\x01\x32\xa2\x01\n\x07Streams\x12\x45\n\nReadStream\x12\x1b.konik.v1.ReadStreamRequest\x1a\x16.konik.v1.StreamPieces\"\x00\x30\x01\x12P\n\x10GetStreamAddress\x12!.konik.v1.GetStreamAddressRequest\x1a\x17.konik.v1.StreamAddress\"\x00\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16konik/v1/streams.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\"V\n\x11ReadStreamRequest\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\r\n\x05\x61\x66ter\x18\x03 \x01(\t\"\xea\x01\n\x0cStreamPieces\x12*\n\x05items\x18\x01 \x03(\x0b\x32\x1b.konik.v1.StreamPieces.Item\x12\x0f\n\x07is_last\x18\x02 \x01(\x08\x1a\x9c\x01\n\x04Item\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x11\n\ttask_guid\x18\x02 \x01(\t\x12\x0e\n\x04json\x18\x03 \x01(\tH\x00\x12\x12\n\x08is_reset\x18\x04 \x01(\x08H\x00\x12\x10\n\x06missed\x18\x05 \x01(\x04H\x00\x12\x14\n\nhas_failed\x18\x07 \x01(\x08H\x00\x12\x0e\n\x06\x63ursor\x18\x06 \x01(\t\x12\x0c\n\x04tags\x18\x08 \x01(\tB\t\n\x07\x63ontent\"}\n\x17GetStreamAddressRequest\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x0c\n\x04name\x18\x02 \x01(\t\x12.\n\nexpires_at\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"\x1d\n\rStreamAddress\x12\x0c\n\x04path\x18\x01 \x01(\t\"d\n\x0bStreamGrant\x12\x0e\n\x06tenant\x18\x01 \x01(\t\x12\x11\n\tprincipal\x18\x02 \x01(\t\x12\x32\n\x07request\x18\x03 \x01(\x0b\x32!.konik.v1.GetStreamAddressRequest\"\xe0\x02\n\x0cStreamCursor\x12\x34\n\x07\x62uffers\x18\x01 \x03(\x0b\x32#.konik.v1.StreamCursor.BuffersEntry\x12.\n\x07outputs\x18\x02 \x03(\x0b\x32\x1d.konik.v1.StreamCursor.Output\x12.\n\x07retries\x18\x03 \x03(\x0b\x32\x1d.konik.v1.StreamCursor.Output\x12\x15\n\rhas_forgotten\x18\x04 \x01(\x08\x1as\n\x06Output\x12\n\n\x02id\x18\x01 \x01(\x06\x12\x16\n\x0e\x61ttempt_number\x18\x02 \x01(\x05\x12\x0e\n\x06offset\x18\x03 \x01(\x04\x12\x13\n\x0bis_complete\x18\x04 \x01(\x08\x12\x0c\n\x04name\x18\x05 \x01(\t\x12\x12\n\nhas_failed\x18\x06 \x01(\x08\x1a.\n\x0c\x42uffersEntry\x12\x0b\n\x03key\x18\x01 \x01(\x07\x12\r\n\x05value\x18\x02 \x01(\x04:\x02\x38\x01\x32\xa2\x01\n\x07Streams\x12\x45\n\nReadStream\x12\x1b.konik.v1.ReadStreamRequest\x1a\x16.konik.v1.StreamPieces\"\x00\x30\x01\x12P\n\x10GetStreamAddress\x12!.konik.v1.GetStreamAddressRequest\x1a\x17.konik.v1.StreamAddress\"\x00\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -38,21 +38,21 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_READSTREAMREQUEST']._serialized_start=89
   _globals['_READSTREAMREQUEST']._serialized_end=175
   _globals['_STREAMPIECES']._serialized_start=178
-  _globals['_STREAMPIECES']._serialized_end=398
+  _globals['_STREAMPIECES']._serialized_end=412
   _globals['_STREAMPIECES_ITEM']._serialized_start=256
-  _globals['_STREAMPIECES_ITEM']._serialized_end=398
-  _globals['_GETSTREAMADDRESSREQUEST']._serialized_start=400
-  _globals['_GETSTREAMADDRESSREQUEST']._serialized_end=525
-  _globals['_STREAMADDRESS']._serialized_start=527
-  _globals['_STREAMADDRESS']._serialized_end=556
-  _globals['_STREAMGRANT']._serialized_start=558
-  _globals['_STREAMGRANT']._serialized_end=658
-  _globals['_STREAMCURSOR']._serialized_start=661
-  _globals['_STREAMCURSOR']._serialized_end=1013
-  _globals['_STREAMCURSOR_OUTPUT']._serialized_start=850
-  _globals['_STREAMCURSOR_OUTPUT']._serialized_end=965
-  _globals['_STREAMCURSOR_BUFFERSENTRY']._serialized_start=967
-  _globals['_STREAMCURSOR_BUFFERSENTRY']._serialized_end=1013
-  _globals['_STREAMS']._serialized_start=1016
-  _globals['_STREAMS']._serialized_end=1178
+  _globals['_STREAMPIECES_ITEM']._serialized_end=412
+  _globals['_GETSTREAMADDRESSREQUEST']._serialized_start=414
+  _globals['_GETSTREAMADDRESSREQUEST']._serialized_end=539
+  _globals['_STREAMADDRESS']._serialized_start=541
+  _globals['_STREAMADDRESS']._serialized_end=570
+  _globals['_STREAMGRANT']._serialized_start=572
+  _globals['_STREAMGRANT']._serialized_end=672
+  _globals['_STREAMCURSOR']._serialized_start=675
+  _globals['_STREAMCURSOR']._serialized_end=1027
+  _globals['_STREAMCURSOR_OUTPUT']._serialized_start=864
+  _globals['_STREAMCURSOR_OUTPUT']._serialized_end=979
+  _globals['_STREAMCURSOR_BUFFERSENTRY']._serialized_start=981
+  _globals['_STREAMCURSOR_BUFFERSENTRY']._serialized_end=1027
+  _globals['_STREAMS']._serialized_start=1030
+  _globals['_STREAMS']._serialized_end=1192
 # @@protoc_insertion_point(module_scope)

@@ -23,7 +23,7 @@ class ReadStreamRequest(_message.Message):
 class StreamPieces(_message.Message):
     __slots__ = ("items", "is_last")
     class Item(_message.Message):
-        __slots__ = ("name", "task_guid", "json", "is_reset", "missed", "has_failed", "cursor")
+        __slots__ = ("name", "task_guid", "json", "is_reset", "missed", "has_failed", "cursor", "tags")
         NAME_FIELD_NUMBER: _ClassVar[int]
         TASK_GUID_FIELD_NUMBER: _ClassVar[int]
         JSON_FIELD_NUMBER: _ClassVar[int]
@@ -31,6 +31,7 @@ class StreamPieces(_message.Message):
         MISSED_FIELD_NUMBER: _ClassVar[int]
         HAS_FAILED_FIELD_NUMBER: _ClassVar[int]
         CURSOR_FIELD_NUMBER: _ClassVar[int]
+        TAGS_FIELD_NUMBER: _ClassVar[int]
         name: str
         task_guid: str
         json: str
@@ -38,7 +39,8 @@ class StreamPieces(_message.Message):
         missed: int
         has_failed: bool
         cursor: str
-        def __init__(self, name: _Optional[str] = ..., task_guid: _Optional[str] = ..., json: _Optional[str] = ..., is_reset: bool = ..., missed: _Optional[int] = ..., has_failed: bool = ..., cursor: _Optional[str] = ...) -> None: ...
+        tags: str
+        def __init__(self, name: _Optional[str] = ..., task_guid: _Optional[str] = ..., json: _Optional[str] = ..., is_reset: bool = ..., missed: _Optional[int] = ..., has_failed: bool = ..., cursor: _Optional[str] = ..., tags: _Optional[str] = ...) -> None: ...
     ITEMS_FIELD_NUMBER: _ClassVar[int]
     IS_LAST_FIELD_NUMBER: _ClassVar[int]
     items: _containers.RepeatedCompositeFieldContainer[StreamPieces.Item]

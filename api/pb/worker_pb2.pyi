@@ -34,7 +34,7 @@ class WorkRequest(_message.Message):
     def __init__(self, worker: _Optional[_Union[_task_requests_pb2.PollTaskRequest, _Mapping]] = ..., reports: _Optional[_Iterable[_Union[_task_requests_pb2.ReportTaskRun, _Mapping]]] = ..., polls: _Optional[int] = ..., held: _Optional[_Union[HeldAttempts, _Mapping]] = ..., chunks: _Optional[_Iterable[_Union[StreamChunk, _Mapping]]] = ..., tasks: _Optional[_Union[_task_requests_pb2.TaskSet, _Mapping]] = ..., process: _Optional[str] = ..., shared_polls: _Optional[_Iterable[bytes]] = ..., withdraws: bool = ...) -> None: ...
 
 class StreamChunk(_message.Message):
-    __slots__ = ("task_run_id", "attempt_number", "scheduled_at", "name", "offset", "pieces", "is_complete", "has_failed")
+    __slots__ = ("task_run_id", "attempt_number", "scheduled_at", "name", "offset", "pieces", "is_complete", "has_failed", "tags")
     TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     ATTEMPT_NUMBER_FIELD_NUMBER: _ClassVar[int]
     SCHEDULED_AT_FIELD_NUMBER: _ClassVar[int]
@@ -43,6 +43,7 @@ class StreamChunk(_message.Message):
     PIECES_FIELD_NUMBER: _ClassVar[int]
     IS_COMPLETE_FIELD_NUMBER: _ClassVar[int]
     HAS_FAILED_FIELD_NUMBER: _ClassVar[int]
+    TAGS_FIELD_NUMBER: _ClassVar[int]
     task_run_id: _ids_pb2.TaskRunId
     attempt_number: int
     scheduled_at: _timestamp_pb2.Timestamp
@@ -51,7 +52,8 @@ class StreamChunk(_message.Message):
     pieces: _containers.RepeatedScalarFieldContainer[str]
     is_complete: bool
     has_failed: bool
-    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., attempt_number: _Optional[int] = ..., scheduled_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., name: _Optional[str] = ..., offset: _Optional[int] = ..., pieces: _Optional[_Iterable[str]] = ..., is_complete: bool = ..., has_failed: bool = ...) -> None: ...
+    tags: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., attempt_number: _Optional[int] = ..., scheduled_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., name: _Optional[str] = ..., offset: _Optional[int] = ..., pieces: _Optional[_Iterable[str]] = ..., is_complete: bool = ..., has_failed: bool = ..., tags: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class HeldAttempts(_message.Message):
     __slots__ = ("process", "attempts")

@@ -2561,6 +2561,7 @@ export interface StreamPieces_Item {
   missed?: string;
   hasFailed?: boolean;
   cursor?: string;
+  tags?: string;
 }
 
 export interface Struct {

@@ -22,7 +22,7 @@ from concurrent.futures import CancelledError
 from contextlib import ExitStack
 from contextvars import ContextVar
 from hashlib import blake2b
-from typing import Annotated, Any, Final, Literal, NoReturn, NotRequired, Self, TypedDict, TypeVar
+from typing import Annotated, Any, Final, Literal, NoReturn, NotRequired, Self, TypeVar, cast
 
 from konik.sdk.agents.context_changes import Change, Snapshot, Watcher
 from konik.sdk.agents.run_matching import Origin, Run, Runs, current_run
@@ -68,7 +68,7 @@ _ANNOTATIONS: Final[dict[Marking, Any]] = {
 _enclosing: ContextVar["Call | None"] = ContextVar("enclosing_call", default=None)
 
 
-class Record(TypedDict):
+class Record(pieces.Kept):
     """The value of a checkpoint. Only the console reads `arguments`, `shown` and `ms`."""
 
     id: str
@@ -76,8 +76,6 @@ class Record(TypedDict):
     arguments: str
     shown: str
     data: Any
-    streamed: NotRequired[list[pieces.Written]]
-    """What a tool has written to streams."""
     ms: NotRequired[int]
     """How long the call took."""
     series: NotRequired[str]
@@ -289,7 +287,7 @@ class Journal:
         await _checkpoint(key, value, marking)
         self._has_stored_call |= record["kind"] != "graph"
 
-    def kept(self, streamed: pieces.Recording, beside: object) -> list[pieces.Written]:
+    def kept(self, streamed: pieces.Recording, beside: object) -> pieces.Kept:
         """Returns the pieces that fit into a record with this content."""
         return streamed.kept(0 if Marking.STORED in self._marking else len(to_json(beside).encode()))
 
@@ -400,7 +398,7 @@ class Call:
         self._started = time.monotonic()
         self._exits.callback(_enclosing.reset, _enclosing.set(self))
         if self.record is not None:
-            pieces.replay(self.record.get("streamed", ()))
+            pieces.replay(self.record)
         elif self.kind == "tool":  # A model's text is part of its result.
             self._before = self._watcher.snapshot()
             self._exits.enter_context(pieces.copied_to(self._streamed))
@@ -427,8 +425,7 @@ class Call:
             record["effects"] = effects
         if self._before is not None and (changes := self._watcher.since(self._before, is_alone=self.is_alone)):
             record["changes"] = changes
-        if streamed := self.journal.kept(self._streamed, record):
-            record["streamed"] = streamed
+        cast(pieces.Kept, record).update(self.journal.kept(self._streamed, record))
         await self.journal.save(self.name, record)
         self.record = record
 

@@ -128,7 +128,8 @@ class NodeCalls:
     def unfinished(self) -> dict[str, Any]:
         """The next turn is another task, so it must not write this one's pieces again."""
         records: list[object] = [
-            {**each, "streamed": (), "changes": []} for each in itertools.chain(*self._records.values())
+            {**each, "streamed": (), "streamed_tags": {}, "changes": []}
+            for each in itertools.chain(*self._records.values())
         ]
         return {"records": records, "answers": dump(self._answers, self.serializer), "usage": self.usage}
 
@@ -140,12 +141,12 @@ class NodeCalls:
         if isinstance(tool := _observer.get(), _Observed):  # The node is inside a tool, which may never store a result.
             used, tool.usage = tool.usage, used
             self._add(used)
-        return {"ids": ids, "text": "", "streamed": streamed, "usage": used}
+        return {"ids": ids, "text": "", "usage": used, **streamed}
 
     def on_node_replayed(self, finished: dict[str, Any] | None) -> None:
         if finished is not None:
             write(self._stream, finished["text"])  # Release 0.3.0 stores and requires it.
-            replay(finished.get("streamed", ()))
+            replay(finished)
             self._add(finished.get("usage", [0, 0, 0]))
             for id in finished["ids"]:
                 if (record := self.journal.unmatched.pop(id, None)) is not None:
@@ -277,7 +278,7 @@ class NodeCalls:
         self._count(record)
         self._records.setdefault(node, []).append(record)
         with sent_to(self._streamed[node]):
-            replay(record.get("streamed", ()))
+            replay(record)
         if isinstance(target, BaseChatModel) and call.id not in self._earlier:
             if (stream := self._stream_of(target, config)) is not None:
                 call.on_answer(stream, result.text)

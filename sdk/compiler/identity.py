@@ -8,7 +8,6 @@ The analysis ignores the order of statements. If it errs, a run stores objects t
 """
 
 import hashlib
-import json
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterable, Sequence
 from typing import Any
@@ -17,6 +16,7 @@ from konik.api.programs import tree, walker
 from konik.api.programs.tree import Assignable, Expression
 from konik.sdk.compiler import catalog, effects, ir
 from konik.sdk.compiler.ir import Constant, Variable
+from konik.sdk.compiler.module import digested_json
 from konik.sdk.compiler.source import Source
 from konik.sdk.compiler.translator import Translator
 from konik.sdk.compiler.types import Annotation, is_immutable
@@ -262,8 +262,7 @@ class Identities:
         for value, constant in first.items():
             if value in named or counts[value] > 1:
                 # A run that migrates keeps the object for as long as the module has an equal one.
-                stored = json.loads(json.dumps(constant, default=ir.as_json), object_hook=_without_unset)
-                digest = hashlib.blake2b(json.dumps(stored).encode(), digest_size=8).hexdigest()
+                digest = hashlib.blake2b(digested_json(constant, ir.as_json), digest_size=8).hexdigest()
                 equals[digest] += 1
                 keys[value] = f"{digest}-{equals[digest]}"
         for constant in {id(each): each for each in self._constants}.values():
@@ -271,10 +270,6 @@ class Identities:
                 constant.code = tree.Restore(new.class_id, new.fields, False)  # Validation would copy its lists.
             if id(constant.value) in keys:
                 constant.code = tree.SharedConstant(keys[id(constant.value)], constant.code)
-
-
-def _without_unset(fields: dict[str, Any]) -> dict[str, Any]:
-    return {name: each for name, each in fields.items() if name != tree.UNSET_KEY}
 
 
 def _called_through_classes(entries: Iterable[dict[str, Any]]) -> set[str]:

@@ -29,6 +29,7 @@ from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.messages import without_unset
 from konik.sdk.values.codec.shape import Dialect
+from konik.sdk.values.codec.tags import UNSET
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.narrowing import class_of
 from konik.sdk.values.records import (
@@ -131,8 +132,10 @@ class Module:
         if kind not in self.class_ids:
             self.class_ids[kind] = id = unique(kind.__name__, self.class_ids.values())
             try:
-                is_exception = issubclass(kind, BaseException)
-                self.classes[id] = self._exception(kind) if is_exception else schema.describe_class(kind, self.class_id)
+                if issubclass(kind, BaseException):
+                    self.classes[id] = self._exception(kind)
+                else:
+                    self.classes[id] = schema.describe_class(kind, self.class_id, self.may_improve)
             except (TaskSignatureError, UnreadableAnnotation):
                 del self.class_ids[kind]
                 raise
@@ -272,6 +275,20 @@ class Module:
         except NotData:
             return False
         return True
+
+
+def digested_json(code: object, lowered: Callable[[tree.Node], object]) -> bytes:
+    """Serializes code and class entries without their unset fields, which the digests of release 0.4.0 lack."""
+
+    def released(entry: dict[str, Any]) -> dict[str, Any]:
+        entry.pop(tree.UNSET_KEY, None)
+        if entry.keys() >= {"type", "compare", "default_tags"}:  # A field of the class table.
+            entry["default_tags"] = [tag for tag in entry["default_tags"] if tag[1] != UNSET]
+            if not entry["default_tags"]:
+                del entry["default_tags"]
+        return entry
+
+    return json.dumps(json.loads(json.dumps(code, default=lowered), object_hook=released)).encode()
 
 
 def _item_order(item: Expression) -> str:

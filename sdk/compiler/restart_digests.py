@@ -17,7 +17,9 @@ from konik.api.programs.tree import Assignable, Statement
 from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.constructs.deadlines import DEADLINE_REACHED
 from konik.sdk.compiler.ir import Variable
+from konik.sdk.compiler.module import digested_json
 from konik.sdk.compiler.translator import Translator
+from konik.sdk.values.codec.messages import without_unset
 from konik.sdk.values.type_json import record_id
 
 _CLOCK = "the clock"
@@ -49,7 +51,9 @@ def restart_digests(to: Translator, inputs: Iterable[Variable], request: PutWfSp
     If the handlers affect any digest, "%body" has all digests again, for a run in which no handler has started.
     """
     declared = {each.var_def.name: each.var_def for each in request.thread_specs[to.threads[0].name].variable_defs}
-    defaults = {each: declared[each.name].default_value.SerializeToString(deterministic=True) for each in inputs}
+    defaults = {
+        each: without_unset(declared[each.name].default_value).SerializeToString(deterministic=True) for each in inputs
+    }
     context, handlers = json.loads(request.module).get("decimal"), [each for each in to.threads if each.is_handler]
     of_body = _digests(to, _Slicer(to, []), defaults, context)
     found = _digests(to, _Slicer(to, handlers), defaults, context) if handlers else of_body
@@ -80,7 +84,7 @@ def _digest(code: walker.Code, defaults: Mapping[Variable, bytes]) -> str:
             return {"variable": names.setdefault(part, len(names) - len(defaults))}
         return None if isinstance(part, ir.Place) else ir.as_json(part)
 
-    return blake2b(json.dumps(code, default=lowered).encode(), digest_size=16).hexdigest()
+    return blake2b(digested_json(code, lowered), digest_size=16).hexdigest()
 
 
 def _task_defaults(lines: list[_Line]) -> Iterator[tuple[str, walker.Code]]:
@@ -167,7 +171,8 @@ class _Slicer:
                 read = {name for line in kept for name in _fields_read(line.code, record, passed)}
                 entries: list[Any] = self._to.module.classes[id]["fields"] if read <= set(fields) else []
                 unread = {it["name"]: it["default"] for it in entries if "default" in it and it["name"] not in read}
-                return [record, id, [item for item in fields.items() if item not in unread.items()]]
+                given = (item for item in fields.items() if item[0] != tree.UNSET_KEY)
+                return [record, id, [item for item in given if item not in unread.items()]]
             case _:
                 return code
 

@@ -249,7 +249,7 @@ class Parts:
         """Returns the part's checkpoint from an earlier attempt, after repeating its pieces and counting its parts."""
         if (saved := self._find(part)) is not None:
             label = saved.label
-            pieces.replay(label.get("streamed", ()))
+            pieces.replay(label)
             place = _place(label.get("position"), label.get("name", ""), label.get("repeat", 0))
             with self._lock:
                 for name in self._nested.get(place, ()):
@@ -311,7 +311,7 @@ class Parts:
             "within": part.within or None,
             "ambiguous": part.name in self._ambiguous or None,
             "type": inferred,
-            "streamed": streamed.kept(value.ByteSize()) or None,
+            **streamed.kept(value.ByteSize()),
         }
         label = {"name": part.name} | {field: given for field, given in known.items() if given is not None}
         scheduled, sent_label, sent_value = self._scheduled, label, value

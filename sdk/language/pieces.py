@@ -6,13 +6,18 @@ A retry resets the task's streams and skips the finished checkpoints, so it must
 import json
 import threading
 from collections import Counter, deque
-from collections.abc import Callable, Generator, Iterable
+from collections.abc import Callable, Generator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import Final
+from typing import Any, Final, TypedDict
+
+from konik.api.pb.worker_pb2 import StreamChunk
 
 Sink = Callable[[str, str | int], None]
-"""Takes the name of a stream, and a piece as JSON or a number of dropped pieces. Any thread may call it."""
+"""Takes the name of a stream, and a piece or a number of dropped pieces. Any thread may call it.
+
+A piece is one line of JSON. If it has tags, they are a second line.
+"""
 Written = tuple[str, str | int]
 """The arguments of one call of a `Sink`."""
 
@@ -23,6 +28,21 @@ CHECKPOINT_BYTES_MAX: Final = 750_000
 _sink: ContextVar[Sink | None] = ContextVar("sink", default=None)
 _attempts: set[object] = set()
 """Has an item for each attempt that runs in this process."""
+
+
+class Kept(TypedDict, total=False):
+    """The keys that a checkpoint has for its pieces."""
+
+    streamed: list[Written]
+    streamed_tags: dict[str, str]
+    """By index. They are separate, because a released worker sends each string of `streamed` as JSON."""
+
+
+def append_to(chunk: StreamChunk, piece: str) -> None:
+    text, _, tags = piece.partition("\n")
+    if tags:
+        chunk.tags.extend([""] * (len(chunk.pieces) - len(chunk.tags)) + [tags])
+    chunk.pieces.append(text)
 
 
 def current_sink() -> Sink | None:
@@ -72,11 +92,12 @@ def copied_to(copy: Sink) -> Generator[None]:
         yield
 
 
-def replay(recorded: Iterable[Written]) -> None:
+def replay(kept: Mapping[str, Any]) -> None:
     """Writes what `Recording.kept` has returned in an earlier attempt."""
     if (sink := current_sink()) is not None:
-        for name, piece in recorded:
-            sink(name, piece)
+        for index, (name, piece) in enumerate(kept.get("streamed", ())):
+            tags = kept.get("streamed_tags", {}).get(str(index))
+            sink(name, f"{piece}\n{tags}" if tags else piece)
 
 
 class Recording:
@@ -92,11 +113,18 @@ class Recording:
             self._bytes += _size(name, piece)
             self._shrink_to(RECORDED_BYTES_MAX)
 
-    def kept(self, result_bytes: int) -> list[Written]:
+    def kept(self, result_bytes: int) -> Kept:
         """Returns what fits into a checkpoint beside a result of this size."""
         with self._lock:
             self._shrink_to(max(0, CHECKPOINT_BYTES_MAX - result_bytes))
-            return [*self._dropped.items(), *self._written]
+            written: list[Written] = [*self._dropped.items(), *self._written]
+        kept = Kept(streamed=written) if written else Kept()
+        for index, (name, piece) in enumerate(written):
+            text, _, tags = str(piece).partition("\n")
+            if tags:
+                written[index] = name, text
+                kept.setdefault("streamed_tags", {})[str(index)] = tags
+        return kept
 
     def _shrink_to(self, size: int) -> None:
         while self._bytes > size:
@@ -106,4 +134,5 @@ class Recording:
 
 
 def _size(name: str, piece: str | int) -> int:
-    return len(json.dumps((name, piece))) + len(", ")
+    key_of_tags = len('"99999": "", ') if "\n" in str(piece) else 0
+    return len(json.dumps((name, piece))) + len(", ") + key_of_tags

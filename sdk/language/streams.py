@@ -11,7 +11,7 @@ from konik.sdk.logs import logger
 from konik.sdk.names import is_a_name
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect
-from konik.sdk.values.codec.tags import UNSET, split
+from konik.sdk.values.codec.tags import join, split
 from konik.sdk.values.schema import holds_envelope
 
 log = logger(__name__)
@@ -76,10 +76,8 @@ class Stream(Generic[T]):
 def _encode(stream: Stream[T], piece: T) -> str:
     shape = shape_of(stream.content, Dialect.JSON)
     try:
-        document, tags = split(shape.write(piece))
-        if lost := sorted({name for _, name, _ in tags} - {UNSET}):  # A piece is bare JSON, for browsers.
-            warnings.warn(f"a piece of the stream {stream.name} arrives without its tags {lost}", stacklevel=3)
-        shape.read(document, exact=False)  # Otherwise every reader would fail, and the writer would not know.
+        document, tags = split(written := shape.write(piece))
+        shape.read(written, exact=False)  # Otherwise every reader would fail, and the writer would not know.
         text = json.dumps(document, ensure_ascii=False, separators=(",", ":"))
         size = len(text.encode())
     except (ValueConversionError, RecursionError, UnicodeEncodeError) as error:
@@ -88,12 +86,19 @@ def _encode(stream: Stream[T], piece: T) -> str:
         raise ValueConversionError(
             f"a piece of the stream {stream.name} has {size:,} bytes; the limit is {PIECE_BYTES_MAX:,}. Split it"
         )
-    return text
+    if not tags:
+        return text
+    if len(line := json.dumps(tags, separators=(",", ":"))) > PIECE_BYTES_MAX:  # Earlier releases accept such a piece.
+        lost = sorted({name for _, name, _ in tags})
+        warnings.warn(f"a piece of the stream {stream.name} arrives without its tags {lost}. Split it", stacklevel=3)
+        return text
+    return f"{text}\n{line}"
 
 
-def decode(stream: Stream[T], text: str) -> T:
+def decode(stream: Stream[T], text: str, tags: str = "") -> T:
     """Returns the piece that `write` has sent as this JSON. Raises ValueConversionError."""
     try:
-        return cast(T, shape_of(stream.content, Dialect.JSON).read(json.loads(text), exact=False))
+        document = join(json.loads(text), json.loads(tags)) if tags else json.loads(text)
+        return cast(T, shape_of(stream.content, Dialect.JSON).read(document, exact=False))
     except (ValueConversionError, ValueError) as error:
         raise ValueConversionError(f"a piece of the stream {stream.name}: {error}") from None

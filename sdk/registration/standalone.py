@@ -33,7 +33,6 @@ from konik.sdk.registration.specs import latest_version
 from konik.sdk.registration.tasks import register_task
 from konik.sdk.resources.machine_version import RETENTION_RULES, STANDALONE_TASKS, has_version, require_version
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
-from konik.sdk.values.codec.messages import without_unset
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.schema import holds_envelope, is_masked
 
@@ -202,5 +201,5 @@ def public_default(parameter: Parameter) -> VariableValue | None:
     if is_masked(annotation) or holds_envelope(annotation):
         return VariableValue() if default is None else None
     with suppress(KonikError):  # A start that leaves the parameter out reports it.
-        return without_unset(to_value(default, annotation))
+        return to_value(default, annotation)
     return None

@@ -73,7 +73,7 @@ class StreamReader(Generic[T]):
             self.cursor = item.cursor
             if item.HasField("json"):
                 self._task_guid = item.task_guid
-                return decode(self._stream, item.json)
+                return decode(self._stream, item.json, item.tags)
             self.missed += item.missed
             task = self._key(item.task_guid)
             if item.has_failed:

@@ -24,7 +24,7 @@ from konik.sdk.values.codec.enveloped import Enveloped
 from konik.sdk.values.codec.libraries import Delegated
 from konik.sdk.values.codec.secrecy import declares_sealed
 from konik.sdk.values.codec.shape import Dialect, Shape, TypeJson, type_name, walk
-from konik.sdk.values.codec.tags import split
+from konik.sdk.values.codec.tags import UNSET, split
 from konik.sdk.values.codec.wrappers import Wrapper
 from konik.sdk.values.markers import Marking
 from konik.sdk.values.records import MISSING, STRUCTS, Field, is_record, library_of, record_of
@@ -174,16 +174,16 @@ def is_describable(kind: type) -> bool:
         return isinstance(shape, RecordShape) or (isinstance(shape, Enumeration) and is_portable(kind))
 
 
-def describe_class(kind: type, class_id: ClassId) -> dict[str, Any]:
+def describe_class(kind: type, class_id: ClassId, keeps_unset: Callable[[], bool] = lambda: True) -> dict[str, Any]:
     """The class table's entry for a record class or an enum, without its methods and properties.
 
-    Raises TaskSignatureError for any other class.
+    `keeps_unset` is asked if a default has a model with unset fields. Raises TaskSignatureError for other classes.
     """
     if not is_describable(kind):
         raise TaskSignatureError(f"a workflow can pass a {kind.__name__} on, but cannot look inside it or make one")
     bases = [class_id(base) for base in kind.__mro__[1:] if is_own_class(base)]
     with _reading(kind):
-        details = _enum(kind) if issubclass(kind, enum.Enum) else _record(kind, _Describer(class_id))
+        details = _enum(kind) if issubclass(kind, enum.Enum) else _record(kind, _Describer(class_id), keeps_unset)
     return {"name": kind.__name__, "bases": bases, **details}
 
 
@@ -204,7 +204,7 @@ def _enum(kind: type[enum.Enum]) -> dict[str, Any]:
     }
 
 
-def _record(kind: Any, describer: "_Describer") -> dict[str, Any]:
+def _record(kind: Any, describer: "_Describer", keeps_unset: Callable[[], bool]) -> dict[str, Any]:
     record, library, shape = record_of(kind), library_of(kind), shape_of(kind, Dialect.JSON)
     assert isinstance(shape, RecordShape)
     options = {
@@ -224,7 +224,7 @@ def _record(kind: Any, describer: "_Describer") -> dict[str, Any]:
         "frozen": record.is_frozen,
         "eq": record.has_eq,
         "order": record.has_order,
-        "fields": [_field(slot, describer) for slot in shape.slots.values()],
+        "fields": [_field(slot, describer, keeps_unset) for slot in shape.slots.values()],
         **{name: value for name, value in options.items() if value},
     }
 
@@ -240,7 +240,7 @@ def _has_dump_hook(model: Any, shape: RecordShape) -> bool:
     return bool(is_excluding or is_slicing or has_serializer or is_renaming or shape.computed)
 
 
-def _field(slot: Slot, describer: "_Describer") -> dict[str, Any]:
+def _field(slot: Slot, describer: "_Describer", keeps_unset: Callable[[], bool]) -> dict[str, Any]:
     field, shape = slot
     entry = {"name": field.name, "type": describer(shape), "repr": field.is_shown, "compare": field.is_compared}
     if field.written != field.name:
@@ -249,8 +249,12 @@ def _field(slot: Slot, describer: "_Describer") -> dict[str, Any]:
     # Everybody who may read the WfSpec can read a default.
     is_public = default is None or default in ("", [], {}) or not _is_masked(shape)
     if default is not MISSING and is_public:
-        with suppress(ValueConversionError), transfers.defining():
-            entry["default"], tags = split(shape.write_constant(default))
+        with suppress(ValueConversionError):
+            with transfers.defining():
+                entry["default"], tags = split(shape.write_constant(default))
+            unset = [tag for tag in split(shape.write(default))[1] if tag[1] == UNSET]
+            if unset and keeps_unset():
+                tags = unset + tags
             entry |= {"default_tags": tags} if tags else {}
     return entry
 

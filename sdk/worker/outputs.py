@@ -18,6 +18,7 @@ from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SUCCESS, TaskStatus
 from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.api.pb.worker_pb2 import StreamChunk
 from konik.sdk.errors import WorkerError
+from konik.sdk.language.pieces import append_to
 
 KEPT_BYTES_MAX: Final = 1 << 20
 """Beyond this the oldest pieces are dropped, even unsent ones, so that a task never waits."""
@@ -105,7 +106,7 @@ class Output:
             if chunk is None or filled + size > CHUNK_BYTES_MAX or offset > chunk.offset + len(chunk.pieces):
                 chunks.append(chunk := self._chunk(name, offset))
                 filled = 0
-            chunk.pieces.append(text)
+            append_to(chunk, text)
             filling[name] = chunk, filled + size
         if self._status != TASK_RUNNING:
             for name, count in self._counts.items():

@@ -3,7 +3,6 @@
 import json
 from collections import deque
 from datetime import datetime, timedelta, tzinfo
-from uuid import UUID
 
 import pytest
 
@@ -154,4 +153,4 @@ def test_what_cannot_travel_causes_a_warning():
     with pytest.warns(UserWarning, match="Seasonal arrives without its rules"):
         to_value(datetime(2026, 1, 1, tzinfo=Seasonal()))
     with pytest.warns(UserWarning, match="without its tags"):
-        Stream("ids", str | UUID).write(ID)
+        Stream("ids", list[deque[int]]).write([deque(maxlen=1)] * 5_000)

@@ -1,12 +1,18 @@
 """A pydantic model keeps its `model_fields_set` through clients, workflows and workers."""
 
+import json
 import textwrap
 from datetime import timedelta
 
 import pytest
 
+from konik.api.pb.streams_pb2 import StreamPieces
+from konik.api.pb.worker_pb2 import StreamChunk
 from konik.sdk import from_value, to_value
+from konik.sdk.language import pieces
+from konik.statemachine.queries.shared.stream_cursors import StreamPosition
 from konik.testing import Cluster
+from konik.testing.client import finish
 from tests.samples import sample
 from tests.workflows.python import module_of
 from tests.workflows.test_language_versions import activate, cluster_of_version
@@ -14,10 +20,10 @@ from tests.workflows.test_language_versions import activate, cluster_of_version
 PROGRAM = """
 import copy
 from collections import deque
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import timedelta
 from uuid import UUID, uuid4
-from pydantic import BaseModel, Field, model_validator
+from pydantic import BaseModel, Field, RootModel, field_serializer, model_serializer, model_validator
 from konik.sdk import *
 
 class Patch(BaseModel):
@@ -51,6 +57,67 @@ class Plain:
     email: str | None
 
 CLEAR = Patch(email=None)
+changes, changed, saved = Stream("changes", Patch), Event("changed", Patch), WorkflowEvent("saved", Patch)
+
+class Order(BaseModel):
+    patch: Patch = CLEAR
+    made: list[Patch] = Field(default_factory=lambda: [Patch(name="m")])
+
+@dataclass
+class Job:
+    patch: Patch = field(default_factory=Patch)
+
+class Serialized(Stamped):
+    @model_serializer(mode="wrap")
+    def write(self, handler):
+        return handler(self)
+
+class Sorted(BaseModel):
+    patches: list[Patch]
+    note: str = ""
+
+    @field_serializer("patches")
+    def write(self, patches):
+        return sorted(patches, key=lambda each: each.name or "")
+
+class Reversed(RootModel[list[Patch]]):
+    @field_serializer("root")
+    def write(self, patches):
+        return sorted(patches, key=lambda each: each.name or "", reverse=True)
+
+class Rooted(BaseModel):
+    patches: Reversed
+
+class Parsed(BaseModel):
+    patch: Patch
+
+    @model_validator(mode="before")
+    @classmethod
+    def read(cls, data):
+        data["patch"].get("name")
+        return data
+
+class Rejected(Failure):
+    content: Patch
+
+@task
+def reject(patch: Patch) -> None:
+    raise Rejected(patch)
+
+@task
+def clear(patch: Patch = CLEAR) -> str:
+    return save([patch])
+
+@task(retries=1)
+def announce() -> Patch:
+    def write() -> Patch:
+        changes.write(CLEAR)
+        return CLEAR
+
+    patch = task_context().checkpoint(write)
+    if not task_context().attempt_number:
+        raise ConnectionError
+    return patch
 
 @task
 def save(patches: list[Patch]) -> str:
@@ -77,7 +144,7 @@ def drain(patches: deque[Patch]) -> str:
     return save(list(patches))
 
 @workflow
-def child(patch: Patch) -> Patch:
+def child(patch: Patch = CLEAR) -> Patch:
     return patch
 
 @workflow
@@ -96,6 +163,9 @@ BODIES = [
     "return post(envelope) + post(Envelope(note=None))",
     "return drain(queued())",
     "rows = load(20_000).patches['a']; return save([rows[0], rows[-1]])",
+    "order = Order(**{}); return save([order.patch, *order.made, Job().patch, child()]) + clear()",
+    "try: reject(given)\nexcept Rejected as error: return save([error.content])\nreturn ''",
+    "if given.name: restart(Patch(labels=[]))\nreturn save([given, default])",
 ]
 HOUR = timedelta(hours=1)
 
@@ -117,6 +187,78 @@ def test_a_field_that_json_or_an_answer_leaves_out_is_unset():
     run = (cluster := Cluster(shop.flow)).start(shop.flow, {"email": None})
     cluster.answer(shop.Envelope(note="n"))
     assert run.result == """[['email']]{"note":"n"}"""
+
+
+def with_relay(annotation, returns, result):
+    return module_of(
+        f"{PROGRAM}    ...\n@workflow\ndef relay(value: {annotation}) -> {returns}:\n    return {result}\n"
+    )
+
+
+@pytest.mark.parametrize(("kind", "expected"), [("Order", {"email"}), ("Job", set())])
+def test_the_default_of_an_omitted_field_keeps_its_set_fields(kind, expected):
+    shop = with_relay(kind, "Patch", "value.patch")
+    cluster = Cluster(shop.relay)
+    finish(cluster.client().run_wf("relay", {"value": {}}, id="empty"))
+    assert cluster.run(shop.relay, "empty").result.model_fields_set == expected
+
+
+@pytest.mark.parametrize(
+    ("kind", "data"),
+    [
+        ("Serialized", {"email": None}),
+        ("Sorted", {"patches": [{"name": "b"}, {"email": None}]}),
+        ("Rooted", {"patches": [{"email": None}, {"name": "b"}]}),
+        ("Parsed", {"patch": {"email": None}}),
+    ],
+)
+def test_a_model_that_pydantic_writes_or_reads_keeps_its_set_fields(kind, data):
+    shop = with_relay(kind, f"list[{kind}]", "[value]")
+    sent = getattr(shop, kind).model_validate(data)
+    (received,) = Cluster(shop.relay).start(shop.relay, sent).result
+    assert received.model_dump(exclude_unset=True) == sent.model_dump(exclude_unset=True)
+    assert received.model_dump() == sent.model_dump()
+
+
+def test_streams_checkpoints_and_events_keep_the_set_fields():
+    shop = program("saved.throw(announce()); return save([changed.wait('k')])")
+    run = (cluster := Cluster(shop.flow, retries=True)).start(shop.flow, shop.Patch())
+    cluster.skip(HOUR)
+    cluster.send(shop.changed, "k", shop.CLEAR)
+    assert run.result == shop.save([each.content for each in run.events(shop.saved)]) == "[['email']]"
+    assert shop.save(run.stream(shop.changes)) == "[['email']]"
+
+
+def test_released_readers_and_workers_get_plain_json_pieces():
+    chunk, recording, read = StreamChunk(name="s"), pieces.Recording(), StreamPieces()
+    for piece in ("1", "2\n[]", "3"):
+        pieces.append_to(chunk, piece)
+        recording("s", piece)
+    StreamPosition("", "s").read(1, 1, chunk, read)
+    assert [(each.json, each.tags) for each in read.items] == [("1", ""), ("2", "[]"), ("3", "")]
+    assert recording.kept(0)["streamed"] == [("s", "1"), ("s", "2"), ("s", "3")]
+
+
+def test_a_job_has_the_set_fields_of_its_default():
+    shop = program("return clear()")
+    job = Cluster(shop.flow).start(shop.clear)
+    assert job.result == "[['email']]"
+    assert job.variables["patch"].model_fields_set == {"email"}
+
+
+def test_an_answer_can_set_a_field_to_its_default():
+    shop = program("return post(ask(Envelope, group='staff'))")
+    run = (cluster := Cluster(shop.flow)).start(shop.flow, shop.Patch())
+    cluster.answer(shop.Envelope(note=None))
+    assert run.result == '{"note":null}'
+
+
+def test_set_fields_change_no_restart_digest_of_release_0_4():
+    body = "kept = Patch(email='e'); row = {'patch': given}; "
+    body += "restart(Order(**row).patch, CLEAR, Envelope(note=kept.name))"
+    compiled = program(body).flow.compiled
+    new, old = (json.loads(each.request.module)["restarts"] for each in (compiled, compiled.previous))
+    assert new == old
 
 
 def test_other_readers_get_all_fields():

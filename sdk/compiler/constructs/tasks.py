@@ -36,6 +36,7 @@ from konik.sdk.names import is_a_name
 from konik.sdk.registration.standalone import public_default
 from konik.sdk.source_files import declares_workflow
 from konik.sdk.values import schema
+from konik.sdk.values.codec.messages import without_unset
 
 _ID_TYPES = "the id of a child workflow is a string or a UUID. Write str(…)"
 _NEVER_IDS = ("int", "float", "list", "tuple", "set", "dict")
@@ -179,7 +180,7 @@ def _default_digests(task: Task[Any], passed: int) -> Iterator[int]:
     parameters = [each for each in task.parameters if not each.is_context]
     for index, parameter in enumerate(parameters[:passed]):
         if not parameter.has_default_beyond_json and (default := public_default(parameter)) is not None:
-            yield argument_digest(task.name, index, default)
+            yield argument_digest(task.name, index, without_unset(default))
 
 
 def asked_permits(configured: Configured, at: ast.AST, to: Translator) -> list[ir.Permit]:

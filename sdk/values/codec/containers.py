@@ -38,6 +38,8 @@ class Untyped(Shape):
     """`Any`: a value is written by its own class, and read as plain JSON data."""
 
     def write(self, value: object) -> Document:
+        if type(value) is Tagged:
+            return Tagged(self.write(value.document), value.name, value.detail)
         kind = type(value)
         return value if kind in _UNCHANGED else self.compile(kind, self.dialect).dump(value)
 

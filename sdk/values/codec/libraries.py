@@ -18,6 +18,7 @@ from typing import Annotated, Any
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values import transfers
 from konik.sdk.values.annotations import substituted
+from konik.sdk.values.codec import set_fields
 from konik.sdk.values.codec.classes import RecordShape, Slot
 from konik.sdk.values.codec.secrecy import (
     IS_ENCRYPTED,
@@ -39,7 +40,7 @@ from konik.sdk.values.codec.shape import (
     opaque,
     walk,
 )
-from konik.sdk.values.codec.tags import UNSET, Tagged, is_unset, untagged
+from konik.sdk.values.codec.tags import UNSET, Tagged, as_set, is_unset, untagged
 from konik.sdk.values.codec.wrappers import Converted, Foreign, Unsupported
 from konik.sdk.values.narrowing import is_plain_dict, is_plain_list
 from konik.sdk.values.records import Field, record_of
@@ -125,9 +126,19 @@ def _needs_msgspec(kind: Any) -> bool:
     return bool(kind.__struct_config__.array_like) or msgspec.UnsetType in members or msgspec.Raw in members
 
 
-def _dump_model(model: Any, **options: Any) -> Any:
+def _writes_unset() -> bool:
+    """The tags would change the definitions that earlier releases have registered."""
+    return not (transfers.is_defining() or IS_PROBING.get())
+
+
+def _dump_model(model: Any, *, has_models: bool = True, **options: Any) -> Any:
     """pydantic's warning about a value of another type would quote it."""
-    return model.model_dump(mode="json", by_alias=True, round_trip=True, warnings=not IS_ENCRYPTED.get(), **options)
+    dump = partial(model.model_dump, mode="json", by_alias=True, round_trip=True, **options)
+    whole = dump(warnings=not IS_ENCRYPTED.get())
+    if has_models and _writes_unset():
+        with suppress(ValueError):  # A serializer may require every field.
+            return set_fields.marked(whole, dump(warnings=False, exclude_unset=True))
+    return whole
 
 
 def _validate(model: Any, data: object, *, strict: bool | None = None) -> Any:
@@ -152,6 +163,9 @@ class LibraryWritten(Foreign):
         if self._marked_field is not None:
             raise ValueConversionError(self.problem())
         return super().dump(value)
+
+    def read(self, document: Document, exact: bool) -> Any:
+        return set_fields.restored(partial(super().read, exact=exact), document)
 
     def problem(self) -> str | None:
         if self._marked_field is None:
@@ -246,6 +260,11 @@ class ModelShape(RecordShape):
         return {slot.field.name for slot in self.slots.values() if isinstance(slot.shape, Delegated)}
 
     @cached_property
+    def _delegates_models(self) -> bool:
+        declared = (shape.declared for _, shape in self.slots.values() if isinstance(shape, Delegated))
+        return any(isinstance(each, ModelShape | LibraryWritten) for shape in declared for each in walk(shape))
+
+    @cached_property
     def _extra(self) -> Shape:
         """The shape of the extra fields together. Their annotation counts only if it has a `Sealed` part."""
         declared = writable(annotations_of(self.kind).get("__pydantic_extra__")) if self.keeps_extra else None
@@ -262,14 +281,13 @@ class ModelShape(RecordShape):
         untyped = self.compile(Any, Dialect.PYDANTIC)
         own = self._serialized(value) if self._delegated or self._computed else {}
         document: dict[str, Document] = {}
-        # The tags would change the definitions that earlier releases have registered.
-        given = value.__dict__ if transfers.is_defining() or IS_PROBING.get() else value.model_fields_set
+        given = value.model_fields_set if _writes_unset() else value.__dict__
         for key, (field, shape) in self.slots.items():
             if field.name in value.__dict__:
                 is_own = field.name in self._delegated and key in own
                 document[key] = untyped.write(own[key]) if is_own else shape.write(value.__dict__[field.name])
                 if field.name not in given:
-                    document[key] = Tagged(document[key], UNSET, None)
+                    document[key] = Tagged(as_set(document[key]), UNSET, None)
         if extra := value.model_extra:
             # Input under a second name of a field becomes an extra field.
             document |= self._extra.write({key: item for key, item in extra.items() if key not in self._sealed_keys})
@@ -286,15 +304,16 @@ class ModelShape(RecordShape):
         """The delegated and the computed fields, as pydantic writes them. Their code can read the whole model."""
         for name in self._delegated:
             require_unsealed(model.__dict__.get(name), f"pydantic's serializer of {self.name}.{name}")
+        dump = partial(_dump_model, include=self._delegated, has_models=self._delegates_models)
         if IS_ENCRYPTED.get() or not (self.holds_sealed or sealed_class_in(model)):
             computed: dict[str, Any] = model.model_dump(
                 mode="json", by_alias=True, include=set(self._computed), warnings=not IS_ENCRYPTED.get()
             )
-            return computed | _dump_model(model, include=self._delegated)  # type: ignore[no-any-return]
+            return computed | dump(model)  # type: ignore[no-any-return]
         if not self._delegated:  # The receiver computes the computed fields again.
             return {}
         try:
-            return _dump_model(self._without_sealed(model), include=self._delegated)  # type: ignore[no-any-return]
+            return dump(self._without_sealed(model))  # type: ignore[no-any-return]
         except ValueError as error:  # pydantic wraps what a serializer raises.
             raise ValueConversionError(
                 f"a serializer of {self.name} has failed. It cannot read a Sealed part, or a private attribute that "
@@ -322,6 +341,11 @@ class ModelShape(RecordShape):
         unknown, missing = super().distance(document)
         return 0 if self.keeps_extra else unknown, missing
 
+    def read(self, document: Document, exact: bool) -> Any:
+        if self._delegates_models:
+            return set_fields.restored(partial(super().read, exact=exact), document)
+        return super().read(document, exact)
+
     def _build(self, document: Mapping[str, Document], exact: bool) -> Any:
         unset = {slot.field.name for key, slot in self.slots.items() if is_unset(document.get(key))}
         given = [each for each in self._given(document) if not (each[0].field.name in unset and _is_default(*each))]
@@ -345,7 +369,8 @@ class ModelShape(RecordShape):
             # A validator that runs before pydantic's own may expect JSON data.
             if record_of(self.kind).validator is not None:
                 with suppress(ValueConversionError):
-                    return self._validated({slot.field.name: untagged(item) for slot, item in given}, document)
+                    items = {slot.field.name: item for slot, item in given}
+                    return set_fields.restored(lambda each: self._validated(untagged(each), document), items)
             raise
 
     def _validated(self, values: Mapping[str, Any], document: Mapping[str, Document]) -> Any:
@@ -448,6 +473,10 @@ class RootModelShape(ModelShape):
         return self.root.write(_dump_model(value) if self._delegated else value.root)
 
     def read(self, document: Document, exact: bool) -> Any:
+        read = partial(self._read_root, exact=exact)
+        return set_fields.restored(read, document) if self._delegates_models else read(document)
+
+    def _read_root(self, document: Document, exact: bool) -> Any:
         try:
             decoded = self.root.read(document, exact)
         except ValueConversionError:

@@ -20,6 +20,7 @@ from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import same, set_timestamp
 from konik.statemachine.storage.tables import WF_SPECS, wf_spec_prefix
 from konik.statemachine.values import work
+from konik.statemachine.values.value import without_unset
 
 
 @command(
@@ -71,11 +72,13 @@ def _put_for_worker(context: Context, spec: WfSpec) -> WfSpec:
 
 
 def _is_alike(one: WfSpec, other: WfSpec) -> bool:
+    # Released workers send no unset fields, and an upgrade of the SDK is no new version.
+    defaults = [[without_unset(each.default_value) for each in inputs_of(spec)] for spec in (one, other)]
     return (
         one.fingerprint == other.fingerprint
         and (one.retention_policy, one.declares_retention) == (other.retention_policy, other.declares_retention)
         and has_same_options(call_of(one), call_of(other))
-        and [each.default_value for each in inputs_of(one)] == [each.default_value for each in inputs_of(other)]
+        and defaults[0] == defaults[1]
     )
 
 

@@ -99,9 +99,12 @@ class StreamPosition:
         if (missed := chunk.offset - output.offset) > 0:
             output.offset = chunk.offset
             self._item(chunk, into).missed = missed
-        for piece in chunk.pieces[output.offset - chunk.offset :]:
+        for index in range(output.offset - chunk.offset, len(chunk.pieces)):
             output.offset += 1
-            self._item(chunk, into).json = piece
+            item = self._item(chunk, into)
+            item.json = chunk.pieces[index]
+            if index < len(chunk.tags):
+                item.tags = chunk.tags[index]
         if chunk.has_failed and not output.has_failed:
             output.has_failed = True
             self._item(chunk, into).has_failed = True
