@@ -377,6 +377,9 @@ EXACT_WATCHES: Final = Change(5)
 """A change of the heap's size wakes only the conditions that read the clock or a random value."""
 EXPLAINED_EXPIRY: Final = Change(5)
 """The timeout of a wait says if the event can have expired while the run was on its way there."""
+FACTORY_SYNTAX: Final = Change(5)
+"""A migration compares the syntax of the default factories that cannot be compiled, instead of their text."""
+
 UNSET_FIELDS: Final = Change(5)
 """In this language version, a pydantic model knows which of its fields were left to their defaults."""
 

@@ -8,6 +8,7 @@ the cluster or of the SDK changes no workflow. Only a deploy moves unchanged cod
 """
 
 import copy
+import json
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Protocol
@@ -53,6 +54,8 @@ from konik.sdk.registration.tasks import is_stub, register_call, register_unless
 from konik.sdk.registration.zone_rules import Zones, changed_zones, with_latest
 from konik.sdk.resources.machine_version import (
     DECLARATIONS,
+    FACTORIES,
+    FACTORY_SYNTAX,
     IMPROVEMENTS,
     OPTIONAL_LOCKS,
     PROGRAMS,
@@ -177,7 +180,7 @@ async def register_workflows(
             request.allowed_updates = NO_UPDATES  # Its owner may deploy it at this moment.
         elif workflow.is_declaration and current is not None:
             request.if_latest.CopyFrom(current.id)
-        request.module = await _with_zones(client, name, stored_module(workflow, language), known)
+        request.module = await _with_zones(client, name, stored_module(workflow, language, current), known)
         request.fingerprint, request.unless_known = marks[name], not is_deploy
         specs[name] = await client.put_wf_spec(request)
         if is_placeholder:
@@ -263,9 +266,13 @@ def limits_of(workflows: Iterable[CompiledWorkflow]) -> limit_settings.Declarati
     return {each.request.name: each.limits for each in workflows}
 
 
-def stored_module(workflow: CompiledWorkflow, language: int) -> str:
+def stored_module(workflow: CompiledWorkflow, language: int, current: WfSpec | None = None) -> str:
     """In the first language version it has no contract, so that it equals the module that release 0.2.0 stored."""
-    module = with_language(limit_settings.added_to(workflow.request.module, workflow.limits), language)
+    document, stored = json.loads(workflow.request.module), json.loads((current or WfSpec()).module or "{}")
+    # A factory with the same syntax keeps the digest of its text, so that a comment makes no new version.
+    for field, _ in document.get(FACTORY_SYNTAX, {}).items() & stored.get(FACTORY_SYNTAX, {}).items():
+        document[FACTORIES][field] = stored[FACTORIES][field]
+    module = with_language(limit_settings.added_to(json.dumps(document), workflow.limits), language)
     return module if language == PROGRAMS else Contract.declared(workflow.exchanged, workflow.events).added_to(module)
 
 

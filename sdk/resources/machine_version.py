@@ -106,12 +106,18 @@ RESTARTS: Final = "restarts"
 """The key of a module that has digests of the code that computes the arguments of `restart`."""
 
 FACTORIES: Final = "factories"
-"""The key of a module that has digests of the default factories that cannot be compiled."""
+"""The key of a module that has digests of the default factories that cannot be compiled.
+
+They cover the source text, and count only against a version that lacks `FACTORY_SYNTAX`, such as one of release 0.4.0.
+"""
+
+FACTORY_SYNTAX: Final = "factory_syntax"
+"""The key of a module that has digests of the syntax trees of those factories."""
 
 LIMITS: Final = "limits"
 """The key of a module that has the settings of the limits that it declares."""
 
-_SINCE: Final = {EXCEPTIONS: 3, LOCALS: 3, ZONES: 3, MASKS: 4, RESTARTS: 4, FACTORIES: 4, LIMITS: 4}
+_SINCE: Final = {EXCEPTIONS: 3, LOCALS: 3, ZONES: 3, MASKS: 4, RESTARTS: 4, FACTORIES: 4, LIMITS: 4, FACTORY_SYNTAX: 5}
 """The first language version that has each of these keys."""
 
 _ACTIVATION_WAIT_S, _POLL_S = 10.0, 0.05

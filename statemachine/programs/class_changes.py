@@ -76,9 +76,12 @@ class Doubt(NamedTuple):
 
 def doubts(old: Any, new: Any, active: int = version.KNOWN) -> Iterator[Doubt]:
     """Finds renamed fields and changed defaults in the JSON of two modules. A new class may be a renamed one."""
+    # The digests of release 0.4.0 cover comments and layout, so they count only if a module has no others.
+    has_syntax = version.FACTORY_SYNTAX.is_in(active) and "factory_syntax" in old and "factory_syntax" in new
+    digests = "factory_syntax" if has_syntax else "factories"
     before, after = (
         {
-            id: {entry.get("key", entry["name"]): _with_digest(entry, id, each) for entry in cls["fields"]}
+            id: {entry.get("key", entry["name"]): _with_digest(entry, id, each.get(digests)) for entry in cls["fields"]}
             for id, cls in each.get("classes", {}).items()
             if cls["kind"] == "record"
         }
@@ -107,9 +110,8 @@ def doubts(old: Any, new: Any, active: int = version.KNOWN) -> Iterator[Doubt]:
             yield Doubt(name, f"it has received `{name}`{text}", required | {key}, only_if, positions, id, is_misread)
 
 
-def _with_digest(field: dict[str, Any], class_id: str, module: Any) -> dict[str, Any]:
+def _with_digest(field: dict[str, Any], class_id: str, digests: Any) -> dict[str, Any]:
     """A factory that only clients and workers can run has a digest instead of code."""
-    digests = module.get("factories")
     return field | {"digest": digests.get(f"{class_id}.{field['name']}") if type(digests) is dict else None}
 
 

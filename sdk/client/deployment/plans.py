@@ -43,7 +43,7 @@ from konik.sdk.registration.workflows import (
     stored_module,
 )
 from konik.sdk.registration.zone_rules import Zones, with_latest
-from konik.sdk.resources.machine_version import FACTORIES, MASKS, language_of, require_version
+from konik.sdk.resources.machine_version import FACTORIES, FACTORY_SYNTAX, MASKS, language_of, require_version
 from konik.sdk.resources.migrations import Destination
 from konik.sdk.resources.schedules import list_schedules
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
@@ -130,7 +130,7 @@ async def plan_deploy(client: ApiClient, workflows: Sequence[WorkflowFunction[..
     for each, fitting in zip(every, compiled, strict=True):
         current = await latest_version(client, each.name)
         request = copy.deepcopy(fitting.request)
-        request.module, request.fingerprint = stored_module(fitting, language), marks[each.name]
+        request.module, request.fingerprint = stored_module(fitting, language, current), marks[each.name]
         request.module = with_latest(request.module, current)
         is_changed = current is None or not has_same_code(current, request)
         is_changed |= current is not None and _pins_older_child(current, fitting, changes, declared.deployed)
@@ -288,7 +288,7 @@ def refuse(refusals: Sequence[str], force: bool) -> None:
 def has_same_code(one: WfSpec, other: WfSpec | PutWfSpecRequest) -> bool:
     is_same_source = bool(one.fingerprint) and one.fingerprint == other.fingerprint
     modules = json.loads(one.module or "{}"), json.loads(other.module or "{}")
-    is_same_source &= all(modules[0].get(key) == modules[1].get(key) for key in (MASKS, FACTORIES))
+    is_same_source &= all(modules[0].get(key) == modules[1].get(key) for key in (MASKS, FACTORIES, FACTORY_SYNTAX))
     is_same_language = language_of(one.module) == language_of(other.module)
     has_same_zones = Zones.of(one.module) == Zones.of(other.module)
     return is_same_source and is_same_language and has_same_zones and Contract.of(one) == Contract.of(other)
