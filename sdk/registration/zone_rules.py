@@ -22,7 +22,7 @@ class Zones(NamedTuple):
 
     @classmethod
     def of(cls, module: str) -> "Zones":
-        stored: dict[str, Any] = json.loads(module).get(ZONES, {}) if f'"{ZONES}"' in module else {}
+        stored: dict[str, Any] = json.loads(module or "{}").get(ZONES, {})
         entries = [(each.pop("keys"), json.dumps(each)) for each in stored.get("rules", ())]
         return cls(stored.get("tzdata", ""), {key: text for keys, text in entries for key in keys})
 
