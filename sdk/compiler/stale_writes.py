@@ -4,7 +4,6 @@
 alias, only the run can tell. So this module gives candidates, and `write_guards.py` has the run check them.
 """
 
-import ast
 import inspect
 import json
 from collections.abc import Iterable, Mapping, Sequence
@@ -17,7 +16,6 @@ from konik.api.programs.tree import Expression, Statement
 from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.ir import Block, Thread, Variable
 from konik.sdk.compiler.translator import Translator
-from konik.sdk.source_files import SourceLost, definitions_of, is_stub
 
 _PATH_LENGTH_MAX = 8
 _PATHS_MAX = 32
@@ -118,7 +116,7 @@ class Flow:
         """The fields and items that each statement can change. None stands for any item."""
         self._to, self._output = to, _Value()
         self._contested = {variable for thread in to.threads for variable in thread.assigned}
-        """The variables that handlers assign. `constructs/sharing.py` checks those of branches."""
+        """The variables that handlers and asyncio tasks assign. `constructs/sharing.py` checks those of branches."""
         self._sites: dict[int, Site] = {}
         self._values: _Values = {}
         self._exposed: set[Path] = set()
@@ -191,19 +189,10 @@ class Flow:
             self._output = self._output.after_yield()
 
     def _suspends(self, step: ir.Step) -> bool:
-        """Whether the step calls a coroutine that awaits something, or whose code is in another program."""
+        """Whether the step is awaited. Every call of an async task or child suspends, also in a local run."""
         task = self._to.definitions.tasks.get(step.node.task.task_def_id.name)
         called = task or self._to.definitions.children.get(step.node.run_child_wf.wf_spec_name)
-        if called is None or not inspect.iscoroutinefunction(called.function):
-            return False
-        function = inspect.unwrap(getattr(called.function, "__func__", called.function))
-        if not inspect.isfunction(function) or is_stub(function):
-            return True
-        try:
-            nodes = [node for each in definitions_of(function)[1] for node in ast.walk(each)]
-        except SourceLost:  # The write keeps its guard, as it does if the function has no source.
-            return False
-        return any(isinstance(each, ast.Await | ast.AsyncWith | ast.AsyncFor) for each in nodes)
+        return called is not None and inspect.iscoroutinefunction(called.function)
 
     def _adopted(self, value: _Value, branches: Sequence[Thread], start: Site) -> _Value:
         """What a branch has read before a step counts as read by its parent, at the start of the branches."""

@@ -213,6 +213,8 @@ def perform(function: Callable[..., R], args: Any, kwargs: Any, deadline: Deadli
 async def _perform_async(
     function: Callable[..., Awaitable[Any]], args: Any, kwargs: Any, deadline: Deadline, id: str | None
 ) -> Any:
+    if _run.get() is not None:
+        await _suspend()
     with _setting(_run, run := _new_run(id)):
         while True:
             try:
@@ -324,7 +326,20 @@ async def _awaited(call: Coroutine[Any, Any, R]) -> R:
     """Awaits the call of an `async def` task."""
     from konik.sdk.language import task_loop
 
-    return await (task_loop.run(call) if _uses_task_loop.get() else call)
+    try:
+        result = await (task_loop.run(call) if _uses_task_loop.get() else call)
+    except Exception:
+        await _suspend()
+        raise
+    await _suspend()
+    return result
+
+
+async def _suspend() -> None:
+    """An awaited step lets the other coroutines run, as in a cluster, even if its code awaits nothing."""
+    import asyncio
+
+    await asyncio.sleep(0)
 
 
 def add_compensation(compensate: Callable[[], object]) -> None:

@@ -7,7 +7,7 @@ import pytest
 
 from konik.testing import Cluster
 from tests.samples import sample
-from tests.workflows.branches.library import flow_of
+from tests.workflows.branches.library import flow_of, same_as_python
 from tests.workflows.generated.branches import module, outcomes
 from tests.workflows.python import module_of, outcome_of
 from tests.workflows.test_language_versions import activate, cluster_of_version
@@ -58,6 +58,13 @@ def test_coroutines_lose_an_update_exactly_where_python_does(update):
     lines = ["one = Account(1)", f"async def work(each):\n    each.total {update}", start, "return str(one.total)"]
     flow = module_of(module(lines) + SLOW).flow
     assert Cluster(flow).start(flow, 0).result == asyncio.run(flow(0))
+
+
+@pytest.mark.parametrize("called", sample(["fetch", "shout"], every=2))
+def test_an_awaited_step_suspends_whatever_its_code_is(called):
+    work = f"async def work(each):\n  each.items[0] += len(await {called}('a')) > 0"
+    start = "await asyncio.gather(*(work(x) for x in [box, box]))"
+    assert same_as_python(f"box = Box([0])\n{work}\n{start}\nreturn box.items") == [1]
 
 
 def test_the_guard_of_an_earlier_release_stays_until_a_deploy():
