@@ -370,7 +370,7 @@ def _translate_workflow(
     if to.module.has_awaitables:
         awaitables.check(to)
         task_scopes.start_tasks(to)
-        semaphores.release_on_failures(body.body, to)
+        semaphores.finish(body.body, to)
     compensation.guard(thread, exit, to)
     members.resolve(to)
     return inputs

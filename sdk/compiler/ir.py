@@ -45,11 +45,13 @@ class Thread:
     own_item: "Variable | None" = None
     """A variable that has another value for each of those items."""
     assigned: set["Variable"] = field(default_factory=set)
-    """The variables of the workflow's body that this handler assigns."""
+    """The variables of other threads that this handler or asyncio task assigns."""
     mutated: set["Variable"] = field(default_factory=set)
     """The variables of the workflow's body whose objects this handler changes."""
     is_asyncio: bool = False
-    """Whether it is a coroutine of `gather` or of a TaskGroup."""
+    """Whether it is a coroutine of `gather` or of a TaskGroup, an asyncio task, or the code beside such tasks."""
+    handover: "Variable | None" = None
+    """In the body of a workflow with semaphores: a list with the `_resumed` of the latest waiter to get a slot."""
 
     def is_within(self, other: "Thread") -> bool:
         return self is other or (self.parent is not None and self.parent.is_within(other))
@@ -164,6 +166,10 @@ class Step(Compound):
     """The condition under which the step is clean-up. It is no argument, because no data flows from it to the step."""
     is_asyncio_sleep: bool = False
 
+    @property
+    def may_be_cleanup(self) -> bool:
+        return self.node.shielded or self.shielded_if is not None
+
 
 @dataclass
 class If(Compound):
@@ -201,6 +207,12 @@ class Handler:
     body: Block
     only_if: Variable | None = None
 
+    @property
+    def catches_abort(self) -> bool:
+        """False for the clauses that run compensations."""
+        is_users = self.target is not None and self.only_if is None
+        return is_users and (not self.classes or "Aborted" in self.classes)
+
 
 @dataclass
 class Finally:
@@ -219,6 +231,11 @@ class Try(Compound):
     final: Finally | None = None
     needs_edges: bool = False
     """Whether its handlers are reached by failure edges even if it has no step."""
+
+    @property
+    def has_cleanup(self) -> bool:
+        """Whether an abort runs one of its clauses."""
+        return (self.final is not None and self.final.runs_on_failure) or any(x.catches_abort for x in self.handlers)
 
 
 @dataclass(eq=False)

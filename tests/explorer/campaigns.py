@@ -19,6 +19,7 @@ from tests.explorer.constructs import OnInterrupt, Repairable, Until
 from tests.explorer.programs import Program
 from tests.explorer.scripts import Script
 from tests.explorer.search import Space
+from tests.explorer.variants import CreatedTasks
 from tests.straight import oracle
 
 PROGRESS_S = 10
@@ -194,7 +195,7 @@ def _explore(part, job):
         try:
             space = Space(program, part.cluster)
         except WorkflowSyntaxError:
-            if not program.find(Until):
+            if not program.find(Until | CreatedTasks):  # Not every place can have an asyncio task.
                 raise
             return Findings(Counter({"refused workflows": 1}))  # Law 8 allows that for a handler that blocks.
         part.search(space, job)

@@ -30,6 +30,14 @@ SCRIPTS = {
         "[Repairable(), StoredCalls([Task(), Count()], [Wait()])], "
         "[Start(), Migrate(), Fail(0), Rescue(), Succeed(0), Send('a')]"
     ),
+    "rescued-holder-of-a-slot": (
+        "[Repairable(), Bounded([Task()], [Wait()])], [Start(), Fail(0), Rescue(), Succeed(0), Migrate(), Send('a')]"
+    ),
+    "paused-and-migrated-tasks": (
+        "[Repairable(), CreatedTasks([Task(), Undo()], [Wait()])], "
+        "[Start(), Pause(), Succeed(0), Migrate(), Resume(), Abort(), Succeed(0)]"
+    ),
+    "caught-exception-of-a-task": "[Catch([CreatedTasks([Undo(), Task()], [Count()])])], [Start(), Fail(0)]",
     "migrated-race": "[Repairable(), FirstOfItems([Wait()], [Sleep()])], [Start(), Migrate(), Send('a')]",
     "aborted-send": (
         "[Wait('own'), Emit(), Task()], [Start(), Disconnect(), Send('own'), Abort(), Reconnect()], TwoPartitions"

@@ -83,6 +83,34 @@ class StoredCalls(Parallel):
             to.mark(site, "joined")
 
 
+class Bounded(Parallel):
+    """Gathered coroutines that take turns at a semaphore."""
+
+    is_async = True
+
+    def write(self, site, to):
+        names, slots, bounded = self.write_branches(site, to), f"slots_{site.number}", f"bounded_{site.number}"
+        to.line(f"{slots} = asyncio.Semaphore()")
+        with to.indented(f"async def {bounded}(branch) -> int:"), to.indented(f"async with {slots}:", site):
+            to.line("return await branch()")
+        with to.indented(f"if await asyncio.gather({', '.join(f'{bounded}({name})' for name in names)}):", site):
+            to.mark(site, "joined")
+
+
+class CreatedTasks(Parallel):
+    """A function that waits for all its `asyncio.create_task`s, and then raises the first exception among them."""
+
+    is_async = True
+
+    def write(self, site, to):
+        names = self.write_branches(site, to)
+        with to.indented(f"async def join_{site.number}() -> None:"):
+            to.line(f"tasks = [{', '.join(f'asyncio.create_task({name}())' for name in names)}]", site)
+            to.line("await asyncio.gather(*tasks, return_exceptions=True)", site)
+            to.mark(site, "joined", "[each.result() for each in tasks]")
+        to.line(f"await join_{site.number}()")
+
+
 class Varied(NamedTuple):
     """Another campaign, in whose workflows most groups and children are variants, and some statements count or send."""
 
@@ -119,7 +147,7 @@ def _varied(block, random, is_racing):
             kind = _VARIANTS.get(type(each), type(each)) if random.random() < 0.8 else type(each)
             blocks = [_varied(inner, random, is_racing or isinstance(each, First)) for inner in each.blocks]
             if kind is Tasks:
-                kind = type(each) if is_racing else random.choice((Tasks, Tasks, StoredCalls))
+                kind = type(each) if is_racing else random.choice((Tasks, Tasks, StoredCalls, Bounded, CreatedTasks))
             each = kind(*blocks)
         found.append(each)
         if not isinstance(each, Deadline | OnInterrupt | Repairable | Raise) and random.random() < 0.6:

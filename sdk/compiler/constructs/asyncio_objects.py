@@ -8,8 +8,6 @@ import ast
 from dataclasses import dataclass
 from typing import Any
 
-from konik.api.pb.wf_spec_pb2 import Node, WaitForConditionNode
-from konik.api.programs import tree
 from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.task_groups import Unsupported
@@ -31,6 +29,13 @@ class Awaitable:
 
 
 @dataclass(eq=False)
+class Tally:
+    """Counts the tasks that a cancellation would leave running in asyncio."""
+
+    _unawaited: int
+
+
+@dataclass(eq=False)
 class Future(Awaitable):
     """The result of `asyncio.create_task`."""
 
@@ -39,6 +44,18 @@ class Future(Awaitable):
     _started: list[Any]
     _outcome: list[Any]
     """Its result and its exception, once it has finished."""
+    _tallies: Any
+    """None once its call has finished."""
+    _is_unawaited: bool
+
+    def _set_unawaited(self, is_unawaited: bool) -> None:
+        for tally in self._tallies or ():
+            tally._unawaited += is_unawaited - self._is_unawaited
+        self._is_unawaited = is_unawaited
+
+    def _on_finished(self) -> None:
+        self._set_unawaited(False)
+        self._tallies = None
 
     def done(self) -> bool:
         return bool(self._outcome)
@@ -76,9 +93,17 @@ def check_gathered(calls: list[Any]) -> None:
 
 
 @dataclass(eq=False)
-class Semaphore:
-    """A ticket is a list, which is empty while its thread waits."""
+class Ticket:
+    """A thread's request for a slot of a semaphore."""
 
+    _previous: Any
+    """None while it waits for the slot. Then the `_resumed` of the ticket that got a slot before it."""
+    _resumed: list[bool]
+    """Empty until its thread has entered the block or was cancelled."""
+
+
+@dataclass(eq=False)
+class Semaphore:
     _free: Any
     _tickets: Any
     """A deque, which is empty unless `_free` is 0."""
@@ -86,22 +111,21 @@ class Semaphore:
     def locked(self) -> Any:
         return self._free == 0
 
-    def _request_slot(self) -> list[bool]:
-        ticket: list[bool] = []
+    def _request_slot(self, ticket: Ticket) -> None:
         if self._free == 0:
             self._tickets.append(ticket)
         else:
             self._free -= 1
-            ticket.append(True)
-        return ticket
+            ticket._previous = True
 
-    def _release_slot(self, ticket: list[bool]) -> None:
-        if not ticket:  # Its thread was cancelled while it waited.
-            ticket.append(False)
+    def _release_slot(self, ticket: Ticket, handover: list[Any]) -> None:
+        ticket._resumed.append(True)
+        if ticket._previous is None:  # Its thread was cancelled while it waited.
             return
         while self._tickets:
-            if not (following := self._tickets.popleft()):
-                following.append(True)
+            following = self._tickets.popleft()
+            if not following._resumed:
+                following._previous, handover[0] = handover[0], following._resumed
                 return
         self._free += 1
 
@@ -110,12 +134,3 @@ def method(receiver: Expression, name: str, node: ast.AST, to: Translator, *argu
     """Returns a call of a method above, and adds the method to the workflow."""
     to.members.append(MemberUse(name, None, (), node, to.context.scope.source))
     return ir.method(receiver, name, *arguments)
-
-
-def wait_unless(condition: Expression, label: str, node: ast.AST, to: Translator) -> ir.Step:
-    """Emits a wait for the condition. As in asyncio, the thread keeps its turn if the condition is true already."""
-    with to.collecting() as waiting:
-        step = to.step(label, Node(wait_for_condition=WaitForConditionNode()), node)
-    to.argument(step, step.node.wait_for_condition.condition, ir.call("bool", condition), "bool", maskable=True)
-    to.emit(ir.If(tree.UnaryOp("not", condition), waiting))
-    return step

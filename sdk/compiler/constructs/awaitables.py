@@ -18,14 +18,8 @@ from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.call_flows import Await, Site, loops_of, with_parts
 from konik.sdk.compiler.constructs import bound_calls, concurrency, functions, sharing
 from konik.sdk.compiler.constructs.arguments import Arguments, keywords_of
-from konik.sdk.compiler.constructs.asyncio_objects import (
-    Awaitable,
-    Completion,
-    Future,
-    check_gathered,
-    method,
-    wait_unless,
-)
+from konik.sdk.compiler.constructs.asyncio_objects import Awaitable, Completion, Future, Tally, check_gathered, method
+from konik.sdk.compiler.constructs.asyncio_waits import latest_waiter, wait_unless
 from konik.sdk.compiler.constructs.deadlines import awaited
 from konik.sdk.compiler.constructs.task_groups import Unsupported
 from konik.sdk.compiler.ir import Thread, Variable
@@ -62,7 +56,11 @@ class TaskSite(CallSite):
     """A list of the tasks that it has created, until their threads have ended."""
     latest: Variable
     """A list with the `_started` of the latest task. The sites of one scope share it."""
+    tallies: Variable
+    """The `_tallies` of its new tasks."""
     thread: Thread = field(init=False)
+    code: ir.Block = field(init=False)
+    """The part of that thread that makes the call."""
     setup: ir.Inlined = field(default_factory=ir.Inlined)
     """Runs when its scope is entered, if it is the scope's first site."""
     listing: tree.Do = field(init=False)
@@ -147,20 +145,23 @@ def _require_place_for_task(node: ast.Call, to: Translator) -> None:
 def _task_site(kind: type[Future], coroutine: ast.expr, node: ast.Call, to: Translator) -> TaskSite:
     binder = bound_calls.Binder(to, saves_names=True)
     call, context = binder.coroutine(coroutine), to.context
-    queue, latest = to.temporary(is_lasting=True), to.temporary(is_lasting=True)
-    return TaskSite(
-        _name(call, to), node, context.scope.source, context.regions, call, binder, context, kind, queue, latest
-    )
+    queue, latest, tallies = (to.temporary(is_lasting=True) for _ in range(3))
+    name, source = _name(call, to), context.scope.source
+    return TaskSite(name, node, source, context.regions, call, binder, context, kind, queue, latest, tallies)
 
 
 def _new_task(site: TaskSite, fields: dict[str, Expression], to: Translator) -> Variable:
     latest = tree.Item(site.latest, 0)
-    task = _new(
-        site.kind,
-        site,
-        {"_previous": latest, "_started": tree.ListDisplay([]), "_outcome": tree.ListDisplay([]), **fields},
-        to,
-    )
+    of_future: dict[str, Expression] = {
+        "_previous": latest,
+        "_started": tree.ListDisplay([]),
+        "_outcome": tree.ListDisplay([]),
+        "_tallies": site.tallies,
+        "_is_unawaited": False,
+    }
+    to.class_id(Tally, site.node)  # The methods of the task use its field.
+    task = _new(site.kind, site, of_future | fields, to)
+    to.emit(tree.Do(method(task, "_set_unawaited", site.node, to, True)))
     site.listing = tree.Do(ir.method(site.queue, "append", task))
     to.emit(tree.Assign(latest, tree.Attribute(task, "_started")), site.listing)
     _translate_task(site, task, to)
@@ -197,20 +198,23 @@ def _translate_task(site: TaskSite, created: Variable, to: Translator) -> None:
     with concurrency.new_thread(concurrency.next_name(to), to) as site.thread:
         task, error = to.temporary(), to.temporary()
         to.emit(tree.Assign(task, tree.Item(site.queue, tree.BranchIndex())))
-        wait_unless(tree.Attribute(task, "_previous"), "earlier-task", site.node, to)
+        has_turn = tree.AndOp([tree.Attribute(task, "_previous"), latest_waiter(to)])
+        wait_unless(has_turn, "earlier-task", site.node, to)
         to.emit(tree.Do(ir.method(tree.Attribute(task, "_started"), "append", True)))
         outcome: Expression = tree.Attribute(task, "_outcome")
         if site.kind is Completion:
             outcome = ir.method(tree.Attribute(task, "_unfilled"), "popleft")
-        with to.collecting() as body:
+        with to.collecting() as site.code:
             result = to.code(to.save(found := _run(site, task, to)), site.node)
             to.emit(tree.Do(ir.method(outcome, "extend", tree.TupleDisplay([result, None]))))
         failed: ir.Block = [tree.Do(ir.method(outcome, "extend", tree.TupleDisplay([None, error])))]
-        to.emit(ir.Try(body, [ir.Handler(["Exception"], error, failed)]))
+        to.emit(ir.Try(site.code, [ir.Handler(["Exception"], error, failed)]))
+        to.emit(tree.Do(method(task, "_on_finished", site.node, to)))
     site.returns = type_of(found)
     to.masking.on_assignment(created, tree.TupleDisplay([result, error]))
     branch = sharing.Branch(site.thread, sharing.accesses_since(start, site.thread, to), is_repeated=True)
     sharing.check([branch], to, is_asyncio=True)
+    site.thread.assigned = {each.variable for each in branch.accesses if each.is_change and not each.is_mutation}
 
 
 def refuse_method(owner: Computed, name: str, node: ast.Call, to: Translator) -> None:
@@ -293,9 +297,11 @@ def _is_from(value: Expression, *sites: Site) -> Expression:
 
 
 def _await_task(task: Expression, sites: list[TaskSite], result: Variable, node: ast.expr, to: Translator) -> ir.Step:
-    if completions := [each for each in sites if each.kind is Completion]:
-        to.emit(ir.If(_is_from(task, *completions), [tree.Do(method(task, "_claim_outcome", node, to))]))
-    step = wait_unless(tree.Attribute(task, "_outcome"), "await", node, to)
+    begin: tree.Statement = tree.Do(method(task, "_set_unawaited", node, to, False))
+    if completions := [each for each in sites if each.kind is Completion]:  # A cancellation reaches none of these.
+        begin = ir.If(_is_from(task, *completions), [tree.Do(method(task, "_claim_outcome", node, to))], [begin])
+    to.emit(begin)
+    step = wait_unless(tree.Attribute(task, "_outcome"), "await", node, to, also=latest_waiter(to))
     to.masking.on_assignment(result, task)
     to.emit(tree.Assign(result, method(task, "result", node, to)))
     return step

@@ -13,10 +13,11 @@ from functools import partial
 from inspect import Parameter, Signature, iscoroutinefunction
 
 from konik.api.pb.wf_spec_pb2 import ExitNode, Node
-from konik.api.programs import tree
+from konik.api.programs import tree, walker
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import bound_calls, compensation, fuel, names, sharing
 from konik.sdk.compiler.constructs.arguments import bind_syntax, keywords_of
+from konik.sdk.compiler.constructs.asyncio_waits import after_waiters
 from konik.sdk.compiler.constructs.deadlines import awaited
 from konik.sdk.compiler.ir import Thread, Variable
 from konik.sdk.compiler.module import Module
@@ -104,7 +105,8 @@ def valued_branches(
 
     threads, branches = _branches([partial(branch, *each) for each in zip(results, values, strict=True)], to)
     sharing.check(branches, to, is_asyncio=is_asyncio)
-    return group_step(threads, label, node, to), results
+    with after_waiters(node, to, is_asyncio=is_asyncio):
+        return group_step(threads, label, node, to), results
 
 
 def gather(node: ast.Call, to: Translator) -> Operand:
@@ -183,8 +185,8 @@ def _gather_items(calls: bound_calls.Calls, outcome: Callable[[ast.expr], Operan
         calls.scope.names[name] = variable
     with to.collecting() as block:
         results = _collect(comprehension, calls.rows, None, element, "list", to, is_asyncio=True)
-    *preparation, group = block
-    to.emit(*fuel.resumed(preparation, 0, to), group)  # The arguments may have left little fuel.
+    end = next(index for index, each in enumerate(block) if walker.contains(each, ir.Step))
+    to.emit(*fuel.resumed(block[:end], 0, to), *block[end:])  # The arguments may have left little fuel.
     return results
 
 
@@ -287,7 +289,8 @@ def _fan_out(
     group = Node()
     group.start_multiple_threads.thread_spec_name = thread.name
     group.start_multiple_threads.group.starts_all = is_asyncio
-    step = to.step("parallel", group, items)
+    with after_waiters(items, to, is_asyncio=is_asyncio):
+        step = to.step("parallel", group, items)
     to.argument(step, group.start_multiple_threads.group.count, ir.call("len", listed), "int")
     if not is_none(at_once):
         to.argument(step, group.start_multiple_threads.group.limit, to.code(at_once, items), "int")

@@ -8,7 +8,8 @@ from collections.abc import Callable
 from konik.api.programs import tree, walker
 from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.constructs.arguments import arguments_of, bind
-from konik.sdk.compiler.constructs.asyncio_objects import Semaphore, method, wait_unless
+from konik.sdk.compiler.constructs.asyncio_objects import Semaphore, Ticket, method
+from konik.sdk.compiler.constructs.asyncio_waits import handover, wait_unless
 from konik.sdk.compiler.constructs.refusals import instead_of_block
 from konik.sdk.compiler.operands import Computed, Known, Operand
 from konik.sdk.compiler.translator import Translator, expression
@@ -16,6 +17,7 @@ from konik.sdk.compiler.types import class_of
 
 CLASSES = (asyncio.Semaphore, asyncio.BoundedSemaphore, asyncio.Lock)
 
+_NO_HANDOVER = tree.ListDisplay([True])
 _OF_MODULE = (
     "runs share no global object. Create it inside the workflow to bound one run. To bound all runs, declare "
     "`slots = Limit('slots', concurrent=3)` in the module, and write `with slots:`"
@@ -28,6 +30,8 @@ def construct(kind: type, node: ast.Call, to: Translator) -> Operand:
         raise to.refuse(node, f"asyncio.{kind.__name__} needs an `async def` workflow. {advice}")
     to.needs.add(f"asyncio.{kind.__name__}")
     to.has_shared_objects = True
+    main = to.threads[0]
+    main.handover = main.handover or ir.Variable("%handover", main)
     given = bind(inspect.signature(kind), arguments_of(node, to), node, to)
     size = to.code(to.save(given.get("value", Known(1))), node)
     if not isinstance(size, int) or size < 0:
@@ -57,25 +61,34 @@ def block(manager: Computed, item: ast.withitem, translate_body: Callable[[], No
     to.require_thread()
     node = item.context_expr
     semaphore, ticket = to.code(to.save(manager), node), to.temporary()
-    to.assign(ticket, method(semaphore, "_request_slot", node, to))
+    to.assign(ticket, tree.New(to.class_id(Ticket, node), {"_previous": None, "_resumed": tree.ListDisplay([])}))
+    to.emit(tree.Do(method(semaphore, "_request_slot", node, to, ticket)))
     with to.collecting() as release:
         to.announce()
-        to.emit(tree.Do(method(semaphore, "_release_slot", node, to, ticket)))
+        to.emit(tree.Do(method(semaphore, "_release_slot", node, to, ticket, handover(to) or _NO_HANDOVER)))
     final = ir.Finally(release, to.temporary(), to.temporary(), runs_on_failure=False)
     with to.collecting() as body:
-        wait_unless(ticket, "semaphore", node, to)
+        wait_unless(tree.Attribute(ticket, "_previous"), "semaphore", node, to)
+        to.emit(tree.Do(ir.method(tree.Attribute(ticket, "_resumed"), "append", True)))
         translate_body()
     to.emit(ir.Try(body, [], final=final))
 
 
-def release_on_failures(body: ir.Block, to: Translator) -> None:
+def finish(body: ir.Block, to: Translator) -> None:
+    """Completes the body of the translated workflow."""
+    if (variable := to.threads[0].handover) is not None:
+        body.insert(0, tree.Assign(variable, _NO_HANDOVER))
+        _release_on_failures(body, to)
+
+
+def _release_on_failures(body: ir.Block, to: Translator) -> None:
     """Makes the blocks release their slots on an exception too, if the run can continue after one.
 
     Otherwise a thread fails at its step and keeps its slot, so that it can be rescued there.
     """
     nodes = list(effects.nodes_with_branches(body, to.threads))
     handlers = [statement for each in to.threads if each.is_handler for statement in each.body]
-    if _releases([*filter(_outlives_failures, nodes), *handlers], to):
+    if any(map(_may_wait_after_abort, nodes)) or _releases([*filter(_outlives_failures, nodes), *handlers], to):
         for each in _releases([*body, *handlers], to):
             each.runs_on_failure = True
 
@@ -83,6 +96,13 @@ def release_on_failures(body: ir.Block, to: Translator) -> None:
 def _releases(block: walker.Code, to: Translator) -> list[ir.Finally]:
     finals = (each.final for each in effects.nodes_with_branches(block, to.threads) if isinstance(each, ir.Try))
     return [each for each in finals if each is not None and not each.runs_on_failure]
+
+
+def _may_wait_after_abort(node: object) -> bool:
+    """Such code must not wait for a slot or a waiter of a thread that has failed."""
+    if isinstance(node, ir.Try):
+        return any(each.catches_abort for each in node.handlers)
+    return isinstance(node, ir.Step) and node.may_be_cleanup and node.node.HasField("start_multiple_threads")
 
 
 def _outlives_failures(node: object) -> bool:

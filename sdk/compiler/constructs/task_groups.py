@@ -18,6 +18,7 @@ from konik.api.programs.tree import Statement
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import bound_calls, concurrency, sharing
 from konik.sdk.compiler.constructs.arguments import keywords_of
+from konik.sdk.compiler.constructs.asyncio_waits import after_waiters
 from konik.sdk.compiler.constructs.deadlines import awaited
 from konik.sdk.compiler.ir import Thread, Variable
 from konik.sdk.compiler.operands import Computed, Known, Operand, Scope
@@ -151,7 +152,8 @@ def _run_tasks(group: TaskGroup, node: ast.Call, to: Translator) -> None:
     start_node = Node()
     start_node.start_multiple_threads.thread_spec_name = thread.name
     start_node.start_multiple_threads.group.is_task_group = True
-    step = to.step("task-group", start_node, node)
+    with after_waiters(node, to):
+        step = to.step("task-group", start_node, node)
     to.argument(step, start_node.start_multiple_threads.group.count, ir.call("len", group.calls), "int")
 
 

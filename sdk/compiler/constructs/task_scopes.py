@@ -3,6 +3,8 @@
 A thread cannot continue while its children run. The rest of a task's *scope*, which is the innermost function, timeout
 or loop body with a step, therefore becomes a branch too. Beside it, one branch for each `create_task` starts its tasks.
 The variables and compensations of the moved code stay those of the original thread.
+
+A task cannot outlive its scope, so a run that would continue without one stops (`abandoned_tasks.py`).
 """
 
 from collections.abc import Iterator
@@ -10,8 +12,9 @@ from collections.abc import Iterator
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.api.programs import tree, walker
 from konik.sdk.compiler import effects, ir
-from konik.sdk.compiler.constructs import awaitables, concurrency
-from konik.sdk.compiler.constructs.asyncio_objects import wait_unless
+from konik.sdk.compiler.constructs import abandoned_tasks, awaitables, concurrency
+from konik.sdk.compiler.constructs.abandoned_tasks import TaskScope, has_cleanup, only_exit
+from konik.sdk.compiler.constructs.asyncio_waits import wait_unless
 from konik.sdk.compiler.constructs.awaitables import GATHER_INSTEAD, OUTLIVES_SCOPE, TaskSite
 from konik.sdk.compiler.constructs.deadlines import DEADLINE_REACHED
 from konik.sdk.compiler.ir import Block, Thread, Variable
@@ -25,11 +28,29 @@ class WorkflowReturned(BaseException):
 
 
 def start_tasks(to: Translator) -> None:
-    sites = _sites(to)
+    sites, scopes = _sites(to), list[TaskScope]()
     # Inner threads come first, so that an outer scope finds the awaits inside their tasks.
     for thread in to.threads[::-1] if sites else ():
-        for site in _unscoped(thread.body, sites, to):
+        for site in _unscoped(thread.body, sites, scopes, to):
             raise site.source.error(site.node, OUTLIVES_SCOPE)
+    for thread in (each for each in to.threads if each.parent is None or each.is_handler):
+        abandoned_tasks.guard_clauses(thread.body, thread, [each for each in scopes if not each.is_last], to)
+    for scope in scopes:
+        _set_rivals(scope, to)
+        for branch in scope.branches if scope.tallies else ():
+            abandoned_tasks.count_after_failed_groups(branch.body, branch, scope, to)
+
+
+def _set_rivals(scope: TaskScope, to: Translator) -> None:
+    """Tells the write guards that the tasks run concurrently with each other and with the rest of the scope."""
+    rest, tasks = scope.branches[0], [each.thread for each in scope.sites]
+    rest.is_asyncio = True
+    groups = [effects.branches_of(each, to.threads) for each in walker.find(rest.body, ir.Step)]
+    others = [rest, *(each for group in groups for each in group)]
+    for each in others:
+        each.rivals += tasks
+    for each in tasks:
+        each.rivals += [*tasks, *others]
 
 
 def _sites(to: Translator) -> list[TaskSite]:
@@ -37,14 +58,14 @@ def _sites(to: Translator) -> list[TaskSite]:
     return [each for each in to.call_flows.sites if isinstance(each, TaskSite) and each.waits]
 
 
-def _unscoped(block: Block, sites: list[TaskSite], to: Translator) -> Iterator[TaskSite]:
-    """Rewrites the scopes inside the block, and yields the block's other sites."""
+def _unscoped(block: Block, sites: list[TaskSite], scopes: list[TaskScope], to: Translator) -> Iterator[TaskSite]:
+    """Rewrites the scopes inside the block and adds them to `scopes`. Yields the block's other sites."""
     for statement in block:
         yield from (each for each in sites if each.listing is statement)
         for inner in ir.blocks_of(statement):
-            found = list(_unscoped(inner, sites, to))
+            found = list(_unscoped(inner, sites, scopes, to))
             if found and inner is _scope_of(statement):
-                _rewrite(inner, found, to)
+                scopes.append(_rewrite(inner, found, to))
             else:
                 yield from found
 
@@ -65,11 +86,15 @@ def _has_step(block: Block) -> bool:
     return walker.contains(block, ir.Step)
 
 
-def _rewrite(scope: Block, sites: list[TaskSite], to: Translator) -> None:
+def _rewrite(scope: Block, sites: list[TaskSite], to: Translator) -> TaskScope:
     first, start = sites[0], _start_of_statement(scope, sites[0])
     rest, context = ir.Inlined(scope[start:]), first.context
     _check_waits(rest.body, sites, to)
     _check_clauses(rest.body, first, to)
+    for site in sites:
+        _check_cleanup(rest.body, site, to)
+        _check_semaphores(rest.body, site, to)
+    is_last, tallies = _is_last(scope, sites, to), list[tree.Expression]()
     del scope[start:]
     position = {"thread": context.thread, "scope": context.scope, "place": context.place}
     with to.within(block=scope, deadline=context.deadline, **position):
@@ -78,6 +103,7 @@ def _rewrite(scope: Block, sites: list[TaskSite], to: Translator) -> None:
         to.emit(tree.Assign(is_closed, False), tree.Assign(first.latest, tree.ListDisplay([True])), first.setup)
         to.emit(*(tree.Assign(each.latest, first.latest) for each in sites[1:]))
         to.emit(*(tree.Assign(each.queue, tree.ListDisplay([])) for each in sites))
+        to.emit(*(tree.Assign(each.tallies, tree.TupleDisplay(tallies)) for each in sites))
         _keep_order_of_starts(rest.body, first, to)
         jumps: list[_Jump] = []
         _defer_jumps(rest.body, rest, jumps, taken, in_loop=False)
@@ -86,15 +112,41 @@ def _rewrite(scope: Block, sites: list[TaskSite], to: Translator) -> None:
             to.emit(rest)
             to.announce()
             to.emit(tree.Assign(is_closed, True))
-            is_running = ir.call("any", tree.TupleDisplay([each.queue for each in sites]))
-            has_returned = tree.Compare("in", taken, tree.TupleDisplay(list(_ends_of_workflow(scope, jumps, to))))
-            error = tree.NewException(to.class_id(WorkflowReturned, first.node), ["the workflow has returned"])
-            to.emit(ir.If(tree.AndOp([has_returned, is_running]), [tree.RaiseError(error)]))
+            has_returned = is_last or tree.Compare("in", taken, tree.TupleDisplay(_ends_of_workflow(jumps, to)))
+            to.emit(*(_end_tasks(each, has_returned, to) for each in sites))
         threads = [branch, *(_starter(each, is_closed, to) for each in sites)]
         with to.collecting() as group:
             concurrency.group_step([each.name for each in threads], "asyncio-tasks", first.node, to)
-        to.emit(ir.Try(group, [ir.Handler([to.exception_name(WorkflowReturned, first.node)], None, [])]))
+        to.emit(statement := ir.Try(group, [ir.Handler([to.exception_name(WorkflowReturned, first.node)], None, [])]))
         to.emit(*(ir.If(tree.Compare("==", taken, number), [jump]) for number, jump in enumerate(jumps, 1)))
+    return TaskScope(sites, threads, statement, tallies, is_last)
+
+
+def _is_last(scope: Block, sites: list[TaskSite], to: Translator) -> bool:
+    """Whether the tasks end as they would at the end of the workflow: no step follows, and no code sees clean-up."""
+    workflow = to.context.calls[0].inlined
+    assert workflow is not None
+    if scope is workflow.body:
+        return True
+    steps = walker.find(workflow.body, ir.Step)
+    loops = [each for each in walker.walk(workflow.body) if isinstance(each, ir.For | ir.While)]
+    is_repeated = any(block is scope for each in ir.statements_in(loops) for block in ir.blocks_of(each))
+    if is_repeated or not steps or not _contains(scope, steps[-1]):
+        return False
+    return not has_cleanup([scope, *(each.code for each in sites)], to)
+
+
+def _contains(code: walker.Code, node: tree.Node) -> bool:
+    return any(each is node for each in walker.walk(code))
+
+
+def _end_tasks(site: TaskSite, has_returned: tree.Expression, to: Translator) -> ir.For:
+    """Returns the code that raises at the end of the scope if a task of the site is still running."""
+    task = to.local()
+    is_running = tree.Compare("is not", tree.Attribute(task, "_tallies"), None)
+    error = tree.NewException(to.class_id(WorkflowReturned, site.node), ["the workflow has returned"])
+    ending = ir.If(has_returned, [tree.RaiseError(error)], abandoned_tasks.stop(site, to))
+    return ir.For(task, site.queue, to.local(), [ir.If(is_running, [ending])])
 
 
 def _start_of_statement(scope: Block, site: TaskSite) -> int:
@@ -103,7 +155,7 @@ def _start_of_statement(scope: Block, site: TaskSite) -> int:
     for index, statement in enumerate(scope):
         if isinstance(statement, ir.Place):
             start = index
-        elif any(each is site.listing for each in walker.walk(statement)):
+        elif _contains(statement, site.listing):
             break
     return start
 
@@ -114,7 +166,7 @@ def _keep_order_of_starts(rest: Block, site: TaskSite, to: Translator) -> None:
     for inner in (each for each in _sites(to) if each.setup in nodes):
         inner.setup.body.append(tree.Assign(tree.Item(inner.latest, 0), has_started))
     # During clean-up the tasks may have been aborted before their start.
-    groups = [each for each in nodes if isinstance(each, ir.Step) and not _is_cleanup(each)]
+    groups = [each for each in nodes if isinstance(each, ir.Step) and not each.may_be_cleanup]
     for thread in (thread for each in groups for thread in effects.branches_of(each, to.threads) if thread.is_asyncio):
         with to.collecting(thread=thread, deadline=None) as waiting:
             to.announce()
@@ -126,7 +178,7 @@ def _defer_jumps(block: Block, rest: ir.Inlined, jumps: list[_Jump], taken: Vari
     """A jump out of the moved code ends the branch, and leaves its number in `taken` for the original thread."""
     for index, statement in reversed(list(enumerate(block))):
         match statement:
-            case ir.Return(function) if any(each is function for each in walker.walk(rest.body)):
+            case ir.Return(function) if _contains(rest.body, function):
                 pass
             case tree.Break() | tree.Continue() if in_loop:
                 pass
@@ -139,13 +191,12 @@ def _defer_jumps(block: Block, rest: ir.Inlined, jumps: list[_Jump], taken: Vari
                     _defer_jumps(inner, rest, jumps, taken, in_loop=in_loop or inner is body)
 
 
-def _ends_of_workflow(scope: Block, jumps: list[_Jump], to: Translator) -> list[int]:
-    """Returns the numbers of the jumps that leave the workflow. 0 stands for reaching the end of the scope."""
+def _ends_of_workflow(jumps: list[_Jump], to: Translator) -> list[int]:
+    """Returns the numbers of the jumps that leave the workflow."""
     workflow = to.context.calls[0].inlined
     assert workflow is not None
     ends = [ir.Return(workflow), *(ir.Return(each.left) for each in to.restarts)]
-    numbers = [number for number, jump in enumerate(jumps, 1) if jump in ends]
-    return [0, *numbers] if scope is workflow.body else numbers
+    return [number for number, jump in enumerate(jumps, 1) if jump in ends]
 
 
 def _starter(site: TaskSite, is_closed: Variable, to: Translator) -> Thread:
@@ -180,8 +231,8 @@ def _check_waits(rest: Block, sites: list[TaskSite], to: Translator) -> None:
                 wait.exclude(site)  # A later call shares a name with it. If this task does get there, the run stops.
             elif any(each is wait.step for each in special):
                 raise wait.step.refuse(
-                    "a task cannot be awaited under a timeout of its own, in first() or in clean-up. Remove "
-                    "create_task(), or limit the call itself: `create_task(asyncio.wait_for(fetch(x), 5))`"
+                    "a task cannot be awaited under a timeout of its own, in first(), in a TaskGroup or in clean-up. "
+                    "Remove create_task(), or limit the call itself: `create_task(asyncio.wait_for(fetch(x), 5))`"
                 )
             elif lost := [each for each in site.borrowed if not awaitables.keeps_value(each, site, wait.context, to)]:
                 raise awaitables.lost_variable(lost[0], site)
@@ -191,11 +242,8 @@ def _has_own_cancellation(step: ir.Step, deadline: Variable | None) -> bool:
     """Whether the step can be cancelled without the tasks, or the tasks without the step."""
     node = step.node
     has_timeout = node.HasField("deadline") and not any(each.code is deadline is not None for each in step.arguments)
-    return has_timeout or node.start_multiple_threads.group.first or _is_cleanup(step)
-
-
-def _is_cleanup(step: ir.Step) -> bool:
-    return step.node.shielded or step.shielded_if is not None
+    group = node.start_multiple_threads.group
+    return has_timeout or group.first or group.is_task_group or step.may_be_cleanup
 
 
 def _check_clauses(rest: Block, site: TaskSite, to: Translator) -> None:
@@ -207,14 +255,38 @@ def _check_clauses(rest: Block, site: TaskSite, to: Translator) -> None:
     for clause in (clause for each in statements for clause in each.handlers):
         if clause.classes in ([DEADLINE_REACHED], [WorkflowReturned.__name__]):  # The compiler has written it.
             continue
-        catches_abort = not clause.classes or "Aborted" in clause.classes
-        if can_fail or (catches_abort and not _only_raises_again(clause)):
+        if can_fail or _swallows_abort(clause):
             caught = "the exception of an interrupt handler" if can_fail else "an abort without a final `raise`"
             message = f"the code around and after create_task() cannot catch {caught}. {GATHER_INSTEAD}"
             raise site.source.error(site.node, message)
 
 
-def _only_raises_again(clause: ir.Handler) -> bool:
-    nodes = list(walker.walk(clause.body))
-    returns = any(isinstance(each, ir.Return) and each.function not in nodes for each in nodes)
-    return not returns and any(isinstance(x, tree.RaiseError) and x.error is clause.target for x in clause.body[-1:])
+def _check_cleanup(rest: Block, site: TaskSite, to: Translator) -> None:
+    """A task and the code that awaits it are cancelled together. In asyncio that code waits for the task's reaction."""
+    statements = (each for each in walker.find(site.code, ir.Try) if _has_step(each.body))
+    if any(_swallows_abort(clause) for each in statements for clause in each.handlers):
+        message = "a task cannot catch an abort without a final `raise`. Write `except Exception:`"
+        raise site.source.error(site.node, message)
+    nodes = effects.nodes_with_branches(rest if has_cleanup(site.code, to) else [], to.threads)
+    guarded = [each.body for each in nodes if isinstance(each, ir.Try) and each.has_cleanup]
+    for wait in site.waits:
+        if any(each is wait.step for each in effects.nodes_with_branches(guarded, to.threads)):
+            raise wait.step.refuse(
+                "this task and the `try` around its `await` both have clean-up, which would run concurrently. Create "
+                "and await the task in a helper function, and call that inside the `try`"
+            )
+
+
+def _check_semaphores(rest: Block, site: TaskSite, to: Translator) -> None:
+    """The next waiter would continue before the task starts."""
+    waits = {each.step.name for each in site.waits}
+    for block in (each.body for each in walker.find(rest, ir.Try) if each.final and not each.final.runs_on_failure):
+        steps = (each for each in effects.nodes_with_branches(block, to.threads) if isinstance(each, ir.Step))
+        if _contains(block, site.listing) and waits.isdisjoint(each.name for each in steps):
+            message = "this task would outlive the block of its semaphore. Move `async with` into the task's coroutine"
+            raise site.source.error(site.node, message)
+
+
+def _swallows_abort(clause: ir.Handler) -> bool:
+    last = only_exit(clause)
+    return clause.catches_abort and not (isinstance(last, tree.RaiseError) and last.error is clause.target)

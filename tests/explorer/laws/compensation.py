@@ -13,6 +13,7 @@ from tests.explorer.laws.rules import rule
 from tests.explorer.ledger import OK
 from tests.explorer.library import compensate
 from tests.explorer.stimuli import Rescue
+from tests.explorer.variants import CreatedTasks
 
 
 def is_incident_of_compensation(incident):
@@ -35,7 +36,9 @@ def _is_owed(ledger, site):
         if group.is_a(Group):
             winners = [each.value for each in ledger.marked("won", group)]
             has_ended = any(each.value == str(branch) for each in ledger.marked("ends", group))
-            if not has_ended or winners not in ([], [str(branch)]):
+            if group.is_a(CreatedTasks) and not has_ended:
+                verdict = None  # An aborted task compensates. One that has raised completes, and keeps its exception.
+            elif not has_ended or winners not in ([], [str(branch)]):
                 return True
             if not winners and not ledger.marked("joined", group):
                 verdict = None

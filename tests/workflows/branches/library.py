@@ -87,7 +87,7 @@ def flow_of(body, parameters=""):
     return module_of(f"{HEAD}\n@workflow\n{keyword} flow({parameters}) -> Any:\n{textwrap.indent(body, '    ')}\n").flow
 
 
-def same_as_python(body, compared=lambda outcome: outcome):
+def same_as_python(body):
     """Returns the outcome, which the cluster and a plain call must agree on."""
     flow = flow_of(body)
     cluster = Cluster(flow)
@@ -95,7 +95,7 @@ def same_as_python(body, compared=lambda outcome: outcome):
     cluster.skip(timedelta(days=1))
     with rehearse():
         expected = _on_asyncio(flow) if asyncio.iscoroutinefunction(flow.function) else locally(flow)
-    assert compared(outcome_of(run)) == compared(expected)
+    assert outcome_of(run) == expected
     return expected
 
 

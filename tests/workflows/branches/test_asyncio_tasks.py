@@ -194,7 +194,7 @@ def test_tasks_and_semaphores_give_the_result_of_asyncio(name):
 @pytest.mark.parametrize("seed", range(20))
 def test_random_fan_outs_give_the_result_of_asyncio(seed):
     same_as_python(fan_outs.body(seed, slots=99))
-    same_as_python(fan_outs.body(seed, slots=1 + seed % 2), fan_outs.by_instant)
+    same_as_python(fan_outs.body(seed, slots=1 + seed % 2))
 
 
 NEW = "asyncio.create_task(after(1))"
@@ -212,6 +212,18 @@ REFUSED = [
         NEW,
         "exception of an interrupt handler",
     ),
+    (
+        f"t = {NEW}\nasync def f():\n  await t\nasync with asyncio.TaskGroup() as g:\n  g.create_task(f())",
+        "t",
+        "in a TaskGroup",
+    ),
+    (
+        "async def f():\n  try:\n    await after(1)\n  except BaseException:\n    pass\nawait asyncio.create_task(f())",
+        "asyncio.create_task(f())",
+        "cannot catch an abort",
+    ),
+    (f"{LOGGED}t = asyncio.create_task(work(1))\ntry:\n  await t\nfinally:\n  log.clear()", "t", "both have clean-up"),
+    (f"async with asyncio.Lock():\n  t = {NEW}\nawait t", NEW, "into the task's coroutine"),
     ("s = asyncio.Semaphore(1)\nawait s.acquire()", "s.acquire()", "async with semaphore"),
     ("s = asyncio.Semaphore(1)", "asyncio.Semaphore(1)", "parallel(items, limit=3)"),
 ]
@@ -250,23 +262,39 @@ def test_a_released_slot_wakes_only_one_waiter(monkeypatch):
     assert len(evaluated) == 2 * 10
 
 
-@pytest.mark.parametrize(("end", "expected"), [("return", [1, 3, -1, -3, "done"]), ("raise KeyError", [1, 3, -1, -3])])
-def test_unlike_in_asyncio_a_task_ends_with_its_function(end, expected):
+AFTER_A_RELEASE = [
+    "await asyncio.gather(bounded(slots, 1))\n  log.append('next')",
+    "await asyncio.create_task(bounded(slots, 1))\n  log.append('next')",
+    "await bounded(slots, 1)\n  await asyncio.gather(*(work(n) for n in (4, 8)))",
+    "await bounded(slots, 1)\n  await asyncio.create_task(work(4))",
+    "await bounded(slots, 1)\n  async with asyncio.TaskGroup() as group:\n    group.create_task(work(4))",
+    "async with slots, lock:\n    await work(1)",
+    "async with lock, slots:\n    await work(1)",
+]
+
+
+@pytest.mark.parametrize("holder", sample(AFTER_A_RELEASE, every=8))
+def test_the_waiter_that_gets_a_slot_continues_before_what_follows_the_release(holder):
+    same_as_python(
+        f"{LOGGED}slots, lock = asyncio.Semaphore(), asyncio.Lock()\nasync def holder():\n  {holder}\n"
+        "async def waiter(wanted, n):\n  await after(n / 100)\n  await bounded(wanted, n)\n"
+        "await asyncio.gather(holder(), waiter(slots, 16), waiter(lock, 32))\nreturn log"
+    )
+
+
+@pytest.mark.parametrize("total", sample(["box.items[0]", "total"], every=2))
+def test_a_step_without_await_loses_no_update_of_a_task(total):
     body = f"""
-        async def finish():
-            log.append(await work(3, "done"))
-        async def part():
-            task = asyncio.create_task(finish())
-            if await work(1, True):
-                {end}
-            await task
-        await asyncio.gather(part(), return_exceptions=True)
-        return log
+        box, total = Box([0]), 0
+        async def add():
+            nonlocal total
+            {total} += 1
+        task = asyncio.create_task(add())
+        {total} += double(5)
+        await task
+        return {total}
         """
-    cluster = Cluster(flow := flow_of(LOGGED + textwrap.dedent(body)))
-    run = cluster.start(flow)
-    cluster.skip(timedelta(seconds=3))
-    assert run.result == expected
+    assert same_as_python(body) == 11
 
 
 def test_a_run_restarts_after_a_task():

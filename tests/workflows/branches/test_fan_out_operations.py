@@ -1,5 +1,6 @@
 """Aborts, compensations, masks, repairs and deploys, for each way to write a fan-out with asyncio."""
 
+import textwrap
 from datetime import timedelta
 
 import pytest
@@ -82,6 +83,29 @@ def test_a_failed_call_can_be_rescued(form, hold):
     run.rescue()
     pay(cluster, names["paid"], 1, 3)
     assert run.result == ["P1", "P2", "P3"]
+
+
+@pytest.mark.parametrize("form", sample(["tasks", "semaphore"], every=2))
+def test_a_rewind_compensates_and_repeats_the_fan_out(form):
+    cluster, run, names = started(form, f"double(0)\n{BOOK}")
+    run.rewind(to=names["double"], compensate=True)
+    assert sorted(n for _, n in cluster.calls) == [0, 0, 1, 2, *([3] if form == "tasks" else [])]
+    pay(cluster, names["paid"], 1, 2, 3)
+    assert run.result == ["P1", "P2", "P3"]
+
+
+@pytest.mark.parametrize("form", sample(["tasks", "semaphore"], every=2))
+def test_a_loop_of_fan_outs_switches_versions(form):
+    fan_out = textwrap.indent(FORMS[form], "    ")
+    book = "async def book(n):\n  await fetch(%r)"
+    loop = f"{book}\ntry:\n  while queued.wait(0):\n{fan_out}\nexcept KeyError:\n  double(0)"
+    cluster = Cluster(flow := flow_of(loop % "old"))
+    cluster.start(flow)
+    queued = flow.function.__globals__["queued"]
+    pay(cluster, queued, 0)
+    cluster.deploy(flow_of(loop % "new"), from_now_on=True)
+    pay(cluster, queued, 0, 0)
+    assert cluster.calls[-3:] == [("fetch", "new")] * 3
 
 
 @pytest.mark.parametrize("start", ["", "asyncio.create_task"])

@@ -3,7 +3,6 @@
 Each piece of work sleeps for another power of two, so no two end together and the order of the log is determined.
 """
 
-import itertools
 import random
 import textwrap
 
@@ -44,12 +43,6 @@ BLOCKS = [
     "async def part():\n{}\nawait part()",
     "try:\n{}\nfinally:\n    log.append(0)",
 ]
-
-
-def by_instant(log):
-    """The waiter that gets a slot has no fixed order among the other branches that can continue at that instant."""
-    ends = itertools.accumulate(str(each).startswith("end") for each in log)
-    return sorted(zip(ends, map(str, log), strict=True))
 
 
 def body(seed, slots):
