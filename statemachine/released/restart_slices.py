@@ -2,6 +2,8 @@
 
 Like the compiler's digests, the slice lacks the log lines, and the assignments and calls whose results nothing reads.
 Inside `try` those stay, because their errors can decide what runs next.
+
+Exits and reads are found in the decoded JSON, because release 0.4.0 also found them in data such as `{"output": x}`.
 """
 
 import json
@@ -10,6 +12,8 @@ from itertools import count
 from typing import Any, Final
 
 from konik.api.pb.wf_spec_pb2 import Node, ThreadSpec, WfSpec
+from konik.api.programs import tree, walker
+from konik.api.programs.serialization import parse_block
 from konik.statemachine.plan.dataflow import OUTCOME
 from konik.statemachine.plan.early_code import LATE, early_code, is_guarded, replace_nodes
 from konik.statemachine.plan.structure import leading_to
@@ -41,7 +45,7 @@ class _Splitter:
     """Gives each statement a node of its own, so that it does not matter where a program ends."""
 
     def __init__(self, body: ThreadSpec) -> None:
-        self.statements: dict[str, Any] = {}
+        self.statements: dict[str, tree.Statement] = {}
         """By node. A condition is without its blocks, which are its edges."""
         self._body, self._numbers = body, count()
 
@@ -59,7 +63,7 @@ class _Splitter:
         node.outgoing_edges.add(sink_node_name=first)
         node.nop.Clear()
         if not is_guarded(node):
-            self.statements[name] = ["do", None]
+            self.statements[name] = tree.Do(None)
 
     def _add_block(self, block: list[Any], following: str, sinks: list[str]) -> str:
         """Returns the node at which the block begins."""
@@ -78,10 +82,11 @@ class _Splitter:
         return following
 
     def _add(self, statement: Any, *sinks: str) -> str:
-        self.statements[name := f"%{next(self._numbers)}"] = statement
+        name = f"%{next(self._numbers)}"
         edges = [{"sink_node_name": each} for each in sinks]
         whole = [*statement, []] if statement[0] in ("if", "advance") else statement
         self._body.nodes[name].CopyFrom(Node(nop={"program": json.dumps([whole])}, outgoing_edges=edges))
+        (self.statements[name],) = parse_block(self._body.nodes[name].nop.program)
         return name
 
 
@@ -96,7 +101,7 @@ def _plain_statements(block: list[Any]) -> Iterator[Any]:
 class _Reducer:
     """Removes the nodes of the body that have no effect on the remaining ones."""
 
-    def __init__(self, spec: WfSpec, module: dict[str, Any], statements: dict[str, Any]) -> None:
+    def __init__(self, spec: WfSpec, module: dict[str, Any], statements: dict[str, tree.Statement]) -> None:
         self._body, self._statements = spec.thread_specs[spec.entrypoint_thread_name], statements
         functions, classes = module.get("functions", {}), json.dumps(module.get("classes"))
         others = (each for name, each in spec.thread_specs.items() if name != spec.entrypoint_thread_name)
@@ -104,7 +109,8 @@ class _Reducer:
         self._reads = {name: _reads(_code_of(node)) for name, node in self._body.nodes.items()}
         for name in statements.keys() & self._reads.keys():
             if _targets(statements[name]):
-                self._reads[name] = _reads(statements[name][2])
+                [[_, _, value]] = json.loads(self._body.nodes[name].nop.program)
+                self._reads[name] = _reads(value)
         self._has_methods = not {*classes.split('"')}.isdisjoint(functions)
         self._has_defaultdict = b"defaultdict" in spec.SerializeToString()
 
@@ -142,48 +148,42 @@ class _Reducer:
             case None:
                 # A call matters only if its result is needed, or if a `try` lets its error decide what runs next.
                 return node.WhichOneof("node") in _CALLS and not is_guarded(node) and min(sinks) not in needed
-            case ["if" | "do" | "log", *parts]:
-                return all(map(self._is_pure, parts))
-            case ["try", [["log", _, message]], [[_, None, [["log", _, template]]]], [], []]:
-                return self._is_pure(message) and self._is_pure(template)
-            case statement:
-                return bool(names := _targets(statement)) and read.isdisjoint(names) and self._is_pure(statement[2])
+            case tree.If(value) | tree.Do(value) | tree.WriteLog(_, value):
+                return self._is_pure(value)
+            case tree.Try([tree.WriteLog() as log], [tree.ExceptClause(_, None, [tree.WriteLog() as other])], [], []):
+                return self._is_pure([log.message, other.message])
+            case tree.Assign(_, value) as statement:
+                return bool(names := _targets(statement)) and read.isdisjoint(names) and self._is_pure(value)
+        return False
 
-    def _is_pure(self, code: Any) -> bool:
+    def _is_pure(self, code: walker.Code) -> bool:
         """Returns True only for an expression that changes no object, consumes no iterator and draws nothing."""
-        match code:
-            case ["var", _] | str() | int() | float() | None:
+        return all(map(self._is_pure_node, walker.walk(code)))
+
+    def _is_pure_node(self, node: tree.Node) -> bool:
+        match node:
+            case tree.Var() | tree.ListDisplay() | tree.TupleDisplay():
                 return True
-            case ["list" | "tuple", *parts]:
-                pass
             case _ if self._has_methods:  # Any operator or attribute may run the code of a class.
                 return False
-            case ["output", _]:
+            case tree.BinaryOp() | tree.UnaryOp() | tree.Compare() | tree.Attribute():
+                return "in" not in node.parts() and "not in" not in node.parts()
+            case tree.Item() | tree.SliceIndex():
+                return not self._has_defaultdict
+            case tree.BuiltInCall(name):
+                return name in _PURE_CALLS
+            case tree.FString() | tree.FormatField() | tree.Choose() | tree.AndOp() | tree.OrOp():
                 return True
-            case ["binary" | "unary" | "compare" | "attribute", *parts] if "in" not in parts and "not in" not in parts:
-                pass
-            case ["fstring" | "field" | "choose" | "and" | "or", *parts]:
-                pass
-            case ["isinstance", value, _]:
-                parts = [value]
-            case ["item" | "slice", *parts] if not self._has_defaultdict:
-                pass
-            case ["call", name, arguments, keywords] if name in _PURE_CALLS:
-                parts = [*arguments, *keywords.values()]
-            case ["new", _, dict(fields)]:
-                parts = list(fields.values())
-            case _:
-                return False
-        return all(map(self._is_pure, parts))
+        return isinstance(node, tree.StepOutput | tree.IsInstance | tree.New)
 
 
-def _targets(statement: Any) -> list[str]:
+def _targets(statement: tree.Statement) -> list[str]:
     """Returns the names that a statement assigns, if it does nothing else with its value."""
     match statement:
-        case ["assign", ["var", str(name)], _]:
+        case tree.Assign(tree.Var(name)):
             return [name]
-        case ["assign", ["unpack", *targets], ["tuple", *_]] if all(each[0] == "var" for each in targets):
-            return names_in(targets)
+        case tree.Assign(tree.Unpack(targets), tree.TupleDisplay()):
+            return walker.names_in(targets) if all(isinstance(each, tree.Var) for each in targets) else []
     return []
 
 
