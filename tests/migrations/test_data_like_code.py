@@ -1,10 +1,12 @@
 """In JSON, the dict entry `"output": x` looks like the output of a step. Only earlier versions take it for that."""
 
+import json
+
 import pytest
 
 from konik.api.pb.internal_pb2 import RaiseVersion
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk import RunFailed, task, workflow
+from konik.sdk import RunFailed, task, undo, workflow
 from konik.statemachine import version
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.value_flows import Source
@@ -54,3 +56,25 @@ def test_only_earlier_versions_take_dict_entries_for_code(active):
     assert ("path" in programs.dataflow.sources("1-render-TASK")) == is_typed
     assert ("render" in programs.flows.steps[Source("input", "path")]) == is_typed
     assert ("reader" not in programs.conditions.assigned) == is_typed
+
+
+@workflow
+def draft(path: str) -> None:
+    undo(render, {"output": path})
+    render({"output": path})
+
+
+@pytest.mark.parametrize("active", [TYPED - 1, TYPED])
+def test_only_earlier_versions_miss_an_undo_in_json_with_spaces(active):
+    request = draft.compile()
+    spec = WfSpec(thread_specs=request.thread_specs, module=request.module, entrypoint_thread_name="entrypoint")
+    nodes = spec.thread_specs["entrypoint"].nodes
+
+    def finds_undo():
+        return any(map(Plan(spec, active).programs.clauses["entrypoint"].registers_undo, nodes))
+
+    assert finds_undo()
+    for node in nodes.values():
+        if node.nop.program:
+            node.nop.program = json.dumps(json.loads(node.nop.program))
+    assert finds_undo() == (active == TYPED)
