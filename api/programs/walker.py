@@ -1,6 +1,6 @@
 """Visits and rewrites the nodes of a program, in the order in which they are stored. Literals are not visited."""
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import TypeAlias, TypeVar, cast
 
 from konik.api.programs.tree import Literal, Node, Statement, Var
@@ -9,6 +9,7 @@ Code: TypeAlias = Node | Literal | Sequence["Code"] | Mapping[str, "Code"]
 """A node, a literal, or lists, tuples and dicts of them."""
 
 C = TypeVar("C", bound=Code)
+H = TypeVar("H", bound=Hashable)
 N = TypeVar("N", bound=Node)
 
 
@@ -89,3 +90,15 @@ def rewrite(code: C, change: Callable[[Node], Node | Literal]) -> C:
         return part
 
     return cast(C, visit(code))
+
+
+def closure(starts: Iterable[H], successors: Callable[[H], Iterable[H]]) -> list[H]:
+    """Returns the starts and the vertices of a graph that they lead to, once each and breadth first."""
+    found = list(dict.fromkeys(starts))
+    seen = set(found)
+    for vertex in found:
+        for each in successors(vertex):
+            if each not in seen:
+                seen.add(each)
+                found.append(each)
+    return found

@@ -112,12 +112,7 @@ class CallFlows:
 
 def with_parts(values: Iterable[Value]) -> set[Value]:
     """Returns the values and their parts at any depth."""
-    found, pending = set[Value](), list(values)
-    while pending:
-        if (value := pending.pop()) not in found:
-            found.add(value)
-            pending += value.parts
-    return found
+    return set(walker.closure(values, lambda value: value.parts))
 
 
 def loops_of(regions: Regions) -> set[Region]:

@@ -6,16 +6,17 @@ see that two of the workflow's variables are one object, and it assumes that a h
 
 import json
 from collections import defaultdict
-from collections.abc import Collection, Iterator
+from collections.abc import Collection
 from functools import cached_property
 from typing import Final, NamedTuple
 
 from konik.api.pb.wf_spec_pb2 import Node, ThreadSpec, WfSpec
 from konik.api.programs import tree
 from konik.api.programs.serialization import parse_functions
-from konik.api.programs.walker import Code, children, contains, find, names_in, walk
+from konik.api.programs.walker import Code, children, closure, contains, find, names_in, walk
+from konik.statemachine.plan.dataflow import branches_of
 from konik.statemachine.plan.node_code import code_of
-from konik.statemachine.plan.structure import leading_to
+from konik.statemachine.plan.structure import leading_to, sinks_of
 
 Place = tuple[str, str]
 """The names of a ThreadSpec and of one of its nodes."""
@@ -82,22 +83,14 @@ class Conditions:
         places += [(body, node) for node in leading_to(threads[body], [step])]
         return {name for place in places for name in self._of(place).assigned}
 
-    def _reachable(self, blocked: Collection[Place]) -> Iterator[Place]:
-        threads = self._spec.thread_specs
-        pending = [
-            self._entry(each.handler_spec_name) for each in threads[self._spec.entrypoint_thread_name].interrupt_defs
-        ]
-        seen = set(blocked)
-        while pending:
-            if (place := pending.pop()) in seen:
-                continue
-            seen.add(place)
-            yield place
-            node = self._node(place)
-            pending += [(place[0], edge.sink_node_name) for edge in node.outgoing_edges]
-            pending += [(place[0], edge.sink_node_name) for edge in node.failure_edges]
-            if (start := node.start_multiple_threads).HasField("group"):
-                pending += map(self._entry, start.group.branches or [start.thread_spec_name])
+    def _reachable(self, blocked: Collection[Place]) -> set[Place]:
+        handlers = self._spec.thread_specs[self._spec.entrypoint_thread_name].interrupt_defs
+        starts = [self._entry(each.handler_spec_name) for each in handlers]
+        return set(closure(starts, lambda place: () if place in blocked else self._successors(place))) - set(blocked)
+
+    def _successors(self, place: Place) -> list[Place]:
+        node = self._node(place)
+        return [(place[0], each) for each in sinks_of(node)] + [self._entry(each) for each in branches_of(node)]
 
     def _entry(self, thread: str) -> Place:
         nodes = self._spec.thread_specs[thread].nodes
@@ -129,10 +122,9 @@ def _near_loops(thread: ThreadSpec) -> set[str]:
     """Returns the nodes that are in a loop or between two: those that remain when both ends are peeled off."""
     sinks, sources = defaultdict[str, set[str]](set), defaultdict[str, set[str]](set)
     for name, node in thread.nodes.items():
-        for edges in (node.outgoing_edges, node.failure_edges):
-            for edge in edges:
-                sinks[name].add(edge.sink_node_name)
-                sources[edge.sink_node_name].add(name)
+        for sink in sinks_of(node):
+            sinks[name].add(sink)
+            sources[sink].add(name)
     remaining, pending = set(thread.nodes), list(thread.nodes)
     for name in pending:
         if name in remaining and not (sinks[name] and sources[name]):

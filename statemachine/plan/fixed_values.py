@@ -5,7 +5,7 @@ from typing import Final
 
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs import tree
-from konik.api.programs.walker import Code, contains, find, names_in, walk
+from konik.api.programs.walker import Code, closure, contains, find, names_in, walk
 from konik.statemachine.plan.node_code import code_of
 
 _VARYING: Final = (tree.StepOutput, tree.Caught, tree.BranchIndex, tree.FunctionCall, tree.SharedConstant, tree.Local)
@@ -39,10 +39,5 @@ class FixedValues:
         calls = find([code, values], tree.BuiltInCall)
         return not contains([code, values], *_VARYING) and all(each.name in _CONVERSIONS for each in calls)
 
-    def _with_sources(self, pending: list[str]) -> set[str]:
-        found = set[str]()
-        while pending:
-            if (name := pending.pop()) not in found:
-                found.add(name)
-                pending += names_in(self._values.get(name))
-        return found
+    def _with_sources(self, names: list[str]) -> set[str]:
+        return set(closure(names, lambda name: names_in(self._values.get(name))))

@@ -7,7 +7,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 
 from konik.api.programs import tree
-from konik.api.programs.walker import Code, walk
+from konik.api.programs.walker import Code, closure, walk
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.dataflow import ANONYMOUS, local_name
 from konik.statemachine.plan.reachability import Position
@@ -27,13 +27,10 @@ class LoopItems:
 
     def nearest(self, names: Iterable[str]) -> list[str]:
         """Returns the items from which these names are computed, without those that only lead to other items."""
-        seen, pending = set[str](), sorted(names)
-        self._classify(pending[:])
-        while pending:
-            if (name := pending.pop()) not in seen:
-                seen.add(name)
-                pending += () if name in self._items else self._reads[name]
-        return sorted(seen & self._items)
+        starts = sorted(names)
+        self._classify(starts[:])
+        reached = closure(starts, lambda name: () if name in self._items else self._reads[name])
+        return sorted(self._items.intersection(reached))
 
     def _classify(self, pending: list[str]) -> None:
         readers, selected = defaultdict[str, list[str]](list), defaultdict[str, list[str]](list)

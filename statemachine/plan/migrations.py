@@ -11,6 +11,7 @@ from konik.api.pb.workflow_migration_pb2 import (
     ThreadMigrationPlanRequest,
     WorkflowMigrationPlan,
 )
+from konik.api.programs.walker import closure
 from konik.statemachine.plan.carryover import carryover
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs import class_changes
@@ -171,11 +172,7 @@ class _Dependencies:
 
     def _visible(self, thread: str) -> set[str]:
         """Returns the variables of the thread, and of all its possible ancestors."""
-        above, pending = {thread}, [thread]
-        while pending:
-            starters = self._starters[pending.pop()]
-            pending += (name for name in starters if name not in above)
-            above.update(starters)
+        above = closure([thread], lambda name: self._starters[name])
         self._meter.spend(sum(1 + len(self._starters[name]) for name in above))
         return {variable for name in above for variable in self._declared[name]}
 

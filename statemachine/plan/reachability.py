@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 from typing import TypeAlias
 
+from konik.api.programs.walker import closure
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.dataflow import branches_of
 
@@ -22,9 +23,4 @@ def entrypoints(plan: Plan, specs: Iterable[str]) -> list[Position]:
 
 def reachable(plan: Plan, starts: Iterable[Position]) -> list[Position]:
     """The result is sorted, and includes the starts."""
-    reached, pending = set[Position](), list(starts)
-    while pending:
-        if (found := pending.pop()) not in reached:
-            reached.add(found)
-            pending += successors(plan, *found)
-    return sorted(reached)
+    return sorted(closure(starts, lambda position: successors(plan, *position)))

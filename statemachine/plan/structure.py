@@ -8,7 +8,7 @@ from typing import Any
 from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node, ThreadSpec, WfSpec
 from konik.api.programs.serialization import dump, parse_argument, parse_block, parse_functions
-from konik.api.programs.walker import Code
+from konik.api.programs.walker import Code, closure
 from konik.statemachine.plan.annotations import clear_annotations
 from konik.statemachine.plan.dataflow import branches_of
 from konik.statemachine.plan.labels import label
@@ -17,16 +17,17 @@ from konik.statemachine.programs import language
 from konik.statemachine.values.walk import walk
 
 
+def sinks_of(node: Node) -> list[str]:
+    return [edge.sink_node_name for edges in (node.outgoing_edges, node.failure_edges) for edge in edges]
+
+
 def leading_to(thread: ThreadSpec, targets: Iterable[str]) -> set[str]:
     """Returns these nodes, and those from which the thread can get to one of them."""
-    sources, found = defaultdict[str, list[str]](list), list(targets)
+    sources = defaultdict[str, list[str]](list)
     for name, node in thread.nodes.items():
-        for edges in (node.outgoing_edges, node.failure_edges):
-            for edge in edges:
-                sources[edge.sink_node_name].append(name)
-    for name in found:
-        found += sources.pop(name, ())
-    return set(found)
+        for sink in sinks_of(node):
+            sources[sink].append(name)
+    return set(closure(targets, lambda name: sources[name]))
 
 
 class Structure:

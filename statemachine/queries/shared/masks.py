@@ -21,6 +21,7 @@ from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.pb.wf_spec_pb2 import ThreadVarDef
 from konik.api.pb.workflow_migration_pb2 import MigrationVars
+from konik.api.programs.walker import closure
 from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.ingest import ingest
 from konik.statemachine.values.struct_defs import StructDefs
@@ -185,15 +186,8 @@ def _fields_with_values(of: Descriptor) -> tuple[FieldDescriptor, ...]:
 
 @cache
 def _holds_values(of: Descriptor) -> bool:
-    seen, to_see = set(), [of]
-    while to_see:
-        message = to_see.pop()
-        if message.full_name in _SENSITIVE:
-            return True
-        if message.full_name not in seen:
-            seen.add(message.full_name)
-            to_see += [field.message_type for field in message.fields if field.message_type is not None]
-    return False
+    inside = closure([of], lambda message: [each.message_type for each in message.fields if each.message_type])
+    return any(each.full_name in _SENSITIVE for each in inside)
 
 
 @cache
