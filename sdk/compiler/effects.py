@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from konik.api.programs import tree, walker
-from konik.api.programs.tree import Assignable, Expression
+from konik.api.programs.tree import Expression
 from konik.sdk.compiler import catalog, ir
 
 DEQUE_MUTATORS = frozenset({"appendleft", "extendleft", "popleft", "rotate"})
@@ -58,16 +58,14 @@ def mutations_of(node: tree.Node) -> list[Mutation]:
             return []
 
 
-def _stores(target: Assignable) -> list[Mutation]:
+def _stores(target: tree.Node) -> list[Mutation]:
     match target:
         case tree.Item(receiver):
             return [Mutation(receiver, "__setitem__")]
         case tree.Attribute(receiver, name):
             return [Mutation(receiver, name)]
-        case tree.StarTarget(inner):
-            return _stores(inner)
-        case tree.Unpack(targets):
-            return [mutation for each in targets for mutation in _stores(each)]
+        case tree.Unpack() | tree.StarTarget():
+            return [mutation for each in walker.children(target) for mutation in _stores(each)]
         case _:
             return []
 
@@ -89,14 +87,9 @@ def may_mutate(code: walker.Code, functions: Functions) -> bool:
 
 def has_effects(code: walker.Code, functions: Functions) -> bool:
     """Whether the code can change an object, or assign to a name with `:=`."""
-    for node in walker.walk(code):
-        match node:
-            # The compiler's own locals live within one expression, so no other code sees them change.
-            case tree.Let(ir.Variable(name=name)) if not name.startswith("%local"):
-                return True
-            case _:
-                pass
-    return may_mutate(code, functions)
+    names = [each.target.name for each in walker.find(code, tree.Let) if isinstance(each.target, ir.Variable)]
+    # The compiler's own locals live within one expression, so no other code sees them change.
+    return any(not name.startswith("%local") for name in names) or may_mutate(code, functions)
 
 
 def draws(code: walker.Code, functions: Functions) -> bool:

@@ -15,7 +15,7 @@ from typing import NamedTuple, get_args
 
 from konik.api.programs import tree, walker
 from konik.api.programs.tree import Expression, Statement
-from konik.sdk.compiler import ir
+from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.ir import Block, Output, Sensitivity, Thread, Variable, root_of
 from konik.sdk.compiler.module import Module, content_type
 from konik.sdk.compiler.types import Annotation, class_of, is_immutable
@@ -222,14 +222,12 @@ class Masking:
         self, blocks: list[tree.Block], threads: Sequence[Thread], fails_masked: Callable[[ir.Step], bool]
     ) -> set[Variable]:
         """A caught exception may quote anything that its `try` has touched. Returns the variables that catch."""
-        by_name = {each.name: each for each in threads}
 
         def touched(block: Block) -> Iterator[walker.Code]:
             yield from _codes(block)
             for step in _steps(block):
-                group = step.node.start_multiple_threads
-                for name in {group.thread_spec_name, *group.group.branches} & by_name.keys():
-                    yield from touched(by_name[name].body)
+                for branch in effects.branches_of(step, threads):
+                    yield from touched(branch.body)
                 yield from [_SECRET] if fails_masked(step) else ()
 
         found = set[Variable]()

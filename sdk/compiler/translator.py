@@ -445,6 +445,12 @@ class Translator:
             found.append(operand)
         return found
 
+    def conditional(self, translate: Callable[[], Operand], node: ast.AST) -> tuple[Block, Computed]:
+        """Translates an expression that a run may skip. Returns its steps and its value."""
+        with self.collecting(is_conditional=True) as steps:
+            found = translate()
+        return steps, Computed(self.code(found, node), type_of(found))
+
     def pure(self, node: ast.AST, translate: Callable[[], walker.C], message: str) -> walker.C:
         """The result of `translate`, where only an expression can stand. `message` refuses steps."""
         with self.collecting(is_conditional=True) as steps:

@@ -136,10 +136,9 @@ class _Flow:
     def _step(self, step: ir.Step) -> None:
         given = _Value(reads=self._reads(ir.expressions_of(step)))
         self.values = {name: value.after_step() for name, value in self.values.items()}
-        started, place = step.node.start_multiple_threads, self.place
-        for thread in self.to.threads:
-            if thread.name in (started.thread_spec_name, *started.group.branches):
-                self.run(thread.body)
+        place = self.place
+        for thread in effects.branches_of(step, self.to.threads):
+            self.run(thread.body)
         self.output, self.place = given.after_step(), place
 
     def _reads(self, codes: Iterable[walker.Code]) -> frozenset[_Read]:

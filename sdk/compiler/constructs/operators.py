@@ -331,7 +331,7 @@ def _(node: ast.BoolOp, to: Translator) -> Operand:
 def short_circuit(word: str, operands: Sequence[Deferred], node: ast.AST, to: Translator) -> Operand:
     """`and` or `or`. It becomes `if` statements when an operand after the first has steps."""
     first = operands[0]()
-    others = [_deferred(each, node, to) for each in operands[1:]]
+    others = [to.conditional(each, node) for each in operands[1:]]
     hint = common([type_of(first), *(each.type for _, each in others)])
     if not any(steps for steps, _ in others):
         codes = [to.code(first, node), *(each.code for _, each in others)]
@@ -349,7 +349,7 @@ def _(node: ast.IfExp, to: Translator) -> Operand:
     test = expression(node.test, to)
     if isinstance(test, Known):
         return expression(node.body if to.is_true(test, node.test) else node.orelse, to)
-    branches = [_deferred(partial(expression, each, to), each, to) for each in (node.body, node.orelse)]
+    branches = [to.conditional(partial(expression, each, to), each) for each in (node.body, node.orelse)]
     hint = common(each.type for _, each in branches)
     if not any(steps for steps, _ in branches):
         return Computed(tree.Choose(test.code, *(each.code for _, each in branches)), hint)
@@ -357,9 +357,3 @@ def _(node: ast.IfExp, to: Translator) -> Operand:
     then, otherwise = ([*steps, tree.Assign(to.bind(result, each.code), each.code)] for steps, each in branches)
     to.emit(ir.If(test.code, then, otherwise))
     return Computed(result, hint)
-
-
-def _deferred(translate: Deferred, node: ast.AST, to: Translator) -> tuple[ir.Block, Computed]:
-    with to.collecting(is_conditional=True) as steps:
-        found = translate()
-    return steps, Computed(to.code(found, node), type_of(found))

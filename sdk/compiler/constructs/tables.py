@@ -157,8 +157,8 @@ def call(chosen: Computed, node: ast.Call, call_one: Callable[[object], Operand]
         )
     functions = functions_of(chosen.type)
     function, position = to.temporary(), to.temporary(int)
-    branches = [_branch(partial(call_one, each), node, to) for each in functions.values()]
-    before, arguments = _branch(partial(_arguments_alone, node, to), node, to)
+    branches = [to.conditional(partial(call_one, each), node) for each in functions.values()]
+    before, arguments = to.conditional(partial(_arguments_alone, node, to), node)
     is_missing, which = tree.Compare("is", function, None), tree.Which(function, list(functions))
     hint = common(each.type for _, each in branches)
     # Without steps the whole choice is one expression, so it needs no variables that are stored between steps.
@@ -174,12 +174,6 @@ def call(chosen: Computed, node: ast.Call, call_one: Callable[[object], Operand]
     blocks = [[*steps, tree.Assign(to.bind(result, each.code), each.code)] for steps, each in branches]
     to.emit(*_statements(position, blocks, 0))
     return Computed(result, hint)
-
-
-def _branch(translate: Callable[[], Operand], node: ast.AST, to: Translator) -> tuple[ir.Block, Computed]:
-    with to.collecting(is_conditional=True) as steps:
-        found = translate()
-    return steps, Computed(to.code(found, node), type_of(found))
 
 
 def _arguments_alone(node: ast.Call, to: Translator) -> Operand:

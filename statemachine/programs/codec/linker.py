@@ -32,7 +32,7 @@ from konik.statemachine.programs.documents import expect, expect_name, expect_na
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value
-from konik.statemachine.programs.values.classes import Classes, EnumClass, RecordClass, link_classes
+from konik.statemachine.programs.values.classes import Classes, EnumClass, RecordClass, link_classes, option
 from konik.statemachine.programs.values.kinds import List, Record, Tuple
 from konik.statemachine.programs.values.mappings import Counter, FrozenSet, Set
 
@@ -62,7 +62,7 @@ class Codec:
             if isinstance(cls, RecordClass):
                 self._records[class_id] = RecordType(self._any, _format(cls), {}, {})
             elif isinstance(cls, EnumClass):
-                self._enums[class_id] = EnumType(self._any, cls, _flag(cls.entry, "missing_hook"))
+                self._enums[class_id] = EnumType(self._any, cls, option(cls.entry, "missing_hook"))
         self._any.classes = {**self._records, **self._enums}
         for record in self._records.values():
             self._add_fields(record.format)
@@ -185,25 +185,21 @@ class Codec:
 _LITERAL_BASES: Final = (ScalarType, EnumType, OpaqueType)
 
 
-def _flag(entry: dict[str, Any], name: str) -> bool:
-    return expect(bool, entry.get(name, False), f"the option {name}")
-
-
 def _format(cls: RecordClass) -> RecordFormat:
     entry = cls.entry
     tag = expect(dict, entry.get("tag", {}), f"the tag of class {cls.id}")
-    if len(tag) > 1 or _flag(entry, "root") and len(cls.fields) != 1:
+    if len(tag) > 1 or option(entry, "root") and len(cls.fields) != 1:
         raise InvalidProgram(f"class {cls.id} has more than one tag, or is a root model without exactly one field")
     return RecordFormat(
         cls,
         struct=expect_name(entry["struct"], "the name of a StructDef") if "struct" in entry else None,
         tag={expect_name(key): _tag(value) for key, value in tag.items()},
         computed=frozenset(expect_names(entry.get("computed", []), f"the computed fields of class {cls.id}")),
-        is_root=_flag(entry, "root"),
-        keeps_extra=_flag(entry, "keeps_extra"),
-        is_strict=_flag(entry, "strict"),
+        is_root=option(entry, "root"),
+        keeps_extra=option(entry, "keeps_extra"),
+        is_strict=option(entry, "strict"),
         has_validator="validator" in entry,
-        has_dump_hook=_flag(entry, "dump_hook"),
+        has_dump_hook=option(entry, "dump_hook"),
     )
 
 

@@ -153,12 +153,12 @@ def _link_class(class_id: str, entry: Any) -> UserClass:
     if kind == "record":
         if entry.get("library") not in LIBRARIES:
             raise InvalidProgram(f"the library of class {class_id} must be one of {', '.join(LIBRARIES)}")
-        options = _option(entry, "frozen", False), _option(entry, "eq", True), _option(entry, "order", False)
+        options = option(entry, "frozen", False), option(entry, "eq", True), option(entry, "order", False)
         return RecordClass(*common, entry["library"], *options, _fields(class_id, entry.get("fields")))
     if kind == "enum":
         if entry.get("mixin") not in (None, "str", "int"):
             raise InvalidProgram(f"the mixin of class {class_id} must be str, int or null")
-        cls = EnumClass(*common, entry.get("mixin"), _option(entry, "plain_str", False), _option(entry, "flag", False))
+        cls = EnumClass(*common, entry.get("mixin"), option(entry, "plain_str", False), option(entry, "flag", False))
         _add_members(cls, entry.get("members"))
         return cls
     if kind == "exception":
@@ -175,7 +175,7 @@ def _special_methods(class_id: str, entry: dict[str, Any]) -> frozenset[str]:
     return frozenset([*names, *(method for key, method in _HOOKS.items() if entry.get(key))])
 
 
-def _option(entry: dict[str, Any], name: str, default: bool) -> bool:
+def option(entry: dict[str, Any], name: str, default: bool = False) -> bool:
     return expect(bool, entry.get(name, default), f"the option {name}")
 
 
@@ -189,7 +189,7 @@ def _fields(class_id: str, entries: Any) -> dict[str, Field]:
     fields = {}
     for entry in entries:
         name = expect_name(expect(dict, entry, "a field").get("name"), "the name of a field")
-        shown, compared = _option(entry, "repr", True), _option(entry, "compare", True)
+        shown, compared = option(entry, "repr", True), option(entry, "compare", True)
         fields[name] = Field(name, entry.get("type", "any"), shown, compared, entry)
     return fields
 
