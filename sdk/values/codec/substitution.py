@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import Final
 
 from konik.api.pb.values_pb2 import VariableValue
+from konik.sdk.values.codec.messages import parts_of
 from konik.sdk.values.markers import MARKINGS, Marking
 
 _COLLECTIONS: Final = ("json_obj", "json_arr", "struct", "array", "map")
@@ -33,6 +34,5 @@ def with_envelopes(value: VariableValue, change: Callable[[Marking, str], str]) 
             setattr(part, case, _IN_JSON.sub(in_json, getattr(part, case)))
         elif len(entries) == 1 and entries[0].key.str in MARKINGS and entries[0].value.HasField("str"):
             entries[0].value.str = change(MARKINGS[entries[0].key.str], entries[0].value.str)
-        pending += [*part.array.items, *(each.value for each in entries)]
-        pending += [each.value for each in part.struct.struct.fields.values()]
+        pending += parts_of(part)
     return changed

@@ -105,19 +105,13 @@ def launch_handlers(run: Run) -> bool:
     """Starts the failure handlers of the threads that have halted. Returns whether anything changed."""
     if not run.wf_run.pending_failures:
         return False
-    ready = [pending for pending in run.wf_run.pending_failures if _is_ready(run, pending)]
+    ready = [it for it in run.wf_run.pending_failures if halts.is_ready_for_handler(run, it.failed_thread_run)]
     for pending in ready:
         run.wf_run.pending_failures.remove(pending)
         thread = run.threads.get(pending.failed_thread_run)
         if thread is not None and thread.status == HALTED:
             _launch(run, thread, pending.handler_spec_name)
     return bool(ready)
-
-
-def _is_ready(run: Run, pending: PendingFailureHandler) -> bool:
-    """Returns whether the handler can start, or can be dropped because its thread has finished or was archived."""
-    thread = run.threads.get(pending.failed_thread_run)
-    return thread is None or thread.status in TERMINAL or halts.may_be_handled(thread)
 
 
 def _launch(run: Run, thread: ThreadRun, handler_name: str) -> None:

@@ -29,6 +29,12 @@ def may_be_handled(thread: ThreadRun) -> bool:
     )
 
 
+def is_ready_for_handler(run: Run, number: int) -> bool:
+    """Returns whether a pending handler can start, or be dropped because its thread has finished or was archived."""
+    thread = run.threads.get(number)
+    return thread is None or thread.status in TERMINAL or may_be_handled(thread)
+
+
 def halt(run: Run, thread: ThreadRun, reason: ThreadHaltReason) -> None:
     """Adds a halt reason, and halts the thread and its children as soon as their work allows it."""
     if thread.status in TERMINAL:

@@ -39,19 +39,13 @@ def launch_handlers(run: Run) -> bool:
     """Starts the interrupt handlers of the threads that have halted. Returns whether anything changed."""
     if not run.wf_run.pending_interrupts or delays.holds(run):
         return False
-    ready = [pending for pending in run.wf_run.pending_interrupts if _is_ready(run, pending)]
+    ready = [it for it in run.wf_run.pending_interrupts if halts.is_ready_for_handler(run, it.interrupted_thread_id)]
     for pending in ready:
         run.wf_run.pending_interrupts.remove(pending)
         thread = run.threads.get(pending.interrupted_thread_id)
         if thread is not None and thread.status == HALTED:
             _launch(run, thread, pending)
     return bool(ready)
-
-
-def _is_ready(run: Run, pending: PendingInterrupt) -> bool:
-    """Returns whether the handler can start, or can be dropped because its thread has finished or was archived."""
-    thread = run.threads.get(pending.interrupted_thread_id)
-    return thread is None or thread.status in TERMINAL or halts.may_be_handled(thread)
 
 
 def _launch(run: Run, thread: ThreadRun, pending: PendingInterrupt) -> None:
