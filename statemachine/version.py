@@ -367,6 +367,8 @@ PACED_SWEEPS: Final = Change(5)
 """The sweep after a split has smaller batches while the partition is busy."""
 WIDE_CHILD_IDS: Final = Change(5)
 """A workflow can give its child any id that a run can have. The failure for an invalid one is no Exception."""
+UNSTARTED_CHILDREN: Final = Change(5)
+"""In this language version, a child's taken id or unfit argument raises ChildNotStarted."""
 JOB_DEPLOYS: Final = Change(5)
 """A job has the options of the newest served version, also after a rescue, and reaches only compatible workers."""
 DIGESTED_RESTARTS: Final = Change(5)

@@ -175,10 +175,9 @@ class Flow:
         # Coroutines take turns at `asyncio.sleep` in Python too, so what they lose there is Python's result.
         if step.is_asyncio_sleep and thread.is_asyncio:
             return
-        given, started = self._computed(ir.expressions_of(step)), step.node.start_multiple_threads
+        given, site = self._computed(ir.expressions_of(step)), self._site
         self._values = {name: value.after_step() for name, value in self._values.items()}
-        site, names = self._site, (started.thread_spec_name, *started.group.branches)
-        if branches := [each for each in self._to.threads if each.name in names]:
+        if branches := effects.branches_of(step, self._to.threads):
             for each in branches:
                 self._run(each.body, each)
             self._values = {name: self._adopted(value, branches, site) for name, value in self._values.items()}

@@ -25,8 +25,8 @@ RAISED_BY_CLUSTER: Final = {
     """.split(),
     "json": ["JSONDecodeError"],
     "konik": """
-        Aborted DeadlineReached Failure KonikError LimitExceeded NotInTime TaskException TaskFailed Terminated
-        Unsupported
+        Aborted ChildNotStarted DeadlineReached Failure KonikError LimitExceeded NotInTime TaskException TaskFailed
+        Terminated Unsupported
     """.split(),
     "pydantic_core": ["ValidationError"],
     "zoneinfo": ["ZoneInfoNotFoundError"],

@@ -23,7 +23,7 @@ from typing import Any, Final, NamedTuple, NoReturn, TypeVar, cast, get_type_hin
 from uuid import uuid4
 
 from konik.api.pb.task_requests_pb2 import ScheduledTask
-from konik.sdk.errors import TaskException, TaskFailed, WorkflowError
+from konik.sdk.errors import ChildNotStarted, TaskException, TaskFailed, WorkflowError
 from konik.sdk.language.error_attributes import public_attributes
 from konik.sdk.language.retries import RetryAfter, RetryPolicy
 from konik.sdk.language.task_context import TaskBlocks, TaskContext, activate
@@ -276,7 +276,7 @@ def _child_id(parent: _LocalRun, chosen: str | None) -> str:
         advice = "Choose another id for the child workflow"
         raise InvalidChildId(f"the run {id} was started by another run, {other}. {advice}")
     if chosen in parent.children:
-        raise TaskFailed(f"the run {id} is already a child of this run. Choose another id")
+        raise _task_failed(ChildNotStarted(f"the run {id} is already a child of this run. Choose another id"))
     return id
 
 

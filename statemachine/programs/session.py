@@ -43,6 +43,14 @@ class ProgramFailed(Exception):
         """Whether the failure must be masked even if the program is not."""
 
 
+class EncodingFailed(ProgramFailed):
+    """An expression has given a value that does not fit its type."""
+
+
+class _NotEncoded(Raised):
+    pass
+
+
 class Rebinding(Struct, frozen=True):
     """A declared variable was rebound. `scalar` is false for a value that can change without being rebound."""
 
@@ -110,7 +118,8 @@ class Session:
     def _failed(self, cause: LimitExceeded | Raised) -> ProgramFailed:
         if isinstance(cause, LimitExceeded):
             return ProgramFailed(self._limit_failure(cause))
-        return ProgramFailed(default_decimals().run(self._failure, cause.error), cause.error.is_masked)
+        kind = EncodingFailed if isinstance(cause, _NotEncoded) else ProgramFailed
+        return kind(default_decimals().run(self._failure, cause.error), cause.error.is_masked)
 
     def _limit_failure(self, limit: LimitExceeded) -> Failure:
         return failures.plain_failure(BUILT_IN_ERRORS["LimitExceeded"], str(limit), self._runtime.place)
@@ -279,7 +288,11 @@ class Session:
 def _encoded(expression: Expression, frame: Frame) -> VariableValue:
     runtime = frame.runtime
     runtime.spend(expression.cost)
-    return expression.type.encode(expression.code(frame), runtime)
+    value = expression.code(frame)
+    try:
+        return expression.type.encode(value, runtime)
+    except Raised as cause:
+        raise _NotEncoded(cause.error) from None
 
 
 def _heap_limit() -> LimitExceeded:

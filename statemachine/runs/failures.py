@@ -4,6 +4,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from konik.api.pb.enums_pb2 import ERROR, EXCEPTION, LHStatus
+from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.task_run_pb2 import ReportedCause
 from konik.api.pb.values_pb2 import ClassOrigins, VariableValue
@@ -50,6 +51,8 @@ def as_failure(error: NodeFailure | EvaluationError | Rejection) -> NodeFailure:
 REWOUND: Final = "%Rewound"
 """The class of `rewound`. No Python class can have this name."""
 
+CHILD_NOT_STARTED: Final = "ChildNotStarted"
+
 _TIMEOUT: Final = ("TimeoutError", "OSError")
 
 
@@ -59,6 +62,8 @@ class NodeFailed(EvaluationError):
     def __init__(self, failure: Failure) -> None:
         super().__init__(failure.message)
         self.failure = failure
+        self.unfit_argument: VariableAssignment | None = None
+        """The argument, if the failure is that its value does not fit its type."""
 
 
 NODE_ERRORS: Final = (NodeFailure, EvaluationError, Rejection)
@@ -149,6 +154,19 @@ def _translate(plan: Plan, child: Plan, failure: Failure) -> None:
     failure.classes[:] = reported_classes(plan, failure.classes, failure.origins)
     if failure.HasField("cause"):
         _translate(plan, child, failure.cause)
+
+
+def of_arguments(error: NodeFailed, node: Node) -> Failure:
+    """Evaluating a step's arguments has failed. An input that does not fit a child must not look like its failure."""
+    failure, child = error.failure, node.run_child_wf
+    unfit = [name for name, each in sorted(child.inputs.items()) if each == error.unfit_argument]
+    if not unfit or "Exception" not in failure.classes:
+        return failure
+    text = f"the argument {unfit[0]!a} of {child.wf_spec_name} cannot be sent: {failure.text}"
+    message = f"{CHILD_NOT_STARTED}: {'*****' if failure.masked else text}"
+    named = _make(failure.failure_name, message, (CHILD_NOT_STARTED, *failure.classes), text)
+    named.masked, named.place = failure.masked, failure.place
+    return named
 
 
 def task_timeout(task: str, *, is_lost: bool) -> Failure:

@@ -178,6 +178,49 @@ def test_an_id_that_turns_out_to_be_no_string_is_invalid_too():
     assert outcome_of(cluster.start(flow, {"id": 7})).startswith("InvalidChildId: the id of a child workflow is a")
 
 
+MISTAKES = {
+    "named(row['n'])": ("TypeError", "the argument 'n' of named cannot be sent: int is expected, not str"),
+    "[named.options(id='a')() for _ in 'ab']": ("TaskFailed", "is already a child of this run. Choose another id"),
+}
+
+
+def catching(call, caught, end=""):
+    clause = f"except {caught} as error:\n  found = [isinstance(error, ChildNotStarted), str(error)]"
+    return flow_of(f"try:\n  {call}\n{clause}\n{end}\nreturn found", "row: dict")
+
+
+@pytest.mark.parametrize("call", MISTAKES)
+def test_a_mistake_in_the_call_has_its_own_class_beside_the_released_one(call):
+    released_class, text = MISTAKES[call]
+    cluster = Cluster(flow := catching(call, released_class, "paid.wait('k')"))
+    run = cluster.start(flow, {"n": "x"})
+    cluster.deploy(catching(call, "ChildNotStarted", "paid.wait('k')\nfound.append('moved')"), migrate=True)
+    cluster.send(flow.function.__globals__["paid"], "k", "")
+    is_mistake, message, _ = run.result
+    assert is_mistake and message.endswith(text)
+
+
+def test_an_exception_in_an_argument_is_no_mistake_in_the_call():
+    flow = catching("named(row['n'])", "KeyError")
+    assert Cluster(flow).start(flow, {}).result == [False, "'n'"]
+
+
+def test_a_local_run_raises_the_same_classes_for_a_reused_id():
+    assert catching("[named.options(id='a')() for _ in 'ab']", "TaskFailed")({})[0]
+
+
+def test_a_masked_argument_of_the_wrong_type_stays_masked():
+    flow = flow_of("named({'n': card, 'm': 1}['n'])", "card: Secret")
+    assert Cluster(flow).start(flow, "4111").read().failure.message == "ChildNotStarted: *****"
+
+
+@pytest.mark.parametrize("call", MISTAKES)
+def test_version_4_keeps_the_class_of_a_mistake(call):
+    cluster = cluster_of_version(4)
+    cluster.deploy(flow := flow_of(call, "row: dict"))
+    assert cluster.start(flow, {"n": "x"}).read().failure.classes[0] == MISTAKES[call][0]
+
+
 def test_the_child_of_another_run_is_never_replaced():
     cluster = Cluster(tolerant)
     cluster.start(tolerant.options(id="a"), ["b_c"])

@@ -20,7 +20,7 @@ from konik.api.pb.wf_spec_pb2 import Node
 from konik.statemachine.engines.python.kernel.flow import Interpreter
 from konik.statemachine.plan.annotations import ANNOTATIONS
 from konik.statemachine.plan.compiled import NodePlan
-from konik.statemachine.runs.failures import NodeFailed
+from konik.statemachine.runs.failures import NodeFailed, of_arguments
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.values.value import without_unset
 from konik.statemachine.values.walk import walk
@@ -58,7 +58,7 @@ def of(node: NodePlan, programs: Interpreter, ms: int, *, is_refused: bool = Fal
             _add_limit(request, Alarm.TIMEOUT, node.node.timeout, programs)
             _add_work(request, node, programs, ms)
     except NodeFailed as error:
-        return Request(list(error.failure.classes[:1]), [], error.failure)
+        return Request(list(error.failure.classes[:1]), [], of_arguments(error, node.node))
     return request
 
 

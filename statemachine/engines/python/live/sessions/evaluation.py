@@ -16,7 +16,7 @@ from konik.statemachine.plan.dataflow import Preamble
 from konik.statemachine.plan.programs import Programs
 from konik.statemachine.programs.host import Host
 from konik.statemachine.programs.meter import LimitExceeded
-from konik.statemachine.programs.session import ProgramFailed, Session
+from konik.statemachine.programs.session import EncodingFailed, ProgramFailed, Session
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import WARNING
@@ -113,7 +113,11 @@ class Evaluator:
         try:
             value = self._session.evaluate(self._programs.expression(assignment.program), self._thread)
         except ProgramFailed as error:
-            raise _raised(self._run, error, masked=self._run.masks(assignment)) from None
+            failed = _raised(self._run, error, masked=self._run.masks(assignment))
+            language = self._programs.module.definitions.language
+            if isinstance(error, EncodingFailed) and version.UNSTARTED_CHILDREN.is_in(language):
+                failed.unfit_argument = assignment
+            raise failed from None
         finally:
             if self._session.logs:
                 self._take_logs(masked=self._run.masks(assignment))

@@ -32,9 +32,9 @@ def make_available(at: At) -> None:
         _require_same_parent(id, stored)
     existing = wf_runs.find(run.context, id)
     if existing is None:
-        raise _taken(id, "is being deleted. Rescue this run")
+        raise _taken(run, id, "is being deleted. Rescue this run")
     if (obstacle := _obstacle(run, existing)) is not None:
-        raise _taken(id, obstacle)
+        raise _taken(run, id, obstacle)
     termination.replace(existing)
 
 
@@ -68,8 +68,10 @@ def _invalid(message: str) -> NodeFailed:
     return NodeFailed(failure)
 
 
-def _taken(id: WfRunId, obstacle: str) -> NodeFailed:
-    return NodeFailed(failures.technical("CHILD_FAILURE", f"the run {keys.wf_run_text(id)} {obstacle}"))
+def _taken(run: Run, id: WfRunId, obstacle: str) -> NodeFailed:
+    has_class = version.UNSTARTED_CHILDREN.is_in(run.plan.programs.module.definitions.language)
+    classes = [failures.CHILD_NOT_STARTED] if has_class else []
+    return NodeFailed(failures.technical("CHILD_FAILURE", f"the run {keys.wf_run_text(id)} {obstacle}", classes))
 
 
 def _obstacle(parent: Run, existing: Run) -> str | None:

@@ -12,7 +12,7 @@ from konik.statemachine.engines.python.live.steps.step import StepType
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.engine import engine_of
-from konik.statemachine.runs.failures import NodeFailed, of_child
+from konik.statemachine.runs.failures import NodeFailed, of_arguments, of_child
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.nodes.child_wf import WAIT_FOR_CHILD_WF_NODE, start_child
 from konik.statemachine.runs.wf_runs import FAILED, TERMINAL, Run
@@ -30,6 +30,8 @@ def _start(at: At) -> None:
         start_child(
             at, _current_version if at.plan.node.run_child_wf.prefers_current else None, is_id_checked=is_chosen
         )
+    except NodeFailed as error:
+        raise NodeFailed(of_arguments(error, at.plan.node)) from None
     finally:
         # The NodeRun keeps the inputs only to show them.
         for name in masked:
