@@ -19,7 +19,7 @@ COPY_SECONDS_MAX: Final = 15.0
 """How long a result is withheld. A partition elects a leader in far less."""
 
 _OF_PARTITION_0: Final = {method for method, rule in routes.RULES.items() if rule is routes.RULES["PutWfSpec"]}
-_DEFINING: Final = frozenset(_OF_PARTITION_0 - {"RegisterTaskWorker"} | {"OverrideLimit", "konik.PutSwitchPlan"})
+_DEFINING: Final = frozenset(_OF_PARTITION_0 - {"RegisterTaskWorker"} | {"OverrideLimit"})
 """A command among these can change a definition. An override does so if it names no key."""
 _UNDECIDED: Final = frozenset((Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.RESOURCE_EXHAUSTED))
 """Results that say nothing about the definitions."""

@@ -64,9 +64,8 @@ def _switches(
 
 
 def _report(reader: Reader, old: Family, new: Family, accept: Sequence[str]) -> tuple[VersionSwitch, LoopComparison]:
-    if not version.SWITCH_PLANS.is_active(reader.txn):
+    if reader.analyse is None or not version.SWITCH_PLANS.is_active(reader.txn):
         return switch_reports.of_family(old, new, accept, released.compare), released.compare(old.plan, new.plan)
-    assert reader.analyse is not None, "`apply` computes a report"
     families = (tuple(map(switch_plans.serialized, (each.plan, *each.children.values()))) for each in (old, new))
     report, compared = reader.analyse(_report_on_copies, *families, tuple(accept))
     return deepcopy(report), compared

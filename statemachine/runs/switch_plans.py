@@ -23,10 +23,10 @@ _MISSING: Final = LoopComparison({}, (Remark("no plan is stored for its version.
 
 def is_legacy(reader: Reader, new: Plan) -> bool:
     """Returns whether `apply` itself compares the versions for a switch to this one."""
-    if not version.SWITCH_PLANS.is_active(reader.txn):
-        return True
-    rule = switch_rules.find(reader, new.name)
-    return rule is not None and not rule.has_plans and rule.wf_spec_id == new.spec.id
+    if (rule := switch_rules.find(reader, new.name)) is not None and rule.wf_spec_id == new.spec.id:
+        # Partition 0 is on every node. So all replicas can follow its plans, even if their version has yet to rise.
+        return not rule.has_plans
+    return not version.SWITCH_PLANS.is_active(reader.txn)
 
 
 def followed(reader: Reader, old: Plan, new: Plan) -> LoopComparison:

@@ -12,6 +12,7 @@ from konik.cluster.gateway import merging
 from konik.cluster.partitions.interface import Partitions
 from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import Result
+from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Code
 from konik.statemachine.topology.routing import Routing
 from konik.testing.engine import Engine
@@ -61,7 +62,7 @@ def answer(engine: Engine, call: Call, request: bytes) -> Result:
 
 
 class Gateway:
-    """The part of `Partitions` that merged queries use."""
+    """The part of `Partitions` that merged queries and surveys use."""
 
     def __init__(self, cluster: Partitioned, faults: dict[int, Fault] | None = None) -> None:
         self.cluster = cluster
@@ -93,6 +94,15 @@ class _Partition:
         self._gateway.asked.append(self.number)
         fault = self._gateway.faults.get(self.number)
         return (fault and await fault()) or answer(self._engine, call, request)
+
+    async def command(self, call: Call, request: bytes, deadline_s: float | None) -> Result:
+        """Its definitions reach the partitions without a fault only after the reply."""
+        (result,) = self._engine.apply(
+            self._engine.command(call.method, METHODS[call.method].request.FromString(request))
+        )
+        asyncio.get_running_loop().call_later(0.1, self._gateway.cluster.deliver, self._gateway.faults)
+        await asyncio.sleep(0.01)
+        return result
 
     async def follow(self, call: Call, request: bytes) -> AsyncGenerator[Result]:
         """Answers again after each entry."""
