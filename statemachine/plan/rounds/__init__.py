@@ -12,10 +12,10 @@ Each line below is a layer, which imports only the lines under it.
     formulas.py checks.py         what each statement computes; what replicas check in a plan
     transfer.py                   the renaming and the program that a switch applies to the heap
     variables.py                  which names are kept, computed or dropped
-    counterparts.py               the old name for each new one
     meanings.py step_pairs.py     items, aliases and schedules; steps on both sides of the loop
     dropped_values.py             collected values that no step would get
     event_keys.py                 waits that get another key
+    counterparts.py               the old name for each new one
     kept_values.py                whether the new code can read a kept value
     compensations.py steps.py     owed compensations; steps that a switch would repeat or skip
     matching.py                   the new loop for each old one

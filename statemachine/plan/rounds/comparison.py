@@ -5,13 +5,14 @@ from typing import Final
 
 from konik.statemachine.plan import misreadings
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.rounds import matching, permits, step_pairs, steps
+from konik.statemachine.plan.rounds import permits, step_pairs, steps
 from konik.statemachine.plan.rounds.budget import VISITS_MAX, TooComplex, VisitBudget
 from konik.statemachine.plan.rounds.carry import Carry, LoopComparison, LoopVerdict, Override, Remark
 from konik.statemachine.plan.rounds.compensations import Compensations
 from konik.statemachine.plan.rounds.first_values import FirstValues
 from konik.statemachine.plan.rounds.graph import Point, with_branches
 from konik.statemachine.plan.rounds.loops import Loop, Version, heading
+from konik.statemachine.plan.rounds.matching import LoopMatching, compiled_heading
 from konik.statemachine.plan.rounds.overrides import overrides
 from konik.statemachine.plan.rounds.paired_edits import PairedEdits
 from konik.statemachine.plan.rounds.transfer import HeapTransfer
@@ -34,7 +35,6 @@ def compare(old: Plan, new: Plan) -> LoopComparison:
 class SwitchPlanner:
     """`released/rounds/` overrides the rules that have changed, and alone passes `pinned` and `head`."""
 
-    _match = staticmethod(matching.match)
     _variables = Variables
 
     def __init__(self, budget: VisitBudget, pinned: frozenset[str] = frozenset(), head: str = "") -> None:
@@ -53,13 +53,10 @@ class SwitchPlanner:
             )
         budget, pinned = self._budget, self._pinned
         old, new = Version(old_plan, pinned, budget), Version(new_plan, pinned, budget)
-        matches = self._match(old.loops, new.loops)
-        pairs = {loop: found[0] for loop, found in matches.items() if len(found) == 1}
+        matching = self._match(old.loops, new.loops)
         loops = {
-            loop.head.node.name: self._verdict(loop, pairs)
-            if loop in pairs
-            else _refusal(loop, _unmatched(loop, found, pairs))
-            for loop, found in matches.items()
+            loop.head.node.name: self._verdict(loop, matching)
+            for loop in old.loops
             if self._head in ("", loop.head.node.name)
         }
         reasons = tuple(
@@ -70,8 +67,10 @@ class SwitchPlanner:
         no_loop = Remark(f"the old code has no loop with a step, so its runs have no next round. {_INSTEAD}")
         return LoopComparison(loops, reasons or (no_loop,), (), budget.spent, has_no_loop=not reasons)
 
-    def _verdict(self, old: Loop, pairs: dict[Loop, Loop]) -> LoopVerdict:
-        new = pairs[old]
+    def _verdict(self, old: Loop, matching: LoopMatching) -> LoopVerdict:
+        pairs = matching.pairs
+        if (new := pairs.get(old)) is None:
+            return _refusal(old, _unmatched(old, matching.ties.get(old, []), pairs))
         for loop in (old, new):
             if all(each.node.node.shielded or each.node.node.HasField("shielded_if") for each in loop.steps):
                 text = f"`{loop.source}` is clean-up, in `finally` or after a cancellation, where no run switches"
@@ -89,7 +88,7 @@ class SwitchPlanner:
         remarks = [*names.remarks, *owed.notes, *_alternatives(new, pairs), *_misread_events(old, new)]
         remarks += [*steps.abandoned_events(old, new), *permits.consents(old, new)]
         for loop in (old, *(each for each in old.enclosing if each in pairs)):
-            remarks += self._step_pairs(loop, pairs[loop])
+            remarks += self._check_pair(loop, pairs[loop], matching)
             remarks += [*steps.crossings(loop, pairs[loop], {}, {}), *steps.moves(loop, pairs[loop])]
         transfer = HeapTransfer(names, owed.statements)
         paired, if_set = self._paired_edits(names, pairs, transfer)
@@ -112,8 +111,14 @@ class SwitchPlanner:
         )
         return LoopVerdict(old.place, old.source, carry)
 
-    def _step_pairs(self, old: Loop, new: Loop) -> Iterator[Remark]:
-        return step_pairs.broken(old, new)
+    def _match(self, olds: list[Loop], news: list[Loop]) -> LoopMatching:
+        return LoopMatching(olds, news, compiled_heading)
+
+    def _check_pair(self, old: Loop, new: Loop, matching: LoopMatching) -> Iterator[Remark]:
+        if not matching.is_certain(old):
+            text = f"a run in `{old.source}` would continue in this loop. Check that it repeats and misses no round"
+            yield Remark(text, new.place, "again:loop")
+        yield from step_pairs.broken(old, new)
 
     def _paired_edits(
         self, names: Variables, pairs: dict[Loop, Loop], transfer: HeapTransfer

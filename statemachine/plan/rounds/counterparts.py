@@ -1,4 +1,8 @@
-"""Finds the name of the old version whose value each name of the new version continues."""
+"""Finds the name of the old version whose value each name of the new version continues.
+
+A variable continues the one with its name, or else one that is gone and had the same first value and the same updates.
+If several fit, the choice needs a consent.
+"""
 
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator
@@ -30,6 +34,20 @@ def variables(old: FirstValues, new: FirstValues, *, renames_constants: bool) ->
             lambda name: _role(new, name, renames_constants),
         )
     return found
+
+
+def is_ambiguous(old: FirstValues, source: str, new: FirstValues, name: str) -> bool:
+    """Returns whether another variable could be the counterpart, and no update or first value tells the two apart."""
+    is_renamed, value = plain_name(source) != plain_name(name), old[source].signature
+
+    def candidates(first: FirstValues) -> list[str]:
+        names = (each for each in first.loop.variables if is_renamed or plain_name(each) == plain_name(name))
+        return [first[each].signature for each in names if not first.repeats_argument(each)]
+
+    olds, news = candidates(old), candidates(new)
+    is_updated = old.loop.changes_in_round(source) and new.loop.changes_in_round(name)
+    has_choice = is_renamed or (len(olds) != len(news) and max(len(olds), len(news)) > 1)
+    return has_choice and not is_updated and (value != new[name].signature or (olds + news).count(value) > 2)
 
 
 def _namesakes(old: FirstValues, olds: list[str], new: FirstValues, news: list[str]) -> dict[str, str]:

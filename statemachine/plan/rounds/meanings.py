@@ -5,7 +5,7 @@ from typing import Any, Final
 
 from konik.api.programs import tree
 from konik.api.programs.walker import Code, names_in
-from konik.statemachine.plan.rounds import kept_values
+from konik.statemachine.plan.rounds import counterparts, kept_values
 from konik.statemachine.plan.rounds.carry import Remark
 from konik.statemachine.plan.rounds.code import plain_name
 from konik.statemachine.plan.rounds.dropped_values import changers_of
@@ -37,6 +37,11 @@ class Meanings:
             plain = plain_name(name)
             text = f"`{plain}` keeps its items, but the new code adds items of another type. Check that it reads both"
             yield Remark(text, self._after[name].place or self._new.place, f"value:{plain}")
+
+    def of_choice(self, source: str, name: str) -> Iterator[Remark]:
+        if counterparts.is_ambiguous(self._before, source, self._after, name):
+            origin = f"`{plain_name(source)}` from {self._before[source].place or 'the inputs'}"
+            yield self._consent(name, f"would continue {origin}, although another variable fits too")
 
     def of_aliases(self, kept: dict[str, str]) -> Iterator[Remark]:
         """Checks for two variables that share an object in only one version. `kept` has each one's old name."""

@@ -127,6 +127,7 @@ class Variables:
             if name in self.new.live:
                 self.remarks += meanings.of_hoisting(self.sources[name], name)
                 self.remarks += meanings.of_items(self.sources[name], name)
+                self.remarks += meanings.of_choice(self.sources[name], name)
             self.remarks += steps.crossed_assignments(self.old, self.sources[name], self.new, name)
         self.remarks += event_keys.abandoned(self.before, self.after, self.kept)
         self.remarks += [*meanings.of_aliases(self.kept), *meanings.of_schedules(self.changed)]

@@ -15,9 +15,9 @@ from konik.statemachine.plan.rounds.carry import LoopComparison, Override, Remar
 from konik.statemachine.plan.rounds.comparison import SwitchPlanner
 from konik.statemachine.plan.rounds.graph import Point
 from konik.statemachine.plan.rounds.loops import Loop
+from konik.statemachine.plan.rounds.matching import LoopMatching
 from konik.statemachine.plan.rounds.transfer import HeapTransfer
 from konik.statemachine.plan.rounds.variables import Variables
-from konik.statemachine.released.rounds import matching
 from konik.statemachine.released.rounds.variables import ReleasedVariables
 
 _Question: TypeAlias = tuple[frozenset[str], str]
@@ -45,10 +45,12 @@ def of_run(origin: SwitchOrigin, old: Plan, new: Plan) -> LoopComparison:
 
 
 class _ReleasedPlanner(SwitchPlanner):
-    _match = staticmethod(matching.match)
     _variables = ReleasedVariables
 
-    def _step_pairs(self, old: Loop, new: Loop) -> Iterator[Remark]:
+    def _match(self, olds: list[Loop], news: list[Loop]) -> LoopMatching:
+        return LoopMatching(olds, news, lambda loop: (loop.source, loop.source.partition(" in ")[0]))
+
+    def _check_pair(self, old: Loop, new: Loop, matching: LoopMatching) -> Iterator[Remark]:
         return step_pairs.broken(old, new, partial(_may_settle, new), _later_rounds)
 
     def _paired_edits(

@@ -6,9 +6,11 @@ import sys
 
 import pytest
 
+from konik.statemachine.released.rounds import comparison as released
+from konik.statemachine.runs import switch_plans
 from tests.releases.history import release
 from tests.unit.statemachine.plan.rounds.edits import EDITS
-from tests.unit.statemachine.plan.rounds.test_comparison import COMPILE
+from tests.unit.statemachine.plan.rounds.test_comparison import COMPILE, plan_of
 
 COMPARE = """
 import importlib, sys
@@ -45,3 +47,13 @@ def test_every_edit_and_its_reversal_with_and_without_set_variables():
         output(*each, given=specs) for each in ((sys.executable, COMPARE, "released"), (old.python, COMPARE, "plan"))
     )
     assert ours.splitlines() == theirs.splitlines()
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("name", EDITS)
+def test_a_switch_that_version_4_allows_needs_at_most_a_consent(name):
+    plans = [plan_of(EDITS[name].source(is_new)) for is_new in (False, True)]
+    for old, new in (plans, plans[::-1]):
+        allowed = {head: each.carry.target for head, each in released.compare(old, new).loops.items() if each.carry}
+        loops = switch_plans.compare(old, new).loops
+        assert {head: loops[head].obstacles or loops[head].carry.target for head in allowed} == allowed
