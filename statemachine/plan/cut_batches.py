@@ -2,7 +2,7 @@
 
 Any read that the exception leaves counts. But if the exception also skips a read, the batch is not fully processed, so
 other code must take over: it passes the events to a step if the skipped code does, and otherwise reads them in an
-`except` or `finally` clause.
+`except` or `finally` clause. The events reach the code if the answer is yes, and otherwise return to their queue.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Sequence

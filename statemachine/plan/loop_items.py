@@ -1,6 +1,7 @@
 """Finds the names that say which item of a loop a step is for, as opposed to what it does with that item.
 
 An item is the target of a `for`, a counter, a value taken out of a collection, or one that another item selects.
+An item that this misses cannot let a run move unasked, because a call with other arguments needs a consent anyway.
 """
 
 from collections import defaultdict

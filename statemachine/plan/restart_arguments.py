@@ -63,7 +63,10 @@ class RestartArguments:
 
 
 def _definitions(spec: WfSpec, module: dict[str, Any]) -> dict[str, Any]:
-    """Returns the module's functions and classes, without the functions and records that nothing refers to."""
+    """Returns the module's functions and classes, without the functions and records that nothing refers to.
+
+    Every string that equals an id counts as a reference, so a mistake can only add a consent.
+    """
     functions, classes = module.get("functions", {}), module.get("classes", {})
     types = module.get("variables", {})
     pending: list[Any] = [*module.get("inputs", ())]

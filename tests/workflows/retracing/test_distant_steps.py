@@ -156,6 +156,12 @@ def worded(shape, word):
             note(f"{word} {month}")
             sleep(DAY)
 
+    def farewell() -> None:
+        while check("next"):
+            notify(word)
+        notify("Bye")
+        note(f"{word} again")
+
     def through_alias() -> None:
         state = {"text": word}
         alias = state
@@ -171,10 +177,26 @@ def worded(shape, word):
     return locals()[shape]
 
 
-@pytest.mark.parametrize("shape", sample("helper with_input numbered through_alias other_statement".split(), every=3))
+@pytest.mark.parametrize(
+    "shape", sample("helper with_input numbered through_alias other_statement farewell".split(), every=3)
+)
 def test_a_corrected_text_is_reported_as_unchecked_only_if_the_old_one_can_return(shape):
     notes = [UNDECIDED.format("note")] * (shape in ("through_alias", "other_statement"))
     assert consents(worded(shape, "Helo"), worded(shape, "Hello")) == ["arguments:note", *notes]
+
+
+def test_a_call_that_moves_to_a_distant_statement_with_a_fixed_argument_is_reported():
+    def old(name: str = "Ada") -> None:
+        note(name)
+        sleep(DAY)
+
+    def new(name: str = "Ada") -> None:
+        note("Bob")
+        sleep(DAY)
+        if check("a"):
+            note(str(name))
+
+    assert consents(old, new) == ["arguments:note", UNDECIDED.format("note")]
 
 
 def refunding(charges, refunds):

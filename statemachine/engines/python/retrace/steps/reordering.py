@@ -1,8 +1,8 @@
 """Tells calls in another order from calls with other arguments. Steps are matched by position, so they look alike.
 
-The next steps are computed and compared exactly. For the rest of the future, the cause of the difference decides: a
-*displaced* call may still come, and needs a consent. Any other is taken for a correction, and the report says that this
-is unchecked, unless the changed argument cannot get its old value again.
+A past call with other arguments always needs the consent `arguments:`, and this module only adds to that. The run also
+needs `again:` if one of the next steps repeats that call, or if the call is *displaced* and its step is reachable. The
+report names every other reachable step that can get the old arguments as unchecked.
 """
 
 from collections.abc import Iterator
@@ -56,7 +56,7 @@ def note(
         index for index, pair in enumerate(zip(made.arguments, asked.arguments, strict=False)) if pair[0] != pair[1]
     ]
     if version.FIXED_ARGUMENTS.is_active(new.run.context.txn):
-        _note_possible_repeats(progress, new, step, {index: made.arguments[index] for index in changed})
+        _note_possible_repeats(progress, own, new, step, {index: made.arguments[index] for index in changed})
     items = _items(own, thread, changed)
     is_displaced = bool(items and items - _items(new, thread, changed)) or _has_moved(own, new, thread.number)
     if is_displaced or not is_full:
@@ -65,18 +65,19 @@ def note(
         progress.mismatches.add(name=name, made=before, asked=after, is_read=is_read, is_displaced=is_displaced)
 
 
-def _note_possible_repeats(progress: RetracingProgress, new: Tracer, step: NodePlan, past: dict[int, object]) -> None:
+def _note_possible_repeats(
+    progress: RetracingProgress, own: Tracer, new: Tracer, step: NodePlan, past: dict[int, object]
+) -> None:
     """`past` has the old value of each changed argument."""
-    nodes = [(spec, node) for spec, each in new.plan.threads.items() for node in each.nodes.values()]
-    new.run.context.fuel += len(nodes)
-    known, found = set(progress.possible_repeats), set[str]()
-    for spec, node in nodes:
-        if node.name not in known and label(node.node) == label(step.node):
-            new.run.context.fuel += limits.FUEL_PER_PROGRAM
-            given = enumerate(_expressions(new.plan, spec, node))
-            if all(_can_become(new.plan, each, past[index]) for index, each in given if index in past):
-                found.add(node.name)
-    progress.possible_repeats.extend(sorted(found))
+    statements = _statements(new, step)
+    # Any other statement is new, so even a fixed argument of it can be the old value.
+    known = [*_statements(own, step).values(), *(code for (_, name), code in statements.items() if name == step.name)]
+    for spec, thread in sorted(new.plan.threads.items()):
+        for name, node in sorted(thread.nodes.items()):
+            if label(node.node) == label(step.node) and name not in progress.possible_repeats:
+                given, is_new = enumerate(_expressions(new.plan, spec, node)), statements.get((spec, name)) not in known
+                if all(_can_become(new.plan, each, past[index], is_new) for index, each in given if index in past):
+                    progress.possible_repeats.append(name)
 
 
 def _expressions(plan: Plan, spec: str, step: NodePlan) -> list[tree.Expression]:
@@ -89,14 +90,16 @@ def _expressions(plan: Plan, spec: str, step: NodePlan) -> list[tree.Expression]
     return [saved.get(each, each) if isinstance(each, tree.Var) else each for each in given]
 
 
-def _can_become(plan: Plan, code: tree.Expression, past: object) -> bool:
-    """A fixed argument cannot, and neither can an f-string with text that the past value lacks."""
+def _can_become(plan: Plan, code: tree.Expression, past: object, is_new: bool) -> bool:
+    """Another literal cannot, nor an f-string with text that the past value lacks, nor a known fixed argument."""
+    if isinstance(code, str | int | float) and isinstance(past, VariableValue):
+        return code in (past.str, past.int, past.double, past.bool) and is_new
     if isinstance(code, tree.FString) and isinstance(past, VariableValue) and past.HasField("str"):
         for piece in code.pieces:
             match piece:
                 case str(text) | tree.FormatField(str(text), None, None) if text not in past.str:
                     return False
-    return not plan.programs.fixed_values.is_fixed(code)
+    return is_new or not plan.programs.fixed_values.is_fixed(code)
 
 
 def _arguments(step: NodePlan) -> list[tree.Encode | None]:
@@ -122,26 +125,25 @@ def _items(tracer: Tracer, thread: ThreadRun, indexes: list[int]) -> set[bytes]:
     return {each.SerializeToString(deterministic=True) for each in values if each is not None}
 
 
+def _statements(tracer: Tracer, step: NodePlan) -> dict[reachability.Position, object]:
+    """Returns how each statement with such a step computes its arguments, in the order of the code."""
+    found, own = dict[reachability.Position, object](), label(step.node)
+    nodes = [(spec, node) for spec, each in tracer.plan.threads.items() for node in each.nodes.values()]
+    tracer.run.context.fuel += len(nodes)
+    # The numbers in the names of nodes have no leading zeros, so a shorter one is smaller.
+    for spec, node in sorted(nodes, key=lambda each: (len(each[1].name), each[1].name, each[0])):
+        if node.kind == own.kind and label(node.node) == own and (flow := tracer.plan.programs.dataflow_of(spec)):
+            tracer.run.context.fuel += limits.FUEL_PER_PROGRAM
+            code = _arguments(node)
+            origins = [flow.origins(node.name, each) for each in flow.search.names_in(code)]
+            found[spec, node.name] = flow.anonymous(code), origins
+    return found
+
+
 def _has_moved(own: Tracer, new: Tracer, thread: int) -> bool:
     """Returns whether another statement with that step now computes its arguments as this one did."""
     cursor = own.cursors[thread]
-    step = label(own.node(cursor).node)
-
-    def statements(tracer: Tracer) -> dict[reachability.Position, object]:
-        """Returns how each statement with that step computes its arguments, in the order of the code."""
-        found: dict[reachability.Position, object] = {}
-        nodes = [(spec, node) for spec, each in tracer.plan.threads.items() for node in each.nodes.values()]
-        tracer.run.context.fuel += len(nodes)
-        # The numbers in the names of nodes have no leading zeros, so a shorter one is smaller.
-        for spec, node in sorted(nodes, key=lambda each: (len(each[1].name), each[1].name, each[0])):
-            if node.kind == step.kind and label(node.node) == step and (flow := tracer.plan.programs.dataflow_of(spec)):
-                tracer.run.context.fuel += limits.FUEL_PER_PROGRAM
-                code = _arguments(node)
-                origins = [flow.origins(node.name, each) for each in flow.search.names_in(code)]
-                found[spec, node.name] = flow.anonymous(code), origins
-        return found
-
-    before, after = statements(own), statements(new)
+    before, after = (_statements(each, own.node(cursor)) for each in (own, new))
     made = before.get((cursor.thread_spec, cursor.node))
     if made is None or made == after.get((new.cursors[thread].thread_spec, new.cursors[thread].node)):
         return False

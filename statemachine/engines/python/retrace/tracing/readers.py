@@ -1,4 +1,7 @@
-"""Finds out whether the code reads a value that an operator has set."""
+"""Finds out whether the code reads a value that an operator has set.
+
+The value stays with its name. If that is gone, it passes to the only variable that the same statements now use.
+"""
 
 from collections.abc import Iterator
 
