@@ -15,13 +15,15 @@ from konik.sdk import from_value, to_value
 from konik.statemachine import limits
 from konik.statemachine.engines.python.live.switches import attempts
 from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.plan.rounds.budget import VisitBudget
+from konik.statemachine.plan.rounds.loops import Version as CompiledVersion
 from konik.statemachine.runs import switch_plans
 from konik.statemachine.storage import keys, tables
 from konik.statemachine.version import KNOWN
 from tests.migrations.cluster import KEY, ROOT, Cluster, arguments_of, is_live
 from tests.migrations.comparison import Violation
 from tests.migrations.rounds import safety
-from tests.migrations.rounds.oracle import Promise, Release, Rule, Undecided, World
+from tests.migrations.rounds.oracle import ObservedSwitch, Release, Rule, Undecided, World
 from tests.migrations.rounds.programs import LINES_MAX, ORDINARY, SETTABLE
 from tests.migrations.rounds.versions import Version, original
 
@@ -36,14 +38,20 @@ loaded = lru_cache(16)(Version)
 
 
 class Told(NamedTuple):
-    """What the oracle is told about the deploys."""
+    """What the operator and the runs have done."""
 
     releases: tuple = ()
+    plans: tuple = ()
+    """Each compiled WfSpec, after its name and numbers."""
     stimuli: tuple = ()
     moves: tuple = ()
     """For each move by retracing: its time, the run's number, and the new version."""
+    switches: tuple = ()
+    """The items of `World.observed`."""
     refusals: tuple = ()
     """The reasons for which single runs could not switch."""
+    accepted: tuple = ()
+    """For each rule: the workflow, and the consents with those of single runs."""
 
 
 class SwitchingCluster(Cluster):
@@ -61,8 +69,27 @@ class SwitchingCluster(Cluster):
             self._record("refusals", reason.text)
             return verdict_of(reason)
 
-        with patch.object(limits, "FUEL_PER_SHARE", FUEL_PER_SHARE), patch.object(attempts, "refusal", refusal):
+        def apply(run, prepared, switch=attempts.apply):
+            """`keep_steps` drops the row, so it is read here."""
+            loop, row = self._loop_at(run.plan, prepared.origin.head), switch(run, prepared)
+            added = frozenset(each.lstrip("%") for each in row.added)
+            seen = ObservedSwitch(run.now_ms, prepared.origin.time_ms < run.now_ms, *loop, added)
+            self._record("switches", ((_number(run.wf_run.id), _numbers(run.plan.spec.id)), seen))
+            return row
+
+        with (
+            patch.object(limits, "FUEL_PER_SHARE", FUEL_PER_SHARE),
+            patch.multiple(attempts, refusal=refusal, apply=apply),
+        ):
             super().play(script)
+
+    def _loop_at(self, plan, head):
+        """Returns `loop` and `call` of an ObservedSwitch."""
+        places = _places_of_loops(plan)
+        version, id = self._version_at(places[head]), self._id(places[head])
+        heads = [each for each in places if places[each] == places[head]]
+        paths = [it for it in version.paths(version.functions[plan.name.replace("-", "_")].body) if it[-1].id == id]
+        return id, heads.index(head) if len(heads) == len(paths) else None
 
     def snapshot(self):
         return super().snapshot(), self.told, dict(self._tasks)
@@ -93,8 +120,9 @@ class SwitchingCluster(Cluster):
         """A plain deploy. That of the first version is a rollback, which ends the rules."""
         version = loaded(self.versions[index].source)
         self.code = self.register(version.flow, is_deploy=True)
-        plans = {name: self._plan(id) for name, id in self.code.specs.items()}
-        release = Release(version, {name: _numbers(id) for name, id in self.code.specs.items()}, plans)
+        for name, id in self.code.specs.items():
+            self._record("plans", ((name, _numbers(id)), self._plan(id)))
+        release = Release(version, {name: _numbers(id) for name, id in self.code.specs.items()})
         for last in self.told.releases[-1:] if index == 0 else ():
             self._tell("set_rules", {name: None for name, _ in release.numbers.items() - last.numbers.items()})
         self._record("releases", release)
@@ -103,26 +131,33 @@ class SwitchingCluster(Cluster):
         """Sets the rules of the workflow and its children, with all consents, or with none if the server allows it."""
         *earlier, release = self.told.releases
         for name, id in self.code.specs.items():
-            plan, code = release.plans[name], release.plans[name].spec.fingerprint
-            olds = {it.numbers[name]: it for it in earlier if it.plans.get(name, plan).spec.fingerprint != code}
+            plans = {numbers: plan for (its_name, numbers), plan in self.told.plans if its_name == name}
+            plan, olds = plans[_numbers(id)], {it.numbers[name]: it for it in earlier if name in it.numbers}
+            olds = {
+                numbers: it for numbers, it in olds.items() if plans[numbers].spec.fingerprint != plan.spec.fingerprint
+            }
             # A dry run omits the versions without runs, but an old parent can still start such a child.
-            loops = {numbers: _announced(it.plans[name], plan) for numbers, it in olds.items()}
+            loops = {numbers: _announced(plans[numbers], plan) for numbers in olds}
             carries = [each.carry for found in loops.values() for each in found if each.carry]
             required = {each.consent for it in self._dry_run(id, ()) for each in it.refusals}
             accepts_all = accepts or bool(required)
             accept = sorted(required | {each.consent for carry in carries for each in carry.consents if accepts_all})
-            promises = {}
+            rule = Rule(release, dict.fromkeys(olds), accept)
             for numbers, old in olds.items():
-                self._check_ordinary(name, loops[numbers], old, release)
+                edits = {each.name for each in self._edits(release)}
+                if edits and edits <= {*ORDINARY} and not self._edits(old):
+                    workflow = name.replace("-", "_")
+                    rule.required[numbers] = safety.required_switch(old.version, release.version, workflow, accepts_all)
+                    self._check_ordinary(workflow, loops[numbers], old, release)
                 self._check_counter(loops[numbers], old, release)
                 for loop in loops[numbers]:
                     self._check_match(loop, release)
-                    promises.setdefault((numbers, self._id(loop.place)), []).append(_promise(loop, accepts_all))
             if olds:
                 self._check_dry_run(id, accept, loops)
-                accept += _consents_of_single_runs(carries)
+                accept = accept + _consents_of_single_runs(carries)
                 self.engine.call("PutSwitchRule", SwitchRule(wf_spec_id=id, accept=accept))
-                self._tell("set_rules", {name: Rule(release, promises, accept)})
+                self._record("accepted", (name, accept))
+                self._tell("set_rules", {name: rule})
 
     def job(self):
         """Does at once what the bulk job of a deploy does with each run."""
@@ -130,7 +165,7 @@ class SwitchingCluster(Cluster):
         for run in filter(is_live, self.runs()):
             name = run.wf_spec_id.name
             if rules.get(name) and self.code.specs.get(name, run.wf_spec_id) != run.wf_spec_id:
-                self._migrate(run, from_now_on=True, accept=rules[name].accept)
+                self._migrate(run, from_now_on=True, accept=dict(self.told.accepted)[name])
         self._tell("switch_waiting_runs")
         self.work()
 
@@ -166,9 +201,19 @@ class SwitchingCluster(Cluster):
         self.engine.evict([key])
         return self.engine.machine._transactions.plans.put(key, self._plans[content])
 
+    def _version_at(self, place):
+        return loaded(self.versions[int(place.rpartition(":")[2]) // LINES_MAX].source)
+
     def _id(self, place):
-        line = int(place.rpartition(":")[2])
-        return loaded(self.versions[line // LINES_MAX].source).id_at(line)
+        return self._version_at(place).id_at(int(place.rpartition(":")[2]))
+
+    def _check_promise(self, met):
+        """A run takes exactly those opportunities that its deploy has announced."""
+        old, new = (dict(self.told.plans)[met.workflow, it] for it in (met.old, met.rule.release.numbers[met.workflow]))
+        loops = (each for each in _announced(old, new) if self._id(each.place) == met.loop)
+        promises = [_switches(it, met.rule.consents) and bool(it.carry.waits or not met.is_at_wait) for it in loops]
+        if met.is_taken != (promises[met.call] if len(set(promises)) > 1 else any(promises)):
+            raise Violation("a run switches where its deploy has said", str(met._replace(rule=None)))
 
     def _check_match(self, loop, new):
         id = self._id(loop.place)
@@ -177,12 +222,10 @@ class SwitchingCluster(Cluster):
                 raise Violation("a loop is matched with itself", f"{loop.place} with {loop.carry.place}")
             raise Undecided("another loop has replaced one")
 
-    def _check_ordinary(self, name, loops, old, new):
+    def _check_ordinary(self, workflow, loops, old, new):
         """A run may first have to finish the round of an outer loop."""
-        edits, version, found = self._edits(new), old.version, {self._id(each.place): each for each in loops}
-        if self._edits(old) or not edits or any(each.name not in ORDINARY for each in edits):
-            return
-        for path in version.paths(version.functions[name.replace("-", "_")].body):
+        version, found = old.version, {self._id(each.place): each for each in loops}
+        for path in version.paths(version.functions[workflow].body):
             if (id := path[-1].id) == version.periodic_loop:
                 around = [found[each.id] for each in path if each.id in found]
                 allowed = () if safety.is_single_edit(version, new.version) else ("reset:", "value:")
@@ -198,7 +241,7 @@ class SwitchingCluster(Cluster):
         """The oracle would agree with a run that charges for one round's number twice."""
         if not self._edits(old) and [each.name for each in self._edits(new)] == ["move_counter"]:
             for loop in loops:
-                if self._id(loop.place) == old.version.periodic_loop and _promise(loop, accepts=False).switches:
+                if self._id(loop.place) == old.version.periodic_loop and _switches(loop, ()):
                     raise Violation("each round's number is charged once", loop.place)
 
     def _dry_run(self, id, accept):
@@ -209,7 +252,7 @@ class SwitchingCluster(Cluster):
         report = self._dry_run(id, accept)
         shown = {_numbers(each.wf_spec_id): [loop.verdict.moves for loop in each.loops] for each in report}
         live = {_numbers(each.wf_spec_id) for each in self.runs() if is_live(each) and each.wf_spec_id.name == id.name}
-        expected = {it: [_promise(each, bool(accept)).switches for each in loops[it]] for it in live & loops.keys()}
+        expected = {it: [_switches(each, accept) for each in loops[it]] for it in live & loops.keys()}
         if shown != expected:
             raise Violation("the dry run shows each loop", f"{shown} instead of {expected}")
 
@@ -238,6 +281,8 @@ class SwitchingCluster(Cluster):
                 _require_equal(subject, sorted(actual), sorted(expected))
         if len({each.SerializeToString() for each in self.task_runs}) < len(self.task_runs):
             raise Violation("no two calls share an idempotency key", "")
+        for each in world.opportunities:
+            self._check_promise(each)
         return world
 
     def _expected(self):
@@ -253,7 +298,9 @@ class SwitchingCluster(Cluster):
     def _oracle(self, until_ms, moves):
         answered = [each for each, status in self.answers if status == "OK" and each[1] != "upgrade"]
         stimuli = [(self.started_ms + round(1000 * at_s), *rest) for at_s, *rest in answered]
-        world = World(self.started_ms, [(until_ms, "stop"), *stimuli, *self.told.stimuli], moves)
+        world = World(
+            self.started_ms, [(until_ms, "stop"), *stimuli, *self.told.stimuli], moves, dict(self.told.switches)
+        )
         return world, world.ending(self.told.releases[0], INPUTS)
 
     def _history(self):
@@ -270,8 +317,13 @@ class SwitchingCluster(Cluster):
         return switches, published
 
 
+@lru_cache(16)
+def _places_of_loops(plan):
+    return {each.head.node.name: each.place for each in CompiledVersion(plan, frozenset(), VisitBudget()).loops}
+
+
 def _announced(old, new):
-    """Returns the engine's claims, which are under test. They say when a run switches, not whether it may."""
+    """Returns the engine's claims, which are under test. The oracle does not get them."""
     return switch_plans.compare(
         *(switch_plans.copy_from(switch_plans.serialized(x)) for x in (old, new))
     ).loops.values()
@@ -285,10 +337,8 @@ def _consents_of_single_runs(carries):
     return sorted(found - {each.consent for carry in carries for each in carry.consents})
 
 
-def _promise(loop, accepts):
-    consents = frozenset(each.consent for each in loop.carry.consents) if loop.carry else frozenset()
-    switches = loop.carry is not None and (accepts or not consents)
-    return Promise(switches, bool(switches and loop.carry.waits), consents)
+def _switches(loop, accept):
+    return loop.carry is not None and all(each.consent in accept for each in loop.carry.consents)
 
 
 def _numbers(id):

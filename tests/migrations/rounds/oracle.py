@@ -1,7 +1,7 @@
 """Runs a workflow on CPython: the old code up to the start of a round, and the new code from there.
 
-From the engine it takes only the loops at which a deploy has promised a switch, and which runs retracing has moved.
-It does not trust that promise: `safety.py` and the ledgers decide whether a switch without a consent was safe.
+It reads no plan. `safety.py` and the ledgers decide where a run must switch, and where it must not. Where the manual
+allows both, it follows the switches and moves that the runs have made.
 """
 
 import ast
@@ -37,22 +37,37 @@ class Release(NamedTuple):
     version: Version
     numbers: dict[str, tuple[int, int]]
     """The major version and the revision of each of its workflows."""
-    plans: dict
-
-
-class Promise(NamedTuple):
-    """What a deploy has said about one loop."""
-
-    switches: bool
-    at_wait: bool
-    consents: frozenset[str]
 
 
 class Rule(NamedTuple):
     release: Release
-    promises: dict[tuple, list[Promise]]
-    """By the old version's numbers and the loop's id. A loop in a helper function has one for each call."""
-    accept: list[str]
+    required: dict[tuple, safety.RequiredSwitch | None]
+    """By the numbers of each old version with other code."""
+    consents: list[str]
+    """Those that the operator has given for the edit itself."""
+
+
+class ObservedSwitch(NamedTuple):
+    time_ms: int
+    has_waited: bool
+    """Whether its round has begun earlier."""
+    loop: str
+    call: int | None
+    """Which call of its helper function the loop is in, if that is known."""
+    added: frozenset[str]
+    """The variables that the run's history lists as new."""
+
+
+class Opportunity(NamedTuple):
+    """A run with a rule has begun a round, or has been woken at the first wait of one."""
+
+    workflow: str
+    old: tuple
+    rule: Rule
+    loop: str
+    call: int
+    is_at_wait: bool
+    is_taken: bool
 
 
 class Undecided(Exception):
@@ -83,9 +98,11 @@ def _is_repeatable(statement):
 class World:
     """The clock, the stimuli, and what the runs have done."""
 
-    def __init__(self, now_ms, stimuli, moves):
+    def __init__(self, now_ms, stimuli, moves, observed):
         self.now_ms, self.moves = now_ms, moves
         """By a run's number and its count of switches: the last version to which retracing moves it."""
+        self.observed, self.opportunities = observed, []
+        """`observed` is by a run's number and the numbers of its new version."""
         self.agenda, self._order = [], count()
         for time_ms, name, *arguments in stimuli:
             self.schedule(time_ms, partial(getattr(self, name), *arguments))
@@ -476,8 +493,8 @@ class Run:
             return True
         if not self._is_handling:
             if not self._sought:
-                if promise := self._promise(path):
-                    self._switch(path, promise)
+                if self._may_switch() and self._takes_opportunity(path, is_at_wait=False):
+                    self._switch(path)
                 self._steps[loop.id] = []
             self._sought, self._round = (), path
         return False
@@ -487,19 +504,34 @@ class Run:
     def _paths(self, version, loop):
         return [each for each in version.paths(version.functions[self.workflow].body) if each[-1].id == loop.id]
 
-    def _promise(self, path):
-        """Returns the promise that the run switches at this loop now, if there is one."""
-        rule, numbers = self.world.rules.get(self._spec), self.release.numbers[self._spec]
-        if not rule or numbers >= rule.release.numbers[self._spec]:
-            return None
-        if not (promises := rule.promises.get((numbers, path[-1].id))):
-            return None
-        promise = promises[self._paths(self.version, path[-1]).index(path) if len(set(promises)) > 1 else 0]
+    @property
+    def _rule(self):
+        return self.world.rules.get(self._spec)
+
+    @property
+    def _observed(self):
+        return self.world.observed.get((self.number, self._rule.release.numbers[self._spec]))
+
+    def _may_switch(self):
+        if not self._rule or self.release.numbers[self._spec] not in self._rule.required:
+            return False
         self._has_tried = True
-        if promise.switches and self.number == 0 and self.world.sleeping_handlers:
+        if self.number == 0 and self.world.sleeping_handlers:
             self.world.features.add("a running handler delays the switch")
-            return None
-        return promise if promise.switches else None
+            return False
+        return True
+
+    def _takes_opportunity(self, path, is_at_wait):
+        rule, numbers, loop = self._rule, self.release.numbers[self._spec], path[-1]
+        call, required, seen = self._paths(self.version, loop).index(path), rule.required[numbers], self._observed
+        is_required = bool(required) and required.loop == loop.id and (required.is_at_wait or not is_at_wait)
+        here = self.world.now_ms, is_at_wait and self._first_wait[1] < self.world.now_ms, loop.id
+        is_taken = is_required or (bool(seen) and seen[:3] == here and seen.call in (call, None))
+        if is_at_wait and not self._would_begin_round(path):
+            return False
+        self.world.features.update(["a required switch"] * is_required)
+        self.world.opportunities.append(Opportunity(self._spec, numbers, rule, loop.id, call, is_at_wait, is_taken))
+        return is_taken
 
     def _durations(self):
         """Of the current wait, as it would compute them now. A handler or an operator may have changed a variable."""
@@ -512,40 +544,40 @@ class Run:
             self.switch_at_wait()
 
     def switch_at_wait(self):
-        if self._first_wait and (promise := self._promise(self._first_wait[0])) and promise.at_wait:
+        if self._first_wait and self._may_switch():
             path, start_ms, durations = self._first_wait
-            if self._durations() != durations or not self._would_begin_round(path, promise):
+            if self._durations() != durations or not self._takes_opportunity(path, is_at_wait=True):
                 return
             self._wait_start_ms = start_ms
             if isinstance(path[-1], ast.For):
                 self._hidden[path[-1].id].taken -= 1
             self.world.features.add("at the first wait")
-            self._switch(path, promise)
+            self._switch(path)
 
-    def _would_begin_round(self, path, promise):
+    def _would_begin_round(self, path):
         """A run finishes a round that the new condition of its `while` would not have started."""
-        version = self.world.rules[self._spec].release.version
-        if not isinstance((target := self._target(version, path))[-1], ast.While):
+        version = self._rule.release.version
+        if not self._paths(version, path[-1]) or not isinstance(loop := self._target(version, path)[-1], ast.While):
             return True
-        names = version.flow.function.__globals__ | self._carried(path, version, target, promise.consents)
-        return eval(compile(ast.Expression(target[-1].test), "condition", "eval"), names)
+        # The generator's conditions read only the loop's counter, which a switch keeps.
+        return eval(original(ast.unparse(loop.test)), {original(x): self.names.get(x) for x in self.version.variables})
 
     def _target(self, version, path):
         ids = {each.id for each in path}
         return max(self._paths(version, path[-1]), key=lambda it: len(ids & {each.id for each in it}))
 
-    def _switch(self, path, promise):
+    def _switch(self, path):
         world, loop = self.world, path[-1]
-        self.release, self.switches = world.rules[self._spec].release, self.switches + 1
+        self.release, self.switches = self._rule.release, self.switches + 1
         world.switches.append((self.number, world.now_ms, self.release.numbers[self._spec]))
         world.features.update(self._features(path))
         before, self._steps[loop.id] = self._steps.get(loop.id, []), []
-        if not promise.consents:
+        if not self._rule.consents:
             self._ledgers.append((before, self._steps[loop.id]))
         # A later move by retracing acts as if the run had switched straight to the fixed code.
         version = world.moves.get((self.number, self.switches), self.release.version)
         target = self._target(version, path)
-        self._load(version, self._carried(path, version, target, promise.consents))
+        self._load(version, self._carried(path, version, target))
         self._sought, self._is_leaving, self._has_tried = target, True, False
         raise _Leave
 
@@ -555,7 +587,7 @@ class Run:
         facts["before the first round"] = path[-1].id not in self._steps
         return [f"{kinds[-1]} loop", *(f"inside {each}" for each in kinds[:-1]), *filter(facts.get, facts)]
 
-    def _carried(self, path, version, target, consents):
+    def _carried(self, path, version, target):
         """Returns the variables with which the new version continues."""
         old = _first_values(self.version, self.workflow, path, frozenset(self.pinned))
         new = _first_values(version, self.workflow, target, frozenset(self.pinned))
@@ -565,15 +597,13 @@ class Run:
         exec(new.code, first)
         # A total that an earlier switch has turned into a constant is reset only by another first value.
         constant = {original(name): repr(earlier[name]) for name in old.constant}
-        # A renamed variable keeps its value, unless the deploy has asked.
-        reset = {
-            name
-            for name in version.variables - self.version.variables
-            if f"reset:{name.rpartition('.')[2]}" in consents
-        }
+        # A renamed variable keeps its value, unless the operator has accepted its reset.
+        consents, listed = self._rule.consents, self._observed.added if self._observed else ()
+        accepted = {name for name in listed if f"reset:{name}" in consents}
+        reset = {name for name in version.variables - self.version.variables if name.rpartition(".")[2] in accepted}
         recomputed = {it for it in new.constant if constant.get(original(it)) not in (None, repr(first[it]))} | reset
         kept = {name: values[original(name)] for name in version.variables - recomputed if original(name) in values}
-        is_unasked = not consents and version is self.world.rules[self._spec].release.version
+        is_unasked = not consents and version is self._rule.release.version
         if is_unasked and (danger := safety.danger(self.version, path[-1], version, target[-1], recomputed)):
             self.world.stop(Violation("a dangerous switch needs a consent", danger))
         if recomputed:

@@ -1,14 +1,30 @@
-"""Decides from the syntax trees when a switch must have asked for a consent, and when it must not.
+"""Decides from the syntax trees where a run must switch, and when a switch must have asked for a consent.
 
 It shares no code with the engine's analysis, and does not read its results.
 """
 
 import ast
 import re
+from typing import NamedTuple
 
-from tests.migrations.rounds.versions import original
+from tests.migrations.rounds.versions import LOOPS, original
 
 _TASKS = ("charge", "compute", "note")
+
+
+class RequiredSwitch(NamedTuple):
+    loop: str
+    is_at_wait: bool
+    """Whether a run at the round's first wait must switch there."""
+
+
+def required_switch(old, new, workflow, has_consents):
+    """After ordinary edits, a run switches at the periodic loop, or at the latest at the outermost loop around it."""
+    for path in old.paths(old.functions[workflow].body) if has_consents or is_single_edit(old, new) else ():
+        if path[-1].id == old.periodic_loop:
+            id = next(each.id for each in path if isinstance(each, LOOPS))
+            return RequiredSwitch(id, id == path[-1].id and old.begins_with_wait(id) and new.begins_with_wait(id))
+    return None
 
 
 def danger(old, old_loop, new, new_loop, recomputed):

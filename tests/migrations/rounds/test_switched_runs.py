@@ -4,10 +4,12 @@ from functools import cache
 
 import pytest
 
+from konik.statemachine.plan.rounds import comparison
 from konik.statemachine.plan.rounds.paired_edits import PairedEdits
 from konik.statemachine.runs import switch_plans
 from tests.campaigns import FIRST_SEED, sized
 from tests.migrations.rounds import campaigns
+from tests.migrations.rounds.cases import SwitchingCluster
 from tests.samples import sample
 
 SEEDS = {"change_constant": 1, "add_step": 0, "add_variable": 2, "add_event": 6, "rotate_round": 7, "insert": 3}
@@ -16,7 +18,7 @@ FEATURES = (
     *("while loop", "for loop", "inside for", "inside try", "inside with", "inside helper", "in a child"),
     *("before the first round", "at the first wait", "second switch", "a move by retracing", "after set"),
     *("a recomputed value differs", "a periodic call in the ledger", "compensations after the switch"),
-    *("a handler after the switch", "a running handler delays the switch"),
+    *("a handler after the switch", "a running handler delays the switch", "a required switch"),
 )
 UNDECIDED_SHARE_MAX = 0.05
 
@@ -93,6 +95,7 @@ RARE_CASES = {
     "the new condition would not begin the round": 100651204,
     "a stored interrupt meets a child": 100651363,
     "the oracle has too many nested blocks": 100651377,
+    "an event ends the first wait, and the next round begins at once": 150545,
 }
 
 
@@ -113,3 +116,11 @@ def test_the_oracle_notices_if_the_engine_does_not_ask(monkeypatch):
     monkeypatch.setattr(switch_plans, "compare", cache(switch_plans.compare.__wrapped__))
     failures = (each for seed in range(40) for each in campaigns.check_seed(seed, "change_constant", 1).failures)
     assert any(each.violation.rule == "a dangerous switch needs a consent" for each in failures)
+
+
+@pytest.mark.thorough
+def test_the_oracle_switches_although_the_plan_refuses(monkeypatch):
+    monkeypatch.setattr(switch_plans, "compare", lambda old, new: comparison.TOO_COMPLEX)
+    monkeypatch.setattr(SwitchingCluster, "_check_ordinary", lambda *arguments: None)
+    failures = campaigns.check_seed(SEEDS["add_step"], "add_step", 1).failures
+    assert any(each.violation.rule == "the switches are CPython's" for each in failures)
