@@ -65,7 +65,7 @@ from konik.sdk.language.class_paths import STANDARD
 from konik.sdk.language.primitives import Callee, Failure
 from konik.sdk.language.tasks import Task, needed_versions
 from konik.sdk.refusals import add_refusals
-from konik.sdk.resources.machine_version import EXCEPTIONS, FACTORIES, LANGUAGE, LOCALS, MASKS, RESTARTS, with_language
+from konik.sdk.resources.machine_version import EXCEPTIONS, LANGUAGE, LOCALS, MASKS, RESTARTS, with_language
 from konik.sdk.source_files import declares_workflow
 from konik.sdk.values import schema
 from konik.sdk.values.typedefs import masks_result, masks_whole_value, structs_in, type_definition
@@ -227,7 +227,7 @@ def compile_source(
     if assembler.has_masks or to.masking.declared:
         module = json.dumps(json.loads(module) | {MASKS: mask_table(to, inputs, assembler.programs)})
     if factories := factory_digests(to.module):
-        module = json.dumps(json.loads(module) | {FACTORIES: factories})
+        module = json.dumps(json.loads(module) | factories)
     if to.restarts:
         module = json.dumps(json.loads(module) | {RESTARTS: restart_digests(to, inputs, request)})
     request.module = with_language(module, LANGUAGE)
