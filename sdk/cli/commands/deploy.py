@@ -46,6 +46,7 @@ from konik.sdk.resources.machine_version import STANDALONE_TASKS, language_of, r
 from konik.sdk.resources.migration_reports import MigrationReport
 from konik.sdk.resources.migrations import Destination
 from konik.sdk.resources.searches import count_runs
+from konik.sdk.workflow_function import all_with_children
 
 Where = Annotated[
     str, typer.Argument(metavar="MODULE[:WORKFLOW]", help="A module, file or folder: `orders:buy`, `orders.py` or `.`.")
@@ -100,8 +101,7 @@ def deploy(
     consents = checked(accept)
     move = partial(_move, server, certificates, consents, from_now_on=not migrate)
     found, tasks = deployed_in(where)
-    for workflow in found:
-        workflow.compile()  # A compile error needs no cluster.
+    all_with_children(found)  # A compile error needs no cluster.
     if not (reached := rollouts.reached(found, is_asked=migrate or from_now_on)):
         _refuse_report_options(accept, output, "--migrate or --from-now-on")
 

@@ -78,6 +78,44 @@ def test_a_folder_leaves_out_scripts_tests_and_environments(write):
     assert modules(".") == ["store"]
 
 
+SHARED = """
+from functools import partial
+from konik import sdk
+from konik.sdk import workflow
+configured = workflow(from_now_on=False)
+partly = partial(sdk.workflow, from_now_on=False)
+def wrapper(function):
+    return configured(function)
+def unrelated(function):
+    return function
+"""
+
+
+@pytest.mark.parametrize(
+    ("imports", "decorator"),
+    [
+        ("from steps import workflow", "workflow"),
+        ("from steps import configured as flow", "flow"),
+        ("from steps import *", "partly()"),
+        ("import steps", "steps.wrapper"),
+        ("from store2 import again", "again"),
+        ("from konik.sdk import workflow\nown = workflow", "own"),
+    ],
+)
+def test_a_folder_follows_the_decorators_that_its_files_share(write, imports, decorator):
+    write({"steps.py": SHARED, "store2/__init__.py": "from steps import wrapper as again"})
+    write({"store.py": f"{imports}\n@{decorator}\ndef buy() -> None:\n    pass"})
+    write({"work.py": "from steps import *\nraise SystemExit\n@unrelated\n@app.workflow\ndef main(): ..."})
+    assert modules(".") == ["store"]
+
+
+def test_a_deploy_reports_the_refusals_of_all_workflows(write):
+    flows = (f"@workflow\ndef use_{name}() -> None:\n    {name}()\n" for name in ("print", "input"))
+    write({"store.py": "from konik.sdk import workflow\n" + "".join(flows)})
+    result = CliRunner().invoke(app, ["deploy", "store.py"])
+    assert "print()" in result.output and "input()" in result.output
+
+
 @pytest.mark.parametrize(
     ("files", "where", "message"),
     [
