@@ -56,7 +56,7 @@ from konik.sdk.compiler.module import Module, content_type, unique
 from konik.sdk.compiler.omissions import Omissions, further_refusals
 from konik.sdk.compiler.operands import Known
 from konik.sdk.compiler.restart_digests import restart_digests
-from konik.sdk.compiler.source import Source, body_of, parameter_at, parameters_of, source_of, source_texts
+from konik.sdk.compiler.source import Source, body_of, parameter_at, parameters_of, source_of_workflow, source_texts
 from konik.sdk.compiler.translator import IMPORT_IT, Activation, Context, Crash, Translator
 from konik.sdk.compiler.types import is_exception_class, unwrapped
 from konik.sdk.compiler.write_guards import add_guards
@@ -124,7 +124,7 @@ def compiled(
 
     The compiler calls the user's objects, which may raise anything. That and its own bugs also become refusals.
     """
-    source = source_of(typing.cast(FunctionType, function))
+    source = source_of_workflow(typing.cast(FunctionType, function))
     omissions = Omissions()
     compile_with = _refusing_crashes(source)(
         partial(compile_source, name, source, deadline, searchable, omissions=omissions)

@@ -13,6 +13,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import PurePath
 from types import FunctionType
 from typing import Any
@@ -44,6 +45,19 @@ class Source:
         first: int = at.lineno
         return WorkflowSyntaxError(message, (self.file, first, begin, lines[first - 1], at.end_lineno, end))
 
+    @cached_property
+    def tested_or_assigned(self) -> set[ast.expr]:
+        """The expressions whose result is a condition, or goes into a variable."""
+        found = list[ast.expr]()
+        for node in ast.walk(self.tree):
+            if isinstance(node, ast.If | ast.While | ast.IfExp):
+                found.append(node.test)
+            elif isinstance(node, ast.UnaryOp):
+                found.append(node.operand)
+            elif isinstance(node, ast.Assign | ast.AnnAssign | ast.NamedExpr) and node.value is not None:
+                found.append(node.value)
+        return {each.value if isinstance(each, ast.Await) else each for each in found}
+
 
 def source_of(function: FunctionType) -> Source:
     """Raises WorkflowError if the function's source is lost, or it has none, such as one typed at Python's prompt."""
@@ -58,6 +72,17 @@ def source_of(function: FunctionType) -> Source:
         with suppress(ValueError):  # the enclosing function has not assigned it yet
             outside[free] = cell.cell_contents
     return Source(function, code.co_filename, lines, found[0], outside)
+
+
+def source_of_workflow(function: FunctionType) -> Source:
+    """Like `source_of`. A workflow has no call at which to refuse its decorator, so the error points at that."""
+    try:
+        return source_of(function)
+    except WorkflowError as error:
+        if (inner := inspect.unwrap(function)) is function or not inspect.isfunction(inner):
+            raise
+        source = source_of(inner)
+        raise source.error([source.tree, *getattr(source.tree, "decorator_list", ())][-1], str(error)) from None
 
 
 def signature_of(function: Callable[..., Any]) -> inspect.Signature:

@@ -283,6 +283,9 @@ def _is_overridden(kind: type, name: str) -> bool:
     return any(name in vars(each) or _is_overridden(each, name) for each in subclasses)
 
 
+_FOR_ASYNCIO = "Call it in an `async def` function and pass that, or write `for item in parallel(items):`"
+
+
 def _check_await(called: Any, node: ast.Call, to: Translator) -> None:
     """Async functions must be awaited, and no others."""
     is_async = bound_calls.is_async(called)
@@ -293,7 +296,9 @@ def _check_await(called: Any, node: ast.Call, to: Translator) -> None:
         return
     name = ast.unparse(node.func)
     if not is_async:
-        raise to.refuse(node, f"{name} is not async, so it cannot be awaited. Call it without `await`")
+        written = (each.value for each in ast.walk(to.context.scope.source.tree) if isinstance(each, ast.Await))
+        advice = "Call it without `await`" if node in written else _FOR_ASYNCIO
+        raise to.refuse(node, f"{name} is not async, so it cannot be awaited. {advice}")
     raise to.refuse(node, f"{name} is async. {awaitables.how_to_await(name, to.context)}")
 
 

@@ -311,6 +311,8 @@ def _check(use: MemberUse, to: Translator) -> None:
         raise use.source.error(use.node, f"a workflow cannot read {spelled} of an exception. {advice}")
     subject = f"{spelled} of {owner.__name__}" if owner else spelled
     advice = _INSTEAD.get(use.name, _MOVE) if use.keywords is not None else _MOVE
+    if use.keywords is None and (owner is None or (is_record(owner) and owner not in to.module.class_ids)):
+        advice += ", or annotate the result of the task that returns the value"
     raise use.source.error(use.node, f"a workflow does not support {subject}. {advice}")
 
 

@@ -7,6 +7,7 @@ neither its programs nor its fingerprint.
 import ast
 import enum
 import inspect
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from typing import Any
@@ -80,6 +81,9 @@ class Options:
 
     def check(self) -> None:
         """Refuses an operation on a class that the annotations name. If they leave it open, the run decides."""
+        for use in self._declared:
+            if use.operation is Operation.TEXT and use.reach(defaultdict) is Reach.DECLARED:
+                self._to.warn(use.node, "a run cannot print a defaultdict. Write dict(…) around it", use.source)
         for kind in self._classes():
             entry = _entry(kind, self._to)
             # A run refuses these already, and only if it gets to them.
@@ -90,8 +94,9 @@ class Options:
                 causes = [each.cause for each in found if use.operation in each.operations]
                 if use.operation is Operation.REPLACEMENT and is_record(kind):
                     causes += _wrong_keywords(kind, use)
-                if not marks or not causes or marks[0] in guarded or not (reach := use.reach(kind)):
+                if not marks or not causes or not (reach := use.reach(kind)):
                     continue
+                is_guarded = marks[0] in guarded
                 if use.operation is Operation.TEXT and "__str__" in entry.get("methods", ()):
                     marks, reach = ("__repr__",), Reach.POSSIBLE  # Only a run knows which of the two is called.
                 if reach is Reach.DECLARED and any(use is each for each in self._declared):
@@ -99,7 +104,12 @@ class Options:
                     message = (
                         f"a workflow cannot {action} a {kind.__name__}, because workflows do not support {causes[0]}"
                     )
-                    raise use.source.error(use.node, f"{message}. Use the fields directly, or move this into a @task")
+                    message += ". Use the fields directly, or move this into a @task"
+                    if not is_guarded:
+                        raise use.source.error(use.node, message)
+                    self._to.warn(use.node, message, use.source)
+                if is_guarded:
+                    continue
                 if marks == ("dump_hook",):
                     entry["dump_hook"] = True
                 else:

@@ -9,12 +9,13 @@ import functools
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from types import NoneType
 from typing import Any, cast
 
 from konik.api.programs import tree
 from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.constructs import bound_calls, concurrency, sharing
+from konik.sdk.compiler.constructs import bound_calls, concurrency, sharing, waits
 from konik.sdk.compiler.constructs.arguments import keywords_of
 from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.operands import Closure, Computed, Known, Operand, Scope, type_of
@@ -52,6 +53,8 @@ def first(node: ast.Call, to: Translator) -> Operand:
         values = [functools.partial(_raced, cast(ast.Call, each), to) for each in options]
         step, results = concurrency.valued_branches(values, "first", node, to)
     step.node.start_multiple_threads.group.first = True
+    if all(each.type is NoneType for each in results):
+        waits.warn_if_used(node, "To tell which has won, write `lambda: stop.wait(key) or True`", to)
     winner = to.local()
     chosen: Expression = results[-1]  # only the winner's variable has a value
     for index in reversed(range(len(results) - 1)):

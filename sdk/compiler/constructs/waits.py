@@ -104,7 +104,17 @@ def wait_until(node: ast.Call, to: Translator) -> Operand:
     step = to.step("wait-until", Node(wait_for_condition=WaitForConditionNode()), node)
     to.argument(step, step.node.wait_for_condition.condition, ir.call("bool", condition), "bool", maskable=True)
     _limit(step, time, node, to)
+    warn_if_used(node, _CATCH_TIMEOUT, to)
     return NONE
+
+
+_CATCH_TIMEOUT = "To notice a timeout, catch TimeoutError"
+
+
+def warn_if_used(node: ast.Call, advice: str, to: Translator) -> None:
+    """For a wait that has no result. Its None would pass for a wait in vain."""
+    if node in to.context.scope.source.tested_or_assigned:
+        to.warn(node, f"this {ast.unparse(node.func)}() always returns None. {advice}")
 
 
 # Events
@@ -153,6 +163,8 @@ def _declaration(event: Event[Any]) -> str:
 
 def wait_for_event(event: Event[Any], node: ast.Call, to: Translator) -> Operand:
     given = _bound(event.wait, node, to)
+    if event.content is NoneType:
+        warn_if_used(node, _CATCH_TIMEOUT, to)
     return take_event(event, given["key"], given["timeout"], node, to)[1]
 
 
