@@ -121,6 +121,7 @@ DIFFERENT = {
     "test_shapes.py:takes": "0.3.0 stored the plain default of a sealed field, which is no longer compiled",
     "test_shapes.py:makes_a_dataclass": "it would use such a default, and is refused",
     "test_shapes.py:makes_a_model": "it would use such a default, and is refused",
+    "arguments:20": "0.3.0 evaluated gather()'s arguments in the branches, which made their sleep(0) another step",
 }
 
 
