@@ -35,10 +35,10 @@ class TaskScope:
     """Whether its end counts as the end of the workflow."""
 
 
-def stop(site: TaskSite, to: Translator, *cause: Expression) -> Block:
+def stop(site: TaskSite, to: Translator) -> Block:
     """Returns code that fails at the line of the site."""
     error = tree.NewException(to.class_id(Unsupported, site.node), [_ABANDONED])
-    return [*filter(None, [site.context.place]), tree.RaiseError(error, cause)]
+    return [*filter(None, [site.context.place]), tree.RaiseError(error)]
 
 
 def guard_clauses(block: Block, thread: Thread, scopes: list[TaskScope], to: Translator) -> list[TaskScope]:
@@ -61,13 +61,13 @@ def guard_clauses(block: Block, thread: Thread, scopes: list[TaskScope], to: Tra
 def _guard(statement: ir.Try, thread: Thread, scope: TaskScope, to: Translator) -> Block:
     """Returns the code that must precede the statement."""
     site = scope.sites[0]
-    clauses = [(x, x.target) for x in statement.handlers if x.target is not None and _recovers(x, scope, to)]
+    clauses = [x for x in statement.handlers if x.target is not None and _recovers(x, scope, to)]
     if not clauses:
         return []
     with to.within(thread=thread):
         scope.tallies.append(tally := to.temporary(is_lasting=True))
-    for clause, caught in clauses:
-        clause.body.insert(0, ir.If(tree.Attribute(tally, "_unawaited"), stop(site, to, caught)))
+    for clause in clauses:
+        clause.body.insert(0, ir.If(tree.Attribute(tally, "_unawaited"), stop(site, to)))
     return [tree.Assign(tally, tree.New(to.class_id(Tally, site.node), {"_unawaited": 0}))]
 
 

@@ -83,3 +83,11 @@ def test_a_run_does_not_continue_without_a_task(name):
 @pytest.mark.parametrize("name", sample(AS_IN_ASYNCIO, every=5))
 def test_a_task_ends_with_its_block_where_asyncio_ends_it_too(name):
     same_as_python(body_of(*AS_IN_ASYNCIO[name]))
+
+
+@pytest.mark.parametrize("error", sample(["KeyError(card)", "ValueError(card)"], every=2))
+def test_a_masked_exception_of_a_task_stays_masked(error):
+    cluster = Cluster(flow := flow_of(body_of(error, GATHERS, CATCHES), "card: Secret"))
+    run = cluster.start(flow, "4242-4242")
+    cluster.skip(timedelta(minutes=1))
+    assert run.status == "ERROR" and "4242-4242" not in str(run.read())
