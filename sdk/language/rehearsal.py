@@ -2,7 +2,7 @@
 
 It behaves as on the cluster where one process can: tasks get copies of their arguments, a task's error is also a
 TaskFailed, and compensations run when the workflow fails. Concurrent branches run one after the other. Waits take no
-real time, and only advance a clock that `timeout` blocks read.
+real time, and only count against the `timeout` blocks around them.
 """
 
 import copy
@@ -67,16 +67,16 @@ class Address(NamedTuple):
     is_run: bool
 
 
-@dataclass
-class _Clock:
-    elapsed_s: float = 0.0
-    deadlines_s: list[float] = field(default_factory=list)
-    """The deadlines of the open `timeout` blocks, outermost first. One that has been raised is infinite."""
+@dataclass(eq=False)
+class _TimeLimit:
+    left_s: float
+    """Infinite once its block is being left."""
 
 
 @dataclass
 class _LocalRun:
-    clock: _Clock
+    limits: tuple[_TimeLimit, ...]
+    """Those of the `timeout` blocks around the current coroutine, outermost first."""
     id: str = field(default_factory=lambda: uuid4().hex)
     compensations: list[Callable[[], object]] = field(default_factory=list)
     handlers: dict[str, Callable[[Any], Any]] = field(default_factory=dict)
@@ -97,7 +97,7 @@ class InvalidChildId(BaseException):
 
 
 class _DeadlineReached(BaseException):
-    """Unwinds to the `timeout` block at this depth."""
+    """Unwinds to the `timeout` block of this limit."""
 
 
 class _Restart(BaseException):
@@ -260,8 +260,8 @@ def _start_again(run: _LocalRun, restarted: _Restart) -> tuple[list[Any], dict[s
 
 def _new_run(id: str | None) -> _LocalRun:
     if (parent := _run.get()) is None:
-        return _LocalRun(_Clock(), id or uuid4().hex)
-    run = _LocalRun(parent.clock, _child_id(parent, id), parents=parent.parents, mail=parent.mail)
+        return _LocalRun((), id or uuid4().hex)
+    run = _LocalRun(parent.limits, _child_id(parent, id), parents=parent.parents, mail=parent.mail)
     parent.children.update(filter(None, [id]))
     return run
 
@@ -296,7 +296,7 @@ def _is_failure(error: BaseException) -> bool:
 
 def _current() -> _LocalRun:
     """Outside of a workflow this is a new run, so nothing that is registered with it has an effect."""
-    return _run.get() or _LocalRun(_Clock())
+    return _run.get() or _LocalRun(())
 
 
 def run_id() -> str:
@@ -304,10 +304,10 @@ def run_id() -> str:
 
 
 def spawn(start: Callable[[], object], id: str | None = None) -> str:
-    """Runs a child to its end, on a clock of its own. Its failure is ignored."""
+    """Runs a child to its end, outside its parent's timeouts. Its failure is ignored."""
     parent = _current()
     child = _child_id(parent, id)
-    with _setting(_run, replace(parent, clock=_Clock())), _setting(_is_probing, False):
+    with _setting(_run, replace(parent, limits=())), _setting(_is_probing, False):
         with suppress(Exception, InvalidChildId):
             _finish(start())
     return child
@@ -411,10 +411,10 @@ def take_event(name: str, timeout: timedelta | None, late: Exception, key: str |
 
 def take_events(name: str, count_max: int, delay: timedelta | None, key: str) -> list[Any]:
     """The contents of the next events of that name. If too few are left, it waits for `delay` or a deadline."""
-    contents, clock = _waiting(name, key), _current().clock
+    contents = _waiting(name, key)
     taken, contents[:count_max] = contents[:count_max], []
     if len(taken) < count_max:
-        clock.elapsed_s = max(clock.elapsed_s, min([clock.elapsed_s + _seconds(delay or 0), *clock.deadlines_s]))
+        _pass_time(_seconds(delay or 0))
     return taken
 
 
@@ -429,32 +429,37 @@ def _seconds(time: timedelta | datetime | float | None) -> float:
 
 
 def wait(time: timedelta | datetime | None) -> None:
-    """Advances the clock, or up to the deadline of an enclosing block. None waits for ever."""
-    clock, seconds = _current().clock, _seconds(time)
+    """Lets the time pass, or raises at the deadline of an enclosing block. None waits for ever."""
+    limits, seconds = _current().limits, _seconds(time)
     if _is_probing.get():
         raise _WouldWait(seconds)
-    deadline_s = min(clock.deadlines_s, default=math.inf)
-    if deadline_s < clock.elapsed_s + seconds:
-        depth, clock.elapsed_s = clock.deadlines_s.index(deadline_s), max(deadline_s, clock.elapsed_s)
-        clock.deadlines_s[depth:] = [math.inf] * len(clock.deadlines_s[depth:])
-        raise _DeadlineReached(depth)
-    clock.elapsed_s += seconds if seconds < math.inf else 0
+    if _pass_time(seconds) < seconds:
+        depth = [each.left_s for each in limits].index(0)
+        for each in limits[depth:]:
+            each.left_s = math.inf
+        raise _DeadlineReached(limits[depth])
+
+
+def _pass_time(seconds: float) -> float:
+    """Stops at the nearest deadline. Returns the seconds that have passed."""
+    limits = [each for each in _current().limits if each.left_s < math.inf]
+    passed_s = min([seconds, *(each.left_s for each in limits)])
+    for each in limits:
+        each.left_s -= passed_s
+    return passed_s
 
 
 @contextmanager
 def time_limit(limit: timedelta | datetime | None, late: Exception) -> Generator[None]:
     """Raises `late` if a wait in the block passes the limit."""
-    clock = _current().clock
-    depth = len(clock.deadlines_s)
-    clock.deadlines_s.append(clock.elapsed_s + _seconds(limit))
+    run, own = _run.get(), _TimeLimit(_seconds(limit))
     try:
-        yield
+        with _setting(_run, run and replace(run, limits=(*run.limits, own))):
+            yield
     except _DeadlineReached as reached:
-        if reached.args == (depth,):
+        if reached.args == (own,):
             raise late from None
         raise
-    finally:
-        del clock.deadlines_s[depth:]
 
 
 def first(options: Sequence[Callable[[], object]]) -> Any:

@@ -67,6 +67,17 @@ def test_an_awaited_step_suspends_whatever_its_code_is(called):
     assert same_as_python(f"box = Box([0])\n{work}\n{start}\nreturn box.items") == [1]
 
 
+def test_coroutines_that_take_turns_keep_their_own_timeouts():
+    body = """
+        async def work(hours):
+            with timeout(timedelta(hours=3)):
+                await fetch("a")
+                sleep(timedelta(hours=hours))
+        return [x is None for x in await asyncio.gather(*(work(n) for n in (2, 4, 2, 4)), return_exceptions=True)]
+        """
+    assert same_as_python(body) == [True, False, True, False]
+
+
 def test_the_guard_of_an_earlier_release_stays_until_a_deploy():
     work = "async def work(each):\n    each.total += await slow(2)"
     lines = ["one = Account()", work, "await asyncio.gather(*(work(x) for x in [one, one]))", "return str(one.total)"]
