@@ -309,17 +309,20 @@ MODULE = Variable("module", None)
 """Stands for the user's module, as the variable that holds every `Constant`."""
 
 
-def root_of(code: walker.Code) -> Variable | None:
-    """The variable that a chain of attributes and items starts from."""
+def owner_of(code: walker.Code) -> walker.Code:
+    """The expression that a chain of attributes and items starts from."""
     match code:
-        case Variable():
-            return code
-        case Constant():
-            return MODULE
         case Sensitivity(inner) | tree.Attribute(inner) | tree.Item(inner):
-            return root_of(inner)
+            return owner_of(inner)
         case _:
-            return None
+            return code
+
+
+def root_of(code: walker.Code) -> Variable | None:
+    """The variable that such a chain starts from."""
+    if isinstance(owner := owner_of(code), Constant):
+        return MODULE
+    return owner if isinstance(owner, Variable) else None
 
 
 def blocks_of(statement: Statement) -> list[Block]:

@@ -107,7 +107,7 @@ class Masking:
                 case Sensitivity(is_masked=True):
                     return True
                 case Sensitivity():  # An unmasked field is trusted only if its record has arrived as declared.
-                    owner = _owner_of(each)
+                    owner = ir.owner_of(each)
                     if owner in self._derived if isinstance(owner, Variable) else self._was_given_mask(owner):
                         return True
                     if isinstance(owner, ir.Constant) and ir.MODULE in self._derived and self.is_masked(owner):
@@ -283,15 +283,6 @@ def _as_call(code: tree.Node) -> tree.MethodCall | tree.FunctionCall | None:
     if isinstance(code, tree.Attribute):
         return tree.MethodCall(code.owner, code.name)
     return code if isinstance(code, tree.MethodCall | tree.FunctionCall) else None
-
-
-def _owner_of(code: Expression) -> Expression:
-    """The expression that a chain of fields starts from."""
-    match code:
-        case Sensitivity(inner) | tree.Attribute(inner) | tree.Item(inner):
-            return _owner_of(inner)
-        case _:
-            return code
 
 
 def _is_unmarked(node: tree.Node) -> bool:

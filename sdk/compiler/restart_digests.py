@@ -204,7 +204,7 @@ class _Slicer:
         blocks = ir.blocks_of(statement)
         if isinstance(statement, ir.Step):
             node, group = statement.node, statement.node.start_multiple_threads
-            blocks = [it.body for it in self._to.threads if it.name in (group.thread_spec_name, *group.group.branches)]
+            blocks = [it.body for it in effects.branches_of(statement, self._to.threads)]
             if group.group.HasField("limit"):
                 limit = [each.code for each in statement.arguments if each.field is group.group.limit]
                 self._limits[line] = _Line(["limit", limit], parents, reads=self._reads(limit))
