@@ -162,7 +162,7 @@ class NodeCalls:
 
     async def store_caught(self, config: RunnableConfig, following: Call) -> None:
         """Stores the exceptions that a node has caught before the `following` call, inside which this must run."""
-        for call, error in self._failures.pop(_namespace(config), {}).values():
+        for call, error in self._failures.pop(namespace_of(config), {}).values():
             if call.id == following.id:  # The node is retrying it.
                 continue
             try:
@@ -197,7 +197,7 @@ class NodeCalls:
     async def begin(self, target: BaseChatModel | BaseTool, method: str, input: Any, options: dict[str, Any]) -> Call:
         if self._is_over:  # The thread of a plain node outlives a cancelled graph.
             raise asyncio.CancelledError
-        node = _namespace(options["config"])
+        node = namespace_of(options["config"])
         if isinstance(target, BaseTool):
             request = (options.get("tool_call_id"), target.name, _arguments(target, input))
             return await self.journal.begin("tool", target.name, node, *request)
@@ -223,7 +223,7 @@ class NodeCalls:
             self._raised.append(raised)
             is_signal = isinstance(raised, (GraphBubbleUp, *CONTROL_ERRORS))
             if isinstance(target, BaseTool) and isinstance(raised, Exception) and not is_signal:
-                self._failures.setdefault(_namespace(config), {})[call.id] = (call, raised)
+                self._failures.setdefault(namespace_of(config), {})[call.id] = (call, raised)
             if isinstance(raised, GraphInterrupt):
                 self.interrupted_tools |= {each.id: str(target.name) for each in raised.args[0]}
             raise
@@ -246,7 +246,7 @@ class NodeCalls:
             shared[CONFIG_KEY_SEND](writes := [each for each in writes if each[0] != RESUME])
             observed.sent += writes
 
-        ns = f"{_namespace(config)}|tool:{call.id}"
+        ns = f"{namespace_of(config)}|tool:{call.id}"
         ids = itertools.takewhile(self._answers.__contains__, (interrupt_id(ns, n) for n in itertools.count()))
         counters = {"interrupt_counter": itertools.count().__next__, "subgraph_counter": itertools.count().__next__}
         own = {
@@ -322,13 +322,13 @@ class _Pieces(BaseCallbackHandler):
         self._on_piece(str(chunk.message.text) if isinstance(chunk, ChatGenerationChunk) else "")
 
 
-def _namespace(config: RunnableConfig) -> str:
+def namespace_of(config: RunnableConfig) -> str:
     """Identifies one execution of a node, alike in every attempt and after an interrupt. It ends with `:ID`."""
     return str(config.get("configurable", {}).get("checkpoint_ns", ""))
 
 
 def _execution(config: RunnableConfig) -> str:
-    return _namespace(config).rpartition(":")[2]
+    return namespace_of(config).rpartition(":")[2]
 
 
 def _json(value: object) -> str:

@@ -26,7 +26,7 @@ from langgraph.types import Command, Send
 from konik.sdk.agents.context_changes import Watcher, lost, without_values
 from konik.sdk.agents.exact_values import Inexact, decode, encode
 from konik.sdk.agents.journal import Journal, Record
-from konik.sdk.agents.langgraph_calls import NodeCalls, dump, dump_exact, load
+from konik.sdk.agents.langgraph_calls import NodeCalls, dump, dump_exact, load, namespace_of
 from konik.sdk.agents.langgraph_internals import CONFIG_KEY_RESUMING, ERROR_SOURCE_NODE, PregelLoop
 from konik.sdk.agents.supervision import current_loop
 from konik.sdk.errors import WorkerError
@@ -82,7 +82,7 @@ class Saver(BaseCheckpointSaver[int]):
 
     def on_loop_started(self, loop: Any) -> None:
         """Continues the run of an earlier attempt, if there was one."""
-        self.loops[ns := _namespace(loop.config)] = loop
+        self.loops[ns := namespace_of(loop.config)] = loop
         for channel in loop.channels.values():
             if isinstance(channel, DeltaChannel):  # Only the latest graph checkpoint is kept, so it needs the value.
                 channel.snapshot_frequency = 1
@@ -180,7 +180,7 @@ class Saver(BaseCheckpointSaver[int]):
             await self._journal.stop(self._failures[0])
 
     def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
-        if (saved := self._checkpoints.get(_namespace(config))) is None:
+        if (saved := self._checkpoints.get(namespace_of(config))) is None:
             return None
         checkpoint, metadata = load(saved["checkpoint"], self.serde)
         checkpoint["channel_values"] = {name: load(each, self.serde) for name, each in saved["values"].items()}
@@ -202,7 +202,7 @@ class Saver(BaseCheckpointSaver[int]):
         metadata: CheckpointMetadata,
         new_versions: ChannelVersions,
     ) -> RunnableConfig:
-        ns, values = _namespace(config), checkpoint["channel_values"]
+        ns, values = namespace_of(config), checkpoint["channel_values"]
         known = self._checkpoints.get(ns, {}).get("values", {}).keys() - new_versions.keys()
         losses = list[str]()
         change = {
@@ -228,7 +228,7 @@ class Saver(BaseCheckpointSaver[int]):
             await self._calls.on_node_failed(value for channel, value in writes if channel == ERROR)
             return
         change = {
-            "ns": _namespace(config),
+            "ns": namespace_of(config),
             "id": config.get("configurable", {})["checkpoint_id"],
             "task": task_id,
             "path": task_path,
@@ -264,13 +264,9 @@ def _is_count(value: object) -> bool:
     return all(each is None or isinstance(each, int | float) for each in values)
 
 
-def _namespace(config: RunnableConfig) -> str:
-    return str(config.get("configurable", {}).get("checkpoint_ns", ""))
-
-
 def _address(config: RunnableConfig, id: str) -> RunnableConfig:
     thread = config.get("configurable", {})["thread_id"]
-    return {"configurable": {"thread_id": thread, "checkpoint_ns": _namespace(config), "checkpoint_id": id}}
+    return {"configurable": {"thread_id": thread, "checkpoint_ns": namespace_of(config), "checkpoint_id": id}}
 
 
 def _wrap_methods() -> None:
