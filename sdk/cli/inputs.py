@@ -187,7 +187,6 @@ async def _fill(
         if not field.HasField("default_value") and not field.is_nullable:
             raise UsageError(f"{path} lacks the field {name!r}")
         struct.struct.fields[name].value.CopyFrom(field.default_value)
-        struct.struct.fields[name].value.unset = b"\x01"  # The first bit stands for the field itself.
     return VariableValue(struct=struct)
 
 
