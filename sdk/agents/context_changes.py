@@ -1,5 +1,7 @@
 """Finds what an agent changes in its `deps` or `context`, which each attempt and turn gets from the task.
 
+A retry gets a copy of each changed value in dicts, collections, records and the application's objects, or fails.
+
 Only the changed parts are stored. A change that cannot be stored has only its path and a hash, whose key never leaves
 the process. The hash shows whether a later attempt has got the same, changed object.
 """
@@ -9,9 +11,10 @@ import secrets
 from collections import deque
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
+from dataclasses import dataclass, field
 from hashlib import blake2b
 from types import SimpleNamespace
-from typing import Any, Final, NamedTuple, NotRequired, TypedDict, cast
+from typing import Any, Final, NotRequired, TypedDict, cast
 
 from konik.sdk.agents.exact_values import Inexact, attributes_of, decode, encode, is_record
 from konik.sdk.errors import WorkerError
@@ -37,12 +40,20 @@ class Change(TypedDict):
     """The new value as the only item, or no item if it was removed. It is absent if it is not kept."""
     before: NotRequired[str]
     """Without `keep_changes`, the digest of the only value that `value` may replace."""
+    is_assigned: NotRequired[bool]
+    """Whether the path has got another object. Otherwise a container was changed in place."""
 
 
-class Snapshot(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class Snapshot:
+    """Stored digests cover its `repr`, which therefore leaves out the ids."""
+
     text: str
     parts: "dict[str, Snapshot] | None" = None
     """By attribute or key, if they can be set one by one."""
+    aliases: tuple[int, ...] = field(default=(), repr=False)
+    """The ids of the objects in it whose content is in an earlier part of the whole snapshot."""
+    identity: int = field(default=0, repr=False, compare=False)
 
 
 def snapshot_of(value: Any, seen: set[int] | None = None, depth: int = 0) -> Snapshot:
@@ -51,15 +62,15 @@ def snapshot_of(value: Any, seen: set[int] | None = None, depth: int = 0) -> Sna
     if value is None or isinstance(value, str | bytes | bytearray | int | float):
         return Snapshot(repr(value))
     if id(value) in seen or depth > DEPTH_MAX:
-        return Snapshot(kind.__qualname__)
+        return Snapshot(kind.__qualname__, None, (id(value),), id(value))
     seen.add(id(value))
     if (parts := _parts(value, is_root=depth <= 1)) is not None:
-        return Snapshot(kind.__qualname__, {name: snapshot_of(each, seen, depth + 1) for name, each in parts.items()})
+        named = {name: snapshot_of(each, seen, depth + 1) for name, each in parts.items()}
+        return Snapshot(kind.__qualname__, named, _aliases(named.values()), id(value))
     if isinstance(value, dict | list | tuple | set | frozenset | deque):
-        items = cast(Any, value)
-        items = [part for pair in list(items.items()) for part in pair] if isinstance(value, dict) else list(items)
-        digests = [_digest(snapshot_of(each, seen, depth + 2)) for each in items]
-        return Snapshot(_digest(sorted(digests) if isinstance(value, set | frozenset) else digests))
+        items = [snapshot_of(each, seen, depth + 2) for each in _items(value)]
+        digests = sorted(map(_digest, items)) if isinstance(value, set | frozenset) else list(map(_digest, items))
+        return Snapshot(_digest(digests), None, _aliases(items), id(cast(object, value)))
     seen.discard(id(value))
     with suppress(Inexact):
         return Snapshot(repr(encode(value)))
@@ -77,14 +88,22 @@ def outline_of(value: Any, seen: set[int] | None = None, depth: int = 0) -> str:
     if (parts := _parts(value, is_root=depth <= 1)) is not None:
         return f"{kind}({', '.join(f'{name}={outline_of(parts[name], seen, depth + 1)}' for name in sorted(parts))})"
     if isinstance(value, dict | list | tuple | set | frozenset | deque):
-        items = cast(Any, value)
-        items = [part for pair in list(items.items()) for part in pair] if isinstance(value, dict) else list(items)
-        texts = [outline_of(each, seen, depth + 2) for each in items]
+        texts = [outline_of(each, seen, depth + 2) for each in _items(value)]
         return f"[{', '.join(sorted(texts) if isinstance(value, set | frozenset) else texts)}]"
     seen.discard(id(value))
     with suppress(Inexact):
         return repr(encode(value))
     return kind
+
+
+def _aliases(parts: Iterable[Snapshot]) -> tuple[int, ...]:
+    return tuple(alias for each in parts for alias in each.aliases)
+
+
+def _items(value: Any) -> list[Any]:
+    if isinstance(value, dict):
+        return [part for pair in list(cast(Any, value).items()) for part in pair]
+    return list(value)
 
 
 def _parts(value: Any, *, is_root: bool) -> dict[str, Any] | None:
@@ -110,10 +129,10 @@ def _digest(value: object, key: bytes = b"") -> str:
     return blake2b(repr(value).encode(errors="backslashreplace"), digest_size=16, key=key).hexdigest()
 
 
-def _digest_at(snapshot: Snapshot | None, path: Path) -> str:
+def _part_at(snapshot: Snapshot | None, path: Path) -> Snapshot | None:
     for name in path:
         snapshot = (snapshot.parts or {}).get(name) if snapshot else None
-    return _digest(snapshot)
+    return snapshot
 
 
 def is_small(data: object) -> bool:
@@ -173,8 +192,11 @@ class Watcher:
             change, value = Change(path=list(path), hash=self._hash_at(path)), self._at(path)
             with suppress(Inexact):
                 change["value"] = [] if value is _MISSING else [encode(value, object if self.keeps else ())]
+                old = _part_at(before, path)
+                if old is not None and old.identity not in (0, id(value)):
+                    change["is_assigned"] = True
                 if not self.keeps:
-                    change["before"] = _digest_at(before, path)
+                    change["before"] = _digest(old)
             changes.append(change)
         if not self.keeps and not (is_alone and is_small(changes)):
             changes = without_values(changes)
@@ -205,9 +227,9 @@ class Watcher:
         for change in changes if self.is_active else ():
             self._applied.append(path := tuple(change["path"]))
             # The task may share the object with other runs, or have loaded a newer value.
-            is_unchanged = self.keeps or change.get("before") in (None, _digest_at(current, path))
+            is_unchanged = self.keeps or change.get("before") in (None, _digest(_part_at(current, path)))
             if "value" in change and is_unchanged and self._at(path[:-1]) is not _MISSING:
-                self._set(path, decode(change["value"]))
+                self._set(path, decode(change["value"]), in_place="is_assigned" not in change)
             elif self._hash_at(path) != hashes[path]:
                 raise lost(path, self._advice)
 
@@ -220,9 +242,9 @@ class Watcher:
             value = cast(Any, value).get(name, _MISSING) if isinstance(value, dict) else getattr(value, name, _MISSING)
         return value
 
-    def _set(self, path: Path, values: list[Any]) -> None:
+    def _set(self, path: Path, values: list[Any], *, in_place: bool) -> None:
         owner, name, old = self._at(path[:-1]), path[-1], self._at(path)
-        if values and type(old) is type(values[0]) and isinstance(old, list | set | dict | deque):
+        if in_place and values and type(old) is type(values[0]) and isinstance(old, list | set | dict | deque):
             container = cast(Any, old)  # The task may have another reference to it.
             container.clear()
             (container.update if isinstance(old, set | dict) else container.extend)(values[0])

@@ -135,6 +135,7 @@ class Journal:
         """The number in the latest key."""
         self._repeats = Counter[str]()
         self._runs = Runs()
+        context._result_checks.append(self._runs.on_task_returned)  # pyright: ignore[reportPrivateUsage]
         self._running: set[Call] = set()
         self._changes: list[Change] = []
         """The context changes of all stored records, in order."""
@@ -201,6 +202,8 @@ class Journal:
             self._stop_reason, self._is_over = error, True
             self._changed.set()
             raise
+        if run.has_changed:
+            self.warn("An agent run replays calls that an earlier attempt has made with another agent or other options")
         current_run.set(run)
         return run.scope
 

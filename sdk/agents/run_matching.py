@@ -2,6 +2,7 @@
 
 Sequential runs are matched by their order, because their options may differ in each attempt. Concurrent runs can start
 in any order, so they are matched by a fingerprint of their agent and options. An uncertain match is an error.
+An attempt also fails if a run has replayed other calls, and no run has taken those with its own fingerprint.
 """
 
 import asyncio
@@ -18,6 +19,12 @@ from konik.sdk.errors import WorkerError
 
 FINGERPRINT_BYTES: Final = 2
 """Too few to confirm the guess of a credential in a context. A collision only makes a match uncertain."""
+
+_UNCERTAIN: Final = (
+    "the task has several agent runs with the same message, and this attempt cannot tell which stored calls belong to "
+    "which; give each run a task of its own, or start them one after another in a fixed order. Then rewind the run to "
+    "this step"
+)
 
 current_run: ContextVar["Run"] = ContextVar("agent_run")
 
@@ -62,7 +69,7 @@ class Run:
     def is_interchangeable(self, other: "Run") -> bool:
         return (
             self._agent is other._agent
-            and snapshot_of(self._options, depth=1) == snapshot_of(other._options, depth=1)
+            and repr(snapshot_of(self._options, depth=1)) == repr(snapshot_of(other._options, depth=1))
             and self._variables.keys() == other._variables.keys()
             and all(value is other._variables[each] for each, value in self._variables.items())
         )
@@ -109,9 +116,12 @@ class Runs:
             if not run.follows(each):
                 run.is_concurrent = each.is_concurrent = True
         if any(map(run.may_be_swapped, peers)):
-            raise WorkerError(
-                "the task has several agent runs with the same message, and this attempt cannot tell which stored "
-                "calls belong to which; give each run a task of its own, or start them one after another in a fixed "
-                "order. Then rewind the run to this step"
-            )
+            raise WorkerError(_UNCERTAIN)
         peers.append(run)
+
+    def on_task_returned(self) -> None:
+        """Raises WorkerError if the attempt has skipped a run, so that a later one has got its calls."""
+        for digest, runs in self._started.items():
+            unused = {scope for scope in self._fingerprints if scope.startswith(digest)} - {run.scope for run in runs}
+            if any(run.has_changed and run.fingerprint in self._fingerprints[each] for run in runs for each in unused):
+                raise WorkerError(_UNCERTAIN)

@@ -151,6 +151,8 @@ async def run(
                     result = await cancellation.guard(result)
             except CompleteLater as later:  # It is no error, so no interceptor and no span sees it.
                 return reports.raised(later)
+            for check in context._result_checks:  # pyright: ignore[reportPrivateUsage]
+                check()
             stage = RESULT
             report = await converted(partial(_success, task, result))
             stage = FUNCTION

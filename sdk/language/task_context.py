@@ -59,6 +59,7 @@ class TaskContext:
         self._scheduled, self._checkpoints, self._is_async = scheduled, checkpoints, is_async
         self._is_cancelled, self._sink, self._returns = is_cancelled, sink, returns
         self._log: list[str] = []
+        self._result_checks: list[Callable[[], None]] = []
         self._is_sealed = partial(_is_sealed, scheduled, types)
         self._parts = None if checkpoints is None else Parts(scheduled, checkpoints, self._is_sealed)
 

@@ -2,7 +2,7 @@
 
 obstore has one set of threads for each process, which a fork does not copy, and a request without them waits for ever.
 A child whose parent had those threads therefore makes each request in a new process. That process runs this file,
-which imports nothing from Konik so that it starts quickly.
+which imports nothing from Konik so that it starts quickly. Both ways make the same request, with the same result.
 """
 
 import os

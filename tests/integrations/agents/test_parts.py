@@ -106,3 +106,26 @@ def test_a_change_that_is_not_kept_warns_once_and_fails_a_replay_that_lacks_it(c
     Watcher({"deps": context()}, False).apply(changes)
     with pytest.raises(WorkerError, match="changed deps.session.cart .* keep_changes=True"):
         Watcher({"deps": context()}, None).apply(changes)
+
+
+def with_accounts():
+    accounts = [{"name": "a"}, {"name": "b"}]
+    return SimpleNamespace(accounts=accounts, selected=accounts[0], recent=accounts[:1])
+
+
+@pytest.mark.parametrize("keep", [True, None])
+def test_choosing_another_object_of_the_context_is_a_change(keep):
+    watcher = Watcher({"deps": (deps := with_accounts())}, keep)
+    deps.selected = deps.recent[0] = deps.accounts[1]
+    Watcher({"deps": (retried := with_accounts())}, keep).apply(watcher.total())
+    assert retried == deps
+
+
+def test_replacing_a_shared_list_leaves_its_other_holder_alone():
+    def shared():
+        return SimpleNamespace(defaults=(items := [1]), chosen=items)
+
+    watcher = Watcher({"deps": (deps := shared())}, None)
+    deps.chosen = [2]
+    Watcher({"deps": (retried := shared())}, None).apply(watcher.total())
+    assert retried == deps

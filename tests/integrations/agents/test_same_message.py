@@ -114,3 +114,14 @@ def test_calls_that_an_earlier_release_has_stored_are_matched_by_their_order():
 
     with patch.object(journal, "to_json", without_run):
         assert Users().retried("at_once", "ab", "ab") == OWN
+
+
+def test_a_retry_that_skips_a_run_does_not_return_that_runs_answer():
+    with pytest.raises(RunFailed, match="same message"):
+        Users().retried("in_sequence", "ab", "b")
+
+
+def test_options_that_shift_with_the_attempt_are_matched_by_order_with_a_warning(caplog):
+    users = Users(context=lambda name: ord(name) + task_context().attempt_number)
+    assert users.retried("in_sequence", "ab", "ab") == OWN
+    assert "other options" in caplog.text
