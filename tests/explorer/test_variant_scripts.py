@@ -38,6 +38,9 @@ SCRIPTS = {
         "[Start(), Pause(), Succeed(0), Migrate(), Resume(), Abort(), Succeed(0)]"
     ),
     "caught-exception-of-a-task": "[Catch([CreatedTasks([Undo(), Task()], [Count()])])], [Start(), Fail(0)]",
+    "assignment-beside-a-waiter-for-a-slot": (
+        "[OnInterrupt('blocks'), Repairable(), Bounded([Wait()], [Emit()])], [Start(), Set('is_released')]"
+    ),
     "migrated-race": "[Repairable(), FirstOfItems([Wait()], [Sleep()])], [Start(), Migrate(), Send('a')]",
     "aborted-send": (
         "[Wait('own'), Emit(), Task()], [Start(), Disconnect(), Send('own'), Abort(), Reconnect()], TwoPartitions"

@@ -8,7 +8,7 @@ from collections import Counter
 from konik.api.pb.ids_pb2 import VariableId, WfRunId
 from konik.api.pb.variable_pb2 import Variable
 from tests.explorer.abandonment import MARKER
-from tests.explorer.constructs import Block, Child, Locked, Repairable, Timeout
+from tests.explorer.constructs import Block, Child, Locked, Repairable, Timeout, Until
 from tests.explorer.exchanges import Collect
 from tests.explorer.laws.rules import rule
 from tests.explorer.ledger import LEAVES, MAIN, OK
@@ -65,7 +65,7 @@ def assigned_value_outlasts_other_repairs(t):
 @rule
 def assignment_ends_the_wait_for_its_condition(t):
     for step in t.after.free_steps if t.after.repairs.is_released else ():
-        if step.kind == "wait_for_condition":
+        if step.kind == "wait_for_condition" and step.site.is_a(Until):
             yield f"{step.site} waits, although its flag was set"
 
 
