@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs import tree
-from konik.api.programs.walker import Code, find, names_in, walk
+from konik.api.programs.walker import Code, closure, find, names_in, walk
 from konik.statemachine.plan.dataflow import branches_of, local_name
 from konik.statemachine.plan.node_code import code_of, ends_finally
 
@@ -139,10 +139,7 @@ def with_aliases(assignments: Iterable[tree.Assign], names: Iterable[str]) -> Na
     for assignment in assignments:
         if isinstance(assignment.target, tree.Var):
             sources.setdefault(assignment.target.name, []).extend(_owners(assignment.value))
-    found = list(names)
-    for each in found:
-        found += sources.pop(each, ())
-    return frozenset(found)
+    return frozenset(closure(names, lambda name: sources.get(name, ())))
 
 
 def _owners(code: Code) -> list[str]:

@@ -7,7 +7,7 @@ with UnboundLocalError and never sees a wrong value.
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from itertools import zip_longest
 from typing import Final, NamedTuple
@@ -15,7 +15,7 @@ from typing import Final, NamedTuple
 from konik.api.pb.wf_spec_pb2 import Node, WfSpec
 from konik.api.programs import tree
 from konik.api.programs.serialization import dump, parse_block
-from konik.api.programs.walker import Code, children, contains, find, names_in
+from konik.api.programs.walker import Code, H, children, contains, find, names_in
 from konik.statemachine.plan.node_code import CodeSearch, code_of, ends_finally
 from konik.statemachine.rejection import failed_precondition
 
@@ -135,7 +135,7 @@ class Dataflow:
                 start.successors.append(self._entries[name])
         self._writes: list[tuple[_Point, NameWrite]] = []
         self._writes_of = dict.fromkeys(self._names, 0)
-        self._solve(_reverse_postorder(start))
+        self._solve(reverse_postorder(start, lambda point: point.successors))
 
     def live(self, node_name: str) -> list[str]:
         """Returns the names that are live on arrival at the node, in the order in which they were assigned."""
@@ -506,15 +506,15 @@ def _append(point: _Point, tails: list[_Point], failed: _Point) -> list[_Point]:
     return [point]
 
 
-def _reverse_postorder(start: _Point) -> list[_Point]:
-    order, seen, path = [], {start}, [(start, iter(start.successors))]
+def reverse_postorder(start: H, successors: Callable[[H], Iterable[H]]) -> list[H]:
+    order, seen, path = [], {start}, [(start, iter(successors(start)))]
     while path:
         following = next((each for each in path[-1][1] if each not in seen), None)
         if following is None:
             order.append(path.pop()[0])
         else:
             seen.add(following)
-            path.append((following, iter(following.successors)))
+            path.append((following, iter(successors(following))))
     return order[::-1]
 
 

@@ -17,7 +17,7 @@ from konik.api.programs import tree
 from konik.api.programs.serialization import parse_argument, parse_block, stored
 from konik.api.programs.walker import Code, contains, names_in
 from konik.statemachine.plan.compiled import NodePlan, Plan
-from konik.statemachine.plan.dataflow import OUTCOME, branches_of
+from konik.statemachine.plan.dataflow import OUTCOME, branches_of, reverse_postorder
 from konik.statemachine.plan.rounds.budget import TooComplex, VisitBudget
 from konik.statemachine.plan.rounds.code import Accesses, plain_name
 from konik.statemachine.values.walk import walk
@@ -182,14 +182,7 @@ class Graph:
         return point
 
     def _order(self, start: Point) -> None:
-        order, seen, path = [], {start}, [(start, reversed(start.successors))]
-        while path:
-            if (following := next((each for each in path[-1][1] if each not in seen), None)) is None:
-                order.append(path.pop()[0])
-            else:
-                seen.add(following)
-                path.append((following, reversed(following.successors)))
-        self.points = order[::-1]
+        self.points = reverse_postorder(start, lambda point: reversed(point.successors))
         for number, point in enumerate(self.points):
             point.number = number
 
