@@ -4,7 +4,7 @@ The thread notes the object and the value that it reads. Before it writes to the
 has changed, apart from its own changes. If so, a number is added to the present value, and any other write raises.
 For a plain variable it logs a warning instead, because replacing a handler's value is often intended.
 
-Coroutines are not guarded against each other across an awaited step, because Python loses that update too.
+Between coroutines it only logs too, because Python loses that update across an awaited step.
 """
 
 import logging
@@ -47,14 +47,16 @@ def add_guards(to: Translator) -> None:
         return
     flow, edits = Flow(to), _Edits()
     sources = defaultdict[tuple[Site, Path], set[_Source]](set)
+    protected = set[tuple[Site, Path, _Source]]()
     for write in flow.writes:
         guarded = sources[write.site, write.path]
         for source, read in _sources(write):
             if not _is_contested(source, flow):
                 continue
+            guarded.add(source)
             is_as_in_python = read.has_yielded and not _is_contested(source, flow, counts_coroutines=False)
             if not (is_as_in_python and to.module.may_improve()):
-                guarded.add(source)
+                protected.add((write.site, write.path, source))
     watches: dict[_Source, _Watch] = {}
     for (site, path), found in sources.items():
         if any(_augend(site, each) for each in found):  # `order.total += fee(order)` replaces nothing.
@@ -62,7 +64,7 @@ def add_guards(to: Translator) -> None:
         for source in sorted(found, key=lambda x: (x.site.number, [part.text for part in x.path], x[2:])):
             if source not in watches:
                 watches[source] = _Watch(source, to)
-            _guard(site, path, watches[source], edits, to)
+            _guard(site, path, watches[source], edits, to, only_warns=(site, path, source) not in protected)
     for source, watch in watches.items():
         edits.insert(source.site, after=watch.start())
         for site, parts in flow.changes.items():
@@ -241,7 +243,7 @@ class _Watch:
         return tree.AndOp([is_owner, tree.Compare("==", key, path[-1].code)])
 
 
-def _guard(site: Site, path: Path, watch: _Watch, edits: "_Edits", to: Translator) -> None:
+def _guard(site: Site, path: Path, watch: _Watch, edits: "_Edits", to: Translator, *, only_warns: bool) -> None:
     name = f"%write-{next(to.numbers)}"
     is_lost, present = (to.bind(Variable(f"{name}-{each}", site.thread), watch.seen) for each in ("lost", "present"))
     found: Block = [tree.Assign(present, watch.value()), tree.Assign(is_lost, True)]
@@ -249,7 +251,7 @@ def _guard(site: Site, path: Path, watch: _Watch, edits: "_Edits", to: Translato
         tree.Assign(is_lost, False),
         _quietly(ir.If(tree.AndOp([watch.is_at(path), watch.has_changed()]), found)),
     ]
-    if (augend := _augend(site, watch.source)) is not None:
+    if not only_warns and (augend := _augend(site, watch.source)) is not None:
         is_as_read = tree.OrOp([tree.Compare("is", watch.seen, None), tree.Compare("==", augend, watch.seen)])
         is_untouched = tree.AndOp([tree.UnaryOp("not", watch.is_changed), is_as_read])
         is_number = tree.IsInstance(present, _NUMBERS)
@@ -260,13 +262,15 @@ def _guard(site: Site, path: Path, watch: _Watch, edits: "_Edits", to: Translato
     is_no_flag = tree.UnaryOp("not", tree.IsInstance(present, ["bool"]))
     accumulates = tree.AndOp([tree.IsInstance(present, [*_NUMBERS, *_COLLECTIONS]), is_no_flag])
     matters = tree.OrOp([accumulates, _differs(present, watch.value())]) if watch.source.is_indirect else True
-    edits.insert(site, before, [ir.If(tree.AndOp([is_lost, matters]), [_report(path[-1], to)])])
+    edits.insert(site, before, [ir.If(tree.AndOp([is_lost, matters]), [_report(path[-1], to, only_warns=only_warns)])])
 
 
-def _report(written: Part, to: Translator) -> Statement:
+def _report(written: Part, to: Translator, *, only_warns: bool) -> Statement:
     if written.kind == "root" and isinstance(written.code, Variable):
         return tree.WriteLog(logging.WARNING, _LOST.format(repr(written.code.name)))
     place = f".{written.code}" if written.kind == "attribute" else "this item"
+    if only_warns:
+        return tree.WriteLog(logging.WARNING, _LOST.format(place))
     return tree.RaiseError(tree.NewException(to.module.class_id(Unsupported), [_LOST.format(place)]))
 
 

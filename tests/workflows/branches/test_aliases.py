@@ -67,6 +67,14 @@ def test_an_awaited_step_suspends_whatever_its_code_is(called):
     assert same_as_python(f"box = Box([0])\n{work}\n{start}\nreturn box.items") == [1]
 
 
+@pytest.mark.parametrize(("second", "warnings"), [("box", 1), ("Box([0])", 0)])
+def test_a_run_logs_the_update_that_its_coroutines_have_lost(second, warnings):
+    work = "async def work(each):\n  each.items[0] += len(await fetch('a'))"
+    flow = flow_of(f"box = Box([0])\n{work}\nawait asyncio.gather(*(work(x) for x in [box, {second}]))")
+    run = Cluster(flow).start(flow)
+    assert (run.status, str(run.logs).count("loses that update")) == ("COMPLETED", warnings)
+
+
 def test_coroutines_that_take_turns_keep_their_own_timeouts():
     body = """
         async def work(hours):
