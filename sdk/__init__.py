@@ -15,7 +15,6 @@ from konik.sdk.errors import (
     AddressError,
     AlreadyExists,
     Cause,
-    ChildNotStarted,
     DeadlineExceeded,
     DeployError,
     FailedCompensation,
@@ -82,6 +81,7 @@ if TYPE_CHECKING:
         undo,
         wait_until,
     )
+    from konik.sdk.language.rehearsal import ChildNotStarted
     from konik.sdk.language.retries import RetryAfter
     from konik.sdk.language.streams import Stream
     from konik.sdk.language.task_context import TaskContext, task_context
@@ -262,6 +262,7 @@ _NAMES_BY_MODULE = {
         "Aborted Event Failure Reminder Request WorkflowEvent ask first interrupt parallel "
         "reminder restart run_id sleep spawn timeout undo wait_until"
     ),
+    "language.rehearsal": "ChildNotStarted",
     "language.retries": "RetryAfter",
     "language.streams": "Stream",
     "language.task_context": "TaskContext task_context",

@@ -30,7 +30,7 @@ def abridged(message: str) -> str:
 
 
 class KonikError(Exception):
-    """The base class of the SDK's exceptions, except `ChildNotStarted`."""
+    """The base class of the SDK's exceptions."""
 
 
 def _blank(kind: type[KonikError]) -> KonikError:
@@ -99,13 +99,6 @@ class TaskException(KonikError):
 
 class TaskFailed(KonikError):
     """A step failed with a technical error, and its retries are exhausted. A workflow can catch this."""
-
-
-class ChildNotStarted(Exception):
-    """A call has started no child workflow, because its id is taken or an argument does not fit its type.
-
-    It is also a `TaskFailed` for the id, and a `TypeError` or `ValueError` for the argument.
-    """
 
 
 @dataclass(frozen=True)

@@ -23,7 +23,7 @@ from typing import Any, Final, NamedTuple, NoReturn, TypeVar, cast, get_type_hin
 from uuid import uuid4
 
 from konik.api.pb.task_requests_pb2 import ScheduledTask
-from konik.sdk.errors import ChildNotStarted, TaskException, TaskFailed, WorkflowError
+from konik.sdk.errors import TaskException, TaskFailed, WorkflowError
 from konik.sdk.language.error_attributes import public_attributes
 from konik.sdk.language.retries import RetryAfter, RetryPolicy
 from konik.sdk.language.task_context import TaskBlocks, TaskContext, activate
@@ -90,6 +90,13 @@ class _LocalRun:
 
 class EndlessRetries(BaseException):
     """A task of a local run keeps failing. A real run would still wait, so `except Exception` does not catch this."""
+
+
+class ChildNotStarted(Exception):
+    """A call has started no child workflow, because its id is taken or an argument does not fit its type.
+
+    It is also a `TaskFailed` for the id, and a `TypeError` or `ValueError` for the argument.
+    """
 
 
 class InvalidChildId(BaseException):
