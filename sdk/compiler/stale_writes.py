@@ -4,6 +4,7 @@
 alias, only the run can tell. So this module gives candidates, and `write_guards.py` has the run check them.
 """
 
+import ast
 import inspect
 import json
 from collections.abc import Iterable, Mapping, Sequence
@@ -16,6 +17,7 @@ from konik.api.programs.tree import Expression, Statement
 from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.ir import Block, Thread, Variable
 from konik.sdk.compiler.translator import Translator
+from konik.sdk.source_files import SourceLost, definitions_of, is_stub
 
 _PATH_LENGTH_MAX = 8
 _PATHS_MAX = 32
@@ -188,10 +190,22 @@ class Flow:
             self._output = self._output.after_yield()
 
     def _suspends(self, step: ir.Step) -> bool:
-        """Whether the step is awaited. Every call of an async task or child suspends, also in a local run."""
+        """Whether the step calls a coroutine that awaits something, or whose code is in another program.
+
+        A coroutine without `await` cannot suspend. Python loses no update across it, and nor did release 0.4.0.
+        """
         task = self._to.definitions.tasks.get(step.node.task.task_def_id.name)
         called = task or self._to.definitions.children.get(step.node.run_child_wf.wf_spec_name)
-        return called is not None and inspect.iscoroutinefunction(called.function)
+        if called is None or not inspect.iscoroutinefunction(called.function):
+            return False
+        function = inspect.unwrap(getattr(called.function, "__func__", called.function))
+        if not inspect.isfunction(function) or is_stub(function):
+            return True
+        try:
+            nodes = [node for each in definitions_of(function)[1] for node in ast.walk(each)]
+        except SourceLost:  # The write keeps its guard, as it does if the function has no source.
+            return False
+        return any(isinstance(each, ast.Await | ast.AsyncWith | ast.AsyncFor) for each in nodes)
 
     def _adopted(self, value: _Value, branches: Sequence[Thread], start: Site) -> _Value:
         """What a branch has read before a step counts as read by its parent, at the start of the branches."""

@@ -4,7 +4,7 @@ The thread notes the object and the value that it reads. Before it writes to the
 has changed, apart from its own changes. If so, a number is added to the present value, and any other write raises.
 For a plain variable it logs a warning instead, because replacing a handler's value is often intended.
 
-Between coroutines it only logs too, because Python loses that update across an awaited step.
+It also only logs for coroutines across an `await` that can suspend, because Python loses that update too.
 """
 
 import logging

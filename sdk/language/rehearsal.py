@@ -220,8 +220,6 @@ def perform(function: Callable[..., R], args: Any, kwargs: Any, deadline: Deadli
 async def _perform_async(
     function: Callable[..., Awaitable[Any]], args: Any, kwargs: Any, deadline: Deadline, id: str | None
 ) -> Any:
-    if _run.get() is not None:
-        await _suspend()
     with _setting(_run, run := _new_run(id)):
         while True:
             try:
@@ -333,20 +331,7 @@ async def _awaited(call: Coroutine[Any, Any, R]) -> R:
     """Awaits the call of an `async def` task."""
     from konik.sdk.language import task_loop
 
-    try:
-        result = await (task_loop.run(call) if _uses_task_loop.get() else call)
-    except Exception:
-        await _suspend()
-        raise
-    await _suspend()
-    return result
-
-
-async def _suspend() -> None:
-    """An awaited step lets the other coroutines run, as in a cluster, even if its code awaits nothing."""
-    import asyncio
-
-    await asyncio.sleep(0)
+    return await (task_loop.run(call) if _uses_task_loop.get() else call)
 
 
 def add_compensation(compensate: Callable[[], object]) -> None:

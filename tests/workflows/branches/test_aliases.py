@@ -60,16 +60,15 @@ def test_coroutines_lose_an_update_exactly_where_python_does(update):
     assert Cluster(flow).start(flow, 0).result == asyncio.run(flow(0))
 
 
-@pytest.mark.parametrize("called", sample(["fetch", "shout"], every=2))
-def test_an_awaited_step_suspends_whatever_its_code_is(called):
-    work = f"async def work(each):\n  each.items[0] += len(await {called}('a')) > 0"
+def test_a_task_that_awaits_nothing_loses_no_update():
+    work = "async def work(each):\n  each.items[0] += len(await fetch('a')) > 0"
     start = "await asyncio.gather(*(work(x) for x in [box, box]))"
-    assert same_as_python(f"box = Box([0])\n{work}\n{start}\nreturn box.items") == [1]
+    assert same_as_python(f"box = Box([0])\n{work}\n{start}\nreturn box.items") == [2]
 
 
 @pytest.mark.parametrize(("second", "warnings"), [("box", 1), ("Box([0])", 0)])
 def test_a_run_logs_the_update_that_its_coroutines_have_lost(second, warnings):
-    work = "async def work(each):\n  each.items[0] += len(await fetch('a'))"
+    work = "async def work(each):\n  each.items[0] += len(await shout('a'))"
     flow = flow_of(f"box = Box([0])\n{work}\nawait asyncio.gather(*(work(x) for x in [box, {second}]))")
     run = Cluster(flow).start(flow)
     assert (run.status, str(run.logs).count("loses that update")) == ("COMPLETED", warnings)
