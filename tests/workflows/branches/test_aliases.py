@@ -78,7 +78,7 @@ def test_coroutines_that_take_turns_keep_their_own_timeouts():
     body = """
         async def work(hours):
             with timeout(timedelta(hours=3)):
-                await fetch("a")
+                await asyncio.sleep(0)
                 sleep(timedelta(hours=hours))
         return [x is None for x in await asyncio.gather(*(work(n) for n in (2, 4, 2, 4)), return_exceptions=True)]
         """
