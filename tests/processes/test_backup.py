@@ -35,11 +35,11 @@ from tests.samples import sample
 pytestmark = pytest.mark.thorough
 
 KONIK = (sys.executable, "-m", "konik.sdk.cli")
-DOCUMENT = Path(__file__).parents[2] / "deploy" / "README.md"
+DOCUMENTS = {"backup": "docs/operations/backups.md", "restore": "deploy/README.md"}
 EXAMPLES = {
     "konik.backup": "file",
     "/etc/konik/konik.toml": "config",
-    "konik-1.example.org:2023,konik-2.example.org:2023,konik-3.example.org:2023": "servers",
+    "konik-1.example.org:2023,konik-2.example.org:2023": "servers",
 }
 """What stands in the document for what each reader has of their own."""
 
@@ -148,7 +148,8 @@ def asks_for_a_task(client: PublishedClient) -> Iterator[Iterator[PollTaskRespon
 
 def documented(command: str) -> list[str]:
     """What the operators' document tells them to type for that, in one line of its own."""
-    (line,) = re.findall(rf"^(?:sudo .*/)?konik ({command} .*)$", DOCUMENT.read_text(), re.MULTILINE)
+    text = (Path(__file__).parents[2] / DOCUMENTS[command]).read_text()
+    (line,) = re.findall(rf"^(?:sudo .*/)?konik ({command} konik\.backup .*)$", text, re.MULTILINE)
     return line.split()
 
 
