@@ -145,6 +145,7 @@ def test_a_step_costs_the_same_with_a_million_other_wf_runs(make: Callable[[], C
     cluster = make()
     cluster.put_workflow(lambda thread: [thread.execute("work") for _ in range(5)])
     cluster.start()
+    step(cluster)  # The first one fills the caches.
     before = step(cluster)
     crowd(cluster, (keys.WF_RUN + b"default\0%07d\0\1" % number for number in range(1_000_000)))
     assert is_same(before, step(cluster))

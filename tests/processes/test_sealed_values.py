@@ -6,7 +6,9 @@ import sys
 from contextlib import contextmanager
 
 import pytest
+import zstandard
 
+from konik.cluster.recovery import backup_file
 from konik.sdk import Client, Interceptor, RunFailed, Worker, configure_values, task, task_context, workflow
 from tests.processes.client_clusters import client_cluster
 from tests.shared_lists import SharedList
@@ -51,6 +53,13 @@ class Watched(Interceptor):
         leaks_of_children.append(exports.leaks())
 
 
+def unpacked(backup):
+    with backup.open("rb") as file:
+        snapshots = backup_file.snapshots(backup_file.read_head(file))
+        copies = [b"".join(backup_file.read_copy(file, each)) for each in snapshots]
+    return backup.read_bytes() + b"".join(zstandard.ZstdDecompressor().stream_reader(each).read() for each in copies)
+
+
 async def test_nothing_outside_the_process_has_the_marker(tmp_path, request, processes):
     leaks_of_children.clear()
     request.addfinalizer(configure_values)
@@ -76,7 +85,7 @@ async def test_nothing_outside_the_process_has_the_marker(tmp_path, request, pro
         cluster.kill()
 
     node = b"".join(each.read_bytes() for each in files(tmp_path / "cluster"))
-    kept = {"feed": feed, "node": node, "backup": (tmp_path / "backup").read_bytes()}
+    kept = {"feed": feed, "node": node, "backup": unpacked(tmp_path / "backup")}
     assert all(PLAIN.encode() in each for each in kept.values()) and exports.events
     assert [name for name, each in kept.items() if has_marker(each)] + exports.leaks() == []
     assert list(leaks_of_children) == ["[]"] * (processes or 0)

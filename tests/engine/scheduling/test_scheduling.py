@@ -94,7 +94,8 @@ def test_a_recovery_restores_the_lanes(seed):
         story.compare()
     engine.view.write({key: None for key, _ in engine.view.items() if key[:1] in tables} | earlier)
     engine.begin_term(meta.term(engine.view) + 1_000_000)
-    story.cluster.wait(60)
+    for _ in range(60):  # The review pauses between its batches, so one jump of the clock would not finish it.
+        story.cluster.wait(1)
     permits.check_at_rest(engine.view)
     for name, key in list(story.reference.overrides):
         story.set(name, key)
