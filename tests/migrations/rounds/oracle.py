@@ -50,7 +50,7 @@ class Rule(NamedTuple):
 class ObservedSwitch(NamedTuple):
     time_ms: int
     has_waited: bool
-    """Whether its round has begun earlier."""
+    """Whether its round started earlier."""
     loop: str
     call: int | None
     """Which call of its helper function the loop is in, if that is known."""
@@ -59,7 +59,7 @@ class ObservedSwitch(NamedTuple):
 
 
 class Opportunity(NamedTuple):
-    """A run with a rule has begun a round, or has been woken at the first wait of one."""
+    """A run with a rule has started a round, or has been woken at the first wait of one."""
 
     workflow: str
     old: tuple
