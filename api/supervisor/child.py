@@ -78,7 +78,8 @@ class Child:
             delay = restart_delay(delay, monotonic() - started)
             log.error("a partition's process has ended", partition=self._number, reason=reason, restart_in_s=delay)
             with suppress(TimeoutError):
-                await asyncio.wait_for(self._stopping.wait(), delay)
+                async with asyncio.timeout(delay):
+                    await self._stopping.wait()
 
     async def _run(self) -> int:
         """Runs one process, and returns its exit code."""

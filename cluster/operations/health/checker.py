@@ -57,7 +57,8 @@ class Checker:
         """Like `check`, but after `seconds` it returns the previous report, or None if there is no recent one."""
         if (running := self._start()) is not None:
             with suppress(TimeoutError):
-                await asyncio.wait_for(asyncio.shield(running), seconds)
+                async with asyncio.timeout(seconds):
+                    await asyncio.shield(running)
         return self._report if self._now() - self._reported_at <= RECENT_SECONDS_MAX else None
 
     def close(self) -> None:

@@ -77,7 +77,8 @@ class Coordinator:
         answer: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
         self._partitions[partition].submit_internal(method, request.SerializeToString(), partial(resolve, answer))
         try:
-            return await asyncio.wait_for(answer, HOLD_SECONDS_MAX)
+            async with asyncio.timeout(HOLD_SECONDS_MAX):
+                return await answer
         except TimeoutError:
             return NO_LEADER
 
