@@ -53,6 +53,14 @@ def pytest_collection():
         gc.enable()
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport():
+    """Escapes lone surrogates in captured logs. pytest-xdist cannot send them, and would abort the whole run."""
+    report = yield
+    report.sections = [(title, text.encode(errors="backslashreplace").decode()) for title, text in report.sections]
+    return report
+
+
 @pytest.fixture(scope="session")
 def unused_tcp_port_factory():
     """Gives a free port whose successor is free too. An outgoing connection could take one of pytest-asyncio's."""
