@@ -1,10 +1,10 @@
-"""File system helpers: detect a full disk, sync a directory, and count written bytes."""
+"""File system helpers: detect a full disk, sync a directory, advise the page cache, and count written bytes."""
 
 import errno
 import os
 import shutil
 from pathlib import Path
-from typing import Final
+from typing import Final, Literal
 
 _OUT_OF_SPACE: Final = frozenset((errno.ENOSPC, errno.EDQUOT, errno.ENOMEM))
 """The errors that mean a lack of disk space, of quota, or of address space for a larger map."""
@@ -29,6 +29,14 @@ def sync_directory(path: str | Path) -> None:
         os.fsync(descriptor)
     finally:
         os.close(descriptor)
+
+
+def advise_cache(
+    descriptor: int, advice: Literal["SEQUENTIAL", "RANDOM", "WILLNEED", "DONTNEED"], offset: int = 0, size: int = 0
+) -> None:
+    """Tell the page cache how a range of a file will be used, by default all of it. Does nothing on macOS."""
+    if hasattr(os, "posix_fadvise"):
+        os.posix_fadvise(descriptor, offset, size, getattr(os, f"POSIX_FADV_{advice}"))
 
 
 def written_bytes() -> int:

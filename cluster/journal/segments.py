@@ -19,7 +19,7 @@ from typing import Final, NamedTuple, Protocol
 import msgpack
 import structlog
 
-from konik.cluster.files import sync_directory
+from konik.cluster.files import advise_cache, sync_directory
 from konik.cluster.journal.records import CorruptLog, seal, unseal
 from konik.cluster.raft.log import Log
 from konik.cluster.raft.messages import Entry
@@ -218,5 +218,4 @@ def _occupied(size: int) -> int:
 
 def _uncache(descriptor: int) -> None:
     """Leaves the page cache to the state, which callers wait for."""
-    if hasattr(os, "posix_fadvise"):  # macOS lacks it.
-        os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
+    advise_cache(descriptor, "DONTNEED")

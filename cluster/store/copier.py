@@ -17,6 +17,7 @@ from typing import Final, NamedTuple
 
 import zstandard
 
+from konik.cluster.files import advise_cache
 from konik.cluster.store.copy_file import SPARE_BYTES, CopyFile
 from konik.cluster.store.errors import CorruptState, StoreError
 from konik.cluster.store.packing import pack
@@ -90,8 +91,7 @@ def _write(source: PageFile, target: CopyTarget, progress: Callable[[int], None]
         writing = writer.submit(store, data)
         progress(done := done + len(piece))
 
-    if hasattr(os, "posix_fadvise"):  # macOS lacks it.
-        os.posix_fadvise(source.descriptor, 0, 0, os.POSIX_FADV_SEQUENTIAL)
+    advise_cache(source.descriptor, "SEQUENTIAL")
     with ThreadPoolExecutor(max_workers=1) as writer:
         writing = writer.submit(store, b"")
         pack(source, Path(target.directory), on_piece)

@@ -18,6 +18,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import IO, Final, NamedTuple
 
+from konik.cluster.files import advise_cache
 from konik.cluster.store.errors import CorruptState, UnknownStateFormat
 
 PIECE_BYTES = 1 << 20
@@ -148,9 +149,9 @@ class PageFile:
 
         The system keeps every page that LMDB has mapped. It also keeps a folio that is only partly in the range.
         """
-        if first < end and hasattr(os, "posix_fadvise"):  # macOS lacks it.
+        if first < end:
             start = first * self.page_bytes // _FOLIO_BYTES_MAX * _FOLIO_BYTES_MAX
-            os.posix_fadvise(self.descriptor, start, end * self.page_bytes - start, os.POSIX_FADV_DONTNEED)
+            advise_cache(self.descriptor, "DONTNEED", start, end * self.page_bytes - start)
 
     def records(self, scratch: Path) -> Iterator[tuple[bytes, bytes]]:
         """Yields all keys with their sealed values, unordered. `scratch` is as for `page_notes`."""

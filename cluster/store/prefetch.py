@@ -4,7 +4,6 @@ The pages of one window are read in the file's order, and neighbours with one re
 for the disk, on the event loop or on the state thread.
 """
 
-import os
 import resource
 import time
 from collections.abc import Callable, Iterator
@@ -12,6 +11,7 @@ from functools import partial
 from itertools import islice
 from typing import Final
 
+from konik.cluster.files import advise_cache
 from konik.cluster.store import pages
 from konik.cluster.store.image import HEAD
 from konik.cluster.store.pages import Overflow, PageFile
@@ -70,8 +70,7 @@ class ReadAhead:
 
 
 def _load_window(start: bytes, file: PageFile, check: Callable[[], None]) -> bytes:
-    if hasattr(os, "posix_fadvise"):  # macOS lacks it.
-        os.posix_fadvise(file.descriptor, 0, 0, os.POSIX_FADV_RANDOM)
+    advise_cache(file.descriptor, "RANDOM")
     tree, pages_max = file.commit.records, WINDOW_BYTES // file.page_bytes
     following = _leaves(file, start, b"", tree.root, tree.depth)
     leaves = list(islice(following, pages_max))

@@ -31,7 +31,7 @@ from typing import BinaryIO
 import lmdb
 import zstandard
 
-from konik.cluster.files import sync_directory
+from konik.cluster.files import advise_cache, sync_directory
 from konik.cluster.store import copier
 from konik.cluster.store.copier import CHECKSUM_BYTES
 from konik.cluster.store.copy_file import Unpacker
@@ -61,8 +61,7 @@ class Export:
 
     def read(self, offset: int, size: int = CHUNK_BYTES) -> bytes:
         """Read up to `size` bytes at `offset`; b"" at the end. The system reads ahead, so this rarely waits."""
-        if hasattr(os, "posix_fadvise"):  # macOS lacks it.
-            os.posix_fadvise(self._file.fileno(), offset, READ_AHEAD_BYTES, os.POSIX_FADV_WILLNEED)
+        advise_cache(self._file.fileno(), "WILLNEED", offset, READ_AHEAD_BYTES)
         self._progress.advance(offset + size)
         return os.pread(self._file.fileno(), size, offset)
 

@@ -13,7 +13,7 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from math import ceil
 from pathlib import Path
-from typing import Any, BinaryIO, Protocol
+from typing import Any, BinaryIO, Protocol, cast
 
 from konik.sdk.admin.backup import OnProgress, atomic_file, no_progress
 from konik.sdk.errors import KonikError, SettingError
@@ -137,7 +137,7 @@ class Directory:
 
     def scratch(self) -> BinaryIO:
         self._path.mkdir(mode=0o700, parents=True, exist_ok=True)
-        return tempfile.TemporaryFile(dir=self._path)
+        return cast(BinaryIO, tempfile.TemporaryFile(dir=self._path))  # It is a wrapper on Windows.
 
     def put(self, name: str, file: BinaryIO, progress: OnProgress = no_progress) -> None:
         with atomic_file(self._path / name, replace=True) as output:
@@ -205,7 +205,7 @@ class Bucket:
             self._store.delete(name)
 
     def scratch(self) -> BinaryIO:
-        return tempfile.TemporaryFile()
+        return cast(BinaryIO, tempfile.TemporaryFile())
 
     def put(self, name: str, file: BinaryIO, progress: OnProgress = no_progress) -> None:
         self._store_verified(name, file, progress, progress)
