@@ -243,7 +243,10 @@ class Comparison:
         has_other_past = is_late or (after.past, after.grants) != (twin.past, twin.grants)
         has_other_past |= bool(retries_of_code(before) - retries_of_code(twin))
         # With a shorter backoff, the twin can have ended before a command that has still reached the run.
-        has_other_past |= any(status != "OK" and (it, "OK") in before.answers for it, status in twin.answers)
+        has_other_past |= any(
+            status != "OK" and before.answers.count((it, "OK")) > twin.answers.count((it, "OK"))
+            for it, status in twin.answers
+        )
         reason = has_other_past and why_no_twin(before, twin, has_waited)
         # The rescue of a child workflow reopens the wait for it, which erases its hold.
         may_have_held = before.past != twin.past and len(runs) > 1 and cluster.has_done("rescue")
@@ -329,18 +332,12 @@ class Comparison:
         code, plain = self._codes[new], self._course(new).moments[index]
         finished = [each.wf_spec_id for each in list(run.records["PART_WF_RUN"])[1:] if not is_live(each)]
         children = [(code.specs[each.name], each) for each in finished if code.specs.get(each.name, each) != each]
-        refused = [
-            it
-            for it, status in run.answers
-            if (status == "TOO_LATE" or (it[1] in ("request", "rewind") and status != "OK"))
-            and (it, "OK") in plain.answers
-        ]
         fields = {
             each.results["text"].str: each.results
             for each in run.records["PART_USER_TASK_RUN"]
             if "text" in each.results
         }
-        script = [each for each in self._script[: index + 1] if each not in refused]
+        script = list(_without_refused(self._script[: index + 1], run, plain))
         if "percent" in new.source:
             script = [_as_answered(each, fields) for each in script]
         declarations = self._new_declarations(new)
@@ -501,6 +498,18 @@ def _edit_name(old, new):
     """A move to a version without an edit reverts that edit, so it also inlines what was extracted."""
     names = [each.name + " reverted" * (each in old.edits and "(" not in each.name) for each in old.edits ^ new.edits]
     return names[0] if len(names) == 1 else "several"
+
+
+def _without_refused(script, run, plain):
+    """Leaves out the commands that only the twin would accept. Equal commands can have different answers."""
+    for index, stimulus in enumerate(script):
+        earlier = script[:index].count(stimulus)
+        ours, theirs = (
+            [status for it, status in each.answers if it == stimulus][earlier : earlier + 1] for each in (run, plain)
+        )
+        is_refused = ours == ["TOO_LATE"] or (stimulus[1] in ("request", "rewind") and ours != ["OK"])
+        if not (is_refused and theirs == ["OK"]):
+            yield stimulus
 
 
 def _as_answered(stimulus, fields):

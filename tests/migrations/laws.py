@@ -1,6 +1,6 @@
 """What holds for every move, also with a consent or without a twin. Each check yields rules with their details."""
 
-from konik.api.pb.enums_pb2 import COMPLETED, TASK_PENDING, TASK_SCHEDULED
+from konik.api.pb.enums_pb2 import COMPLETED, ERROR, TASK_PENDING, TASK_SCHEDULED
 from konik.api.pb.user_task_pb2 import ASSIGNED, UNASSIGNED
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from tests.migrations.cluster import ROOT
@@ -8,7 +8,7 @@ from tests.migrations.records import is_seen, place
 
 
 def at_the_move(cluster, before, after, consents):
-    yield from _repeated_calls(before, after, consents)
+    yield from _repeated_calls(cluster, before, after, consents)
     yield from _changed_forms(before, after)
     yield from _removed_masks(cluster, before)
     yield from _old_options(cluster, after)
@@ -37,7 +37,7 @@ def after_another_hold_time(cluster, verdict):
                 yield "a hold has the period of its code", str(step.hold)
 
 
-def _repeated_calls(before, after, consents):
+def _repeated_calls(cluster, before, after, consents):
     for at in sorted(after.abandoned & before.steps.keys()):
         if (call := before.call_of(before.steps[at])) is not None and is_seen(call):
             name = call.task_def_id.name
@@ -45,8 +45,19 @@ def _repeated_calls(before, after, consents):
             is_repeated = any(each and each.task_def_id.name == name and each.id != call.id for each in later[:1])
             if is_repeated and _is_rescued_after_set(before, at, later[0], consents):
                 continue
+            if is_repeated and f"cleanup:{name}" in consents and _is_cleanup_of_failed_run(cluster, before, at):
+                continue
             if is_repeated and not {f"again:{name}", f"extra:{name}"} & set(consents):
                 yield "law 12: a seen call keeps its key", f"{name} starts again"
+
+
+def _is_cleanup_of_failed_run(cluster, before, at):
+    """`cleanup` says that the `finally` block runs again. It does not cover a call of the same task in the `try`."""
+    step = before.steps[at]
+    spec = cluster.engine.get("GetWfSpec", step.wf_spec_id, WfSpec)
+    node = spec.thread_specs[step.thread_spec_name].nodes[step.node_name]
+    has_failed = any(each.id == step.id.wf_run_id and each.status == ERROR for each in before["PART_WF_RUN"])
+    return has_failed and node.shielded and not node.compensates
 
 
 def _is_rescued_after_set(before, at, call, consents):
