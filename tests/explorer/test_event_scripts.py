@@ -51,6 +51,21 @@ SCRIPTS = {
     "error-after-the-deadline": (
         "Script([Deadline([First([Task()], [Wait()])])], [Start(), Pause(), Fail(0), Send('a'), Time()], Holding)"
     ),
+    "event-before-a-failing-poll": (
+        "Script([Parallel([Wait('fresh')], [Sleep(), Poll('fresh')])], "
+        "[Start(), Pause(), Time(), Send('fresh'), Resume()])"
+    ),
+    "event-before-a-poll-for-another": (
+        "Script([Parallel([Wait()], [Sleep(), Poll('b')])], [Start(), Pause(), Time(), Send('a'), Resume()])"
+    ),
+    "result-before-a-sleep-of-no-time": (
+        "Script([First([Task()], [Sleep(), Yield()])], [Start(), Pause(), Time(), Succeed(0), Resume()])"
+    ),
+    "caught-poll-after-a-pause": "Script([Sleep(), Catch([Poll()])], [Start(), Pause(), Time(), Send('a'), Resume()])",
+    "tie-of-partitions-with-a-failure": (
+        "Script([Parallel([Wait()], [Sleep(), Raise()])], [Start(), Pause(), Time(), Send('a'), Resume()], "
+        "TwoPartitions)"
+    ),
 }
 
 
@@ -72,6 +87,17 @@ def test_the_laws_hold_in_a_script(name):
 )
 def test_one_millisecond_decides_a_paused_race_between_two_partitions(rival, arrivals, winner):
     text = f"[First([Wait()], [{rival}])], [Start(), Pause(), {arrivals}, Resume()], TwoPartitions"
+    assert marked("won", text) == [winner]
+
+
+@pytest.mark.parametrize("cluster", ["OnePartition", "TwoPartitions"])
+@pytest.mark.parametrize(("failing", "received"), [("Raise()", []), ("Poll('b')", ["a1"])])
+def test_a_later_event_in_a_pause_overtakes_only_a_failure_that_needs_another_step(failing, received, cluster):
+    stimuli = "Start(), Pause(), Time(), Tick(), Send('a'), Resume()"
+    assert marked("received", f"[Parallel([Wait()], [Sleep(), {failing}])], [{stimuli}], {cluster}") == received
+
+
+def marked(word, text):
     script = scripts.parse(f"Script({text})")
     with script.cluster.lowered_limits():
         space = Space(Program(tuple(script.workflow)), script.cluster)
@@ -79,4 +105,4 @@ def test_one_millisecond_decides_a_paused_race_between_two_partitions(rival, arr
         for stimulus in script.stimuli:  # A replay would leave out the tick.
             history, found = space.extended(history, stimulus)
             assert not found
-    assert [each.value for each in history[-1].node.ledger.marked("won")] == [winner]
+    return [each.value for each in history[-1].node.ledger.marked(word)]

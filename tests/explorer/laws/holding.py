@@ -4,8 +4,8 @@ A paused run starts no attempt and sends no reminder."""
 from itertools import pairwise
 
 from tests.explorer import stimuli
-from tests.explorer.constructs import Child, Deadline, First, OnRequest, Undo
-from tests.explorer.exchanges import Collect, Yield
+from tests.explorer.constructs import Child, Deadline, First, Group, OnRequest, Undo
+from tests.explorer.exchanges import Collect, Poll, Yield
 from tests.explorer.laws.rules import history_rule, rule
 from tests.explorer.ledger import CANCELLATIONS, LEAVES, OK
 from tests.explorer.stimuli import Answer, Interrupt, Pause, Report, Resume, Send, Tick, Time
@@ -66,7 +66,7 @@ def hold_changes_only_timing(space, history):
     if not held.is_connected or not all(isinstance(each.stimulus, _OF_A_HOLD) for each in history[start + 1 :]):
         return
     twin = _twin(space, history[start:])
-    if twin is None or _is_tie_of_partitions(history[start:]):
+    if twin is None or _is_tie_of_partitions(history[start:], twin):
         return
     seen = {(each.site, each.word, each.value) for each in held.marks}
     late = _late_sites(ledgers[start], held, twin)
@@ -108,7 +108,7 @@ def _twin(space, history):
                 return None
             previous, twin = twin, space.after(twin, stimulus).node
             if new := [e for e in twin.ledger.steps if e.id not in known and e.kind in (*LEAVES, "compensation")]:
-                if _polls_too_early(new, history[index + 1 :]):
+                if _polls_too_early(new, history[index + 1 :]) or _is_overtaken(new, history[index:], twin.ledger):
                     return previous.ledger
                 # If a deadline has ended the hold, it cancels even a step that the twin has passed at once.
                 is_overdue = isinstance(history[-1].stimulus, Time) and any(each.outcome for each in new)
@@ -126,18 +126,38 @@ def _polls_too_early(steps, later):
     races = {
         race for each in steps if each.kind == "sleep" and each.site.is_a(Yield) for race in each.site.inside(First)
     }
-    waits = (each.site for each in steps if each.kind == "external_event" and each.site.construct.event in sent)
-    return any(races.intersection(each.inside(First)) for each in waits)
+    waits = (e.site for e in steps if e.kind == "external_event" and e.site.construct.event in sent and e.outcome != OK)
+    return any(each.is_a(Poll) or races.intersection(each.inside(First)) for each in waits)
 
 
-def _is_tie_of_partitions(history):
+def _is_overtaken(steps, rest, twin):
+    """Whether a new step of the twin has ended by a timer of no time, and a rival's outcome arrives later in the hold.
+
+    The held run sets that timer after the hold, so the rival comes first.
+    """
+    timers = [e.site for e in steps if e.site and (e.site.is_a(Yield) or (e.site.is_a(Poll) and e.outcome != OK))]
+    *during, held = (edge.node.ledger for edge in rest)
+    waiting = {each.id for each in rest[0].node.ledger.open_steps if each.site and not each.awaits_turn}
+    rivals = {e.site for ledger in during for e in ledger.steps if e.id in waiting and (e.awaits_turn or e.outcome)}
+    return bool(_races(timers, twin, held) & _races(rivals, twin, held))
+
+
+def _races(sites, *ledgers):
+    """The groups around the sites in which the order matters: each `first`, and those that have cancelled a step."""
+    ended = (each for ledger in ledgers for each in ledger.steps if each.site and each.outcome)
+    stopped = {group for each in ended if each.outcome.exception == "Aborted" for group in each.site.inside(Group)}
+    return {group for site in sites for group in site.inside(Group) if group.is_a(First) or group in stopped}
+
+
+def _is_tie_of_partitions(history, twin):
     """Whether two rivals have ended in one millisecond and in two partitions, whose logs have no common order."""
     at_key, at_run = set(), set()
     for earlier, edge in pairwise(history):
         ledger, known = edge.node.ledger, {each.id for each in earlier.node.ledger.steps if each.awaits_turn}
         ended = (each.site for each in ledger.steps if each.awaits_turn and each.site and each.id not in known)
         is_remote = ledger.partitions > 1 and isinstance(edge.stimulus, Send) and edge.stimulus.event != "own"
-        (at_key if is_remote else at_run).update((race, ledger.now_ms) for each in ended for race in each.inside(First))
+        races = _races(ended, twin, history[-1].node.ledger)
+        (at_key if is_remote else at_run).update((race, ledger.now_ms) for race in races)
     return bool(at_key & at_run)
 
 
