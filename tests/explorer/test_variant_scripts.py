@@ -17,6 +17,11 @@ SCRIPTS = {
     "rewound-child": (
         "[Repairable(), NamedChild([Task()]), Wait()], [Start(), Succeed(0), Rewind(0, False), Succeed(0), Send('a')]"
     ),
+    "reused-id": "[ReusedId([Task()]), Wait()], [Start(), Succeed(0), Send('a')]",
+    "id-of-a-running-orphan": "[ReusedId([Task()])], [Start(), DeleteAndStart()]",
+    "migrated-and-rewound-reused-id": (
+        "[Repairable(), ReusedId([Task()]), Wait()], [Start(), Succeed(0), Migrate(), Rewind(0, False), Succeed(0)]"
+    ),
     "rewind-in-a-child": "[Repairable(), NamedChild([Wait()])], [Start(), Rewind(0, False), Send('a')]",
     "replaced-parent": "[NamedChild([Task()]), Wait()], [Start(), Succeed(0), Replace(), Succeed(0), Send('a')]",
     "rescued-group": (

@@ -50,6 +50,17 @@ class NamedChild(Child):
         return f'child_{site.number}.options(id="site-{site.number}")'
 
 
+class ReusedId(NamedChild):
+    """Calls its child a second time, with the id that the first call has taken."""
+
+    def write(self, site, to):
+        super().write(site, to)
+        with to.indented("try:"):
+            to.mark(site, "reused", f"{'await ' * site.is_async}{self.called(site)}(scope, key)")
+        with to.indented("except ChildNotStarted:"):
+            to.mark(site, "refused")
+
+
 class FirstOfItems(First):
     """All branches are one function, which gets their index."""
 
@@ -148,6 +159,8 @@ def _varied(block, random, is_racing):
             blocks = [_varied(inner, random, is_racing or isinstance(each, First)) for inner in each.blocks]
             if kind is Tasks:
                 kind = type(each) if is_racing else random.choice((Tasks, Tasks, StoredCalls, Bounded, CreatedTasks))
+            elif kind is NamedChild:
+                kind = random.choice((ReusedId, NamedChild))
             each = kind(*blocks)
         found.append(each)
         if not isinstance(each, Deadline | OnInterrupt | Repairable | Raise) and random.random() < 0.6:

@@ -223,6 +223,10 @@ class _Model:
     async def child(self, site):
         self.mark(site, "returned", await self.block(site.blocks[0]))
 
+    async def reused_id(self, site):
+        await self.child(site)
+        self.mark(site, "refused")
+
     async def timeout(self, site):
         self.mark(site, "begins")
         async with _timeout(site.construct.limit_s(site)):
@@ -332,6 +336,7 @@ _CONSTRUCTS = {
     variants.Count: _Model.count,
     variants.Emit: _Model.emit,
     variants.NamedChild: _Model.child,
+    variants.ReusedId: _Model.reused_id,
     variants.FirstOfItems: _Model.first,
     variants.StoredCalls: _Model.parallel,
     variants.Tasks: _Model.tasks,

@@ -1,4 +1,4 @@
-"""What shared updates and sent events must do. All other laws hold for `variants.py` too."""
+"""What shared updates, chosen ids and sent events must do. All other laws hold for `variants.py` too."""
 
 from collections import Counter, defaultdict
 
@@ -17,6 +17,16 @@ def no_update_is_lost_or_repeated(t):
     for values in counts.values():
         if set(values) != {f"{n} {n} {n}" for n in range(1, len(values) + 1)}:
             yield f"the branches have counted {sorted(values)}"
+
+
+@rule
+def taken_id_raises_child_not_started(t):
+    for mark in t.after.marked("reused"):
+        yield f"{mark.site} has used its id twice"
+    # A child from before a replacement or a rewind can still have the id.
+    for step in t.after.steps if t.after.generation == 1 and not t.after.repairs.rewinds else ():
+        if step.outcome and step.outcome.exception == "ChildNotStarted" and not t.after.marked("returned", step.site):
+            yield f"the first call of {step.site} was refused"
 
 
 @rule
