@@ -23,7 +23,7 @@ from konik.sdk.language.primitives import NotInTime
 from tests.migrations.cluster import KEY
 from tests.migrations.comparison import Violation
 from tests.migrations.rounds import safety
-from tests.migrations.rounds.variables import FirstValues
+from tests.migrations.rounds.variables import FirstValues, has_step
 from tests.migrations.rounds.versions import Version, blocks, original
 
 STATEMENTS_MAX = 2_000
@@ -256,7 +256,7 @@ class Run:
         return {f"{self.workflow}.{name}": deepcopy(value) for name, value in self.inputs.items()}
 
     def _load(self, version, variables):
-        module, world = version.flow.function.__globals__, self.world
+        module = version.flow.function.__globals__
         self.version, self.handlers, self._is_racing = version, {}, False
         self.names = module | variables
         self.names |= {name: partial(self._call, each) for name, each in module.items() if isinstance(each, Task)}
@@ -265,7 +265,7 @@ class Run:
             "RUN": self,
             "workflow": lambda **_: self._define,
             "interrupt": lambda event, **_: partial(self.handlers.__setitem__, event.name),
-            "datetime": SimpleNamespace(now=lambda _: _EPOCH + world.now_ms * MILLISECOND),
+            "datetime": SimpleNamespace(now=self._now),
             "logging": SimpleNamespace(info=lambda *_: None),
             "progress": SimpleNamespace(throw=self._publish),
             "undo": lambda task, *arguments: self._owed.append((task, arguments)),
@@ -337,6 +337,10 @@ class Run:
                 # Only the root has handlers, and only it sees their exceptions.
                 raise Aborted() if self.number and isinstance(own[-1], Exception) else own[-1]
 
+    def _now(self, zone):
+        """A round that a switch starts again keeps its start time until its first step."""
+        return _EPOCH + (self._wait_start_ms or self.world.now_ms) * MILLISECOND
+
     def _due_ms(self, until):
         if isinstance(until, datetime):
             return (until - _EPOCH) // MILLISECOND
@@ -356,7 +360,8 @@ class Run:
     def _wait(self, *waits):
         if self._is_racing:
             return waits[0]
-        self._first_wait = self._round and (self._round, self._wait_start_ms or self.world.now_ms, self._durations())
+        start_ms = self._wait_start_ms or self.world.now_ms
+        self._first_wait = self._round and (self._round, start_ms, self._wait_arguments(self._round))
         self._step("wait")
         try:
             self._let_handlers_start()
@@ -410,7 +415,7 @@ class Run:
 
     @contextmanager
     def statement(self, number):
-        path, statement = self._path, self.version.statements[number]
+        path, statement, round = self._path, self.version.statements[number], self._round
         path.append(statement)
         self._has_jumped = isinstance(statement, ast.Return | ast.Break | ast.Continue)
         try:
@@ -420,7 +425,16 @@ class Run:
             if not self._is_leaving and isinstance(statement, ast.For | ast.While):
                 self._steps.pop(statement.id, None)
         if not self._is_handling and isinstance(statement, ast.Assign | ast.AugAssign | ast.For | ast.While):
-            self._round = self._round if _is_repeatable(statement) else None
+            # A loop replaces `_round` even if it has no step.
+            if round and self._helper_calls(round) and (self._round is round or not has_step(statement)):
+                self._round = round
+            elif not _is_repeatable(statement):
+                self._round = None
+
+    def _helper_calls(self, round):
+        """Returns the round's open calls of top-level helpers. They get immutable arguments, and share no variable."""
+        version, inside = self.version, self._path[len(round) :]
+        return [each.value for each in inside if getattr(version.helper(each), "name", "") in version.top_level]
 
     def bind(self, function, *arguments):
         if not self._sought and function != self.workflow:
@@ -533,11 +547,12 @@ class Run:
         self.world.opportunities.append(Opportunity(self._spec, numbers, rule, loop.id, call, is_at_wait, is_taken))
         return is_taken
 
-    def _durations(self):
-        """Of the current wait, as it would compute them now. A handler or an operator may have changed a variable."""
+    def _wait_arguments(self, round):
+        """Computes the wait's durations and its helpers' arguments again. A handler or `set` may have changed them."""
         calls = [each for each in ast.walk(self._path[-1]) if isinstance(each, ast.Call)]
         found = [each.args[0] for each in calls if getattr(each.func, "id", "") == "sleep"]
-        return [eval(compile(ast.Expression(each), "duration", "eval"), self.names) for each in found]
+        found += [each for call in self._helper_calls(round) for each in call.args]
+        return [eval(compile(ast.Expression(each), "argument", "eval"), self.names) for each in found]
 
     def try_again(self):
         if self._has_tried:
@@ -545,8 +560,8 @@ class Run:
 
     def switch_at_wait(self):
         if self._first_wait and self._may_switch():
-            path, start_ms, durations = self._first_wait
-            if self._durations() != durations or not self._takes_opportunity(path, is_at_wait=True):
+            path, start_ms, arguments = self._first_wait
+            if self._wait_arguments(path) != arguments or not self._takes_opportunity(path, is_at_wait=True):
                 return
             self._wait_start_ms = start_ms
             if isinstance(path[-1], ast.For):

@@ -96,6 +96,8 @@ RARE_CASES = {
     "a stored interrupt meets a child": 100651363,
     "the oracle has too many nested blocks": 100651377,
     "an event ends the first wait, and the next round begins at once": 150545,
+    "a helper with steps returns its argument": 754940152,
+    "the first wait is in a helper": 754939994,
 }
 
 

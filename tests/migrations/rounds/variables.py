@@ -29,7 +29,7 @@ def _shared(value):
     return set()
 
 
-def _has_step(statement):
+def has_step(statement):
     called = [each.func for each in ast.walk(statement) if isinstance(each, ast.Call)]
     return not {each.id if isinstance(each, ast.Name) else each.attr for each in called} <= _WITHOUT_STEP
 
@@ -47,7 +47,7 @@ def _unconditional(block):
     match block:
         case [ast.Assign([ast.Name()], ast.Constant() | ast.Name()) as first, *rest]:
             return [first, *_unconditional(rest)]
-        case [ast.Assign() | ast.AugAssign() | ast.Expr() | ast.Try() as first, *_] if not _has_step(first):
+        case [ast.Assign() | ast.AugAssign() | ast.Expr() | ast.Try() as first, *_] if not has_step(first):
             return [first]
     return []
 
@@ -65,7 +65,7 @@ def _recurring(block, exits=(ast.Raise, ast.Return, ast.Break)):
                 yield each.target if isinstance(each, ast.For) else each.test
                 yield from (it for inner in blocks(each) for it in _recurring(inner, (ast.Raise, ast.Return)))
             # A `try` without steps or jumps is one statement for a switch, so all its assignments count.
-            case ast.Try(body, handlers, [], []) if _has_step(each) or _has_jump(each):
+            case ast.Try(body, handlers, [], []) if has_step(each) or _has_jump(each):
                 yield from (*body, *(it for handler in handlers for it in _recurring(handler.body, exits)))
             case _:
                 yield each
@@ -83,6 +83,25 @@ def _split(statement):
         case ast.AnnAssign(target, _, value):
             return [ast.Assign([target], value)]
     return [statement]
+
+
+def _without_returns(block, targets):
+    """Returns a helper's block with an assignment to `targets` in place of each `return`."""
+    for index, each in enumerate(block):
+        if isinstance(each, ast.FunctionDef) or not any(isinstance(it, ast.Return) for it in ast.walk(each)):
+            continue
+        before, after = block[:index], block[index + 1 :]
+        match each:
+            case ast.Return(value):
+                return [*before, ast.Assign(targets, value)]
+            case ast.If(test, body, orelse):
+                return [*before, ast.If(test, *(_without_returns(it + after, targets) for it in (body, orelse)))]
+            case ast.With(items, body):
+                return [*before, ast.With(items, _without_returns(body + after, targets))]
+        # The rounds of a loop, or an exception, decide which `return` is reached.
+        unknown = ast.Name("unknown", ast.Load())
+        return [*before, ast.If(unknown, [each, *after, ast.Assign(targets, unknown)], [])]
+    return block
 
 
 class FirstValues:
@@ -123,8 +142,7 @@ class FirstValues:
                 self.known -= self._during_steps  # A handler can run while the run waits for the lock.
             elif helper := version.helper(statement):
                 self.changed |= self._written(getattr(statement, "targets", ()))
-                pairs = zip(version.parameters[helper.name], statement.value.args, strict=True)
-                body += self._slice([ast.Assign([ast.Name(name, ast.Store())], value) for name, value in pairs])
+                body += self._slice(self._bindings(helper, statement.value))
         # For a helper's variable, only an assignment that another round can follow counts.
         self.changed -= _of_helpers(self.changed) - self._written(_recurring(path[-1].body))
         self.code = compile(ast.fix_missing_locations(ast.Module(body, [])), "first values", "exec")
@@ -132,6 +150,10 @@ class FirstValues:
     @property
     def constant(self):
         return self.known - self.changed
+
+    def _bindings(self, helper, call):
+        pairs = zip(self._version.parameters[helper.name], call.args, strict=True)
+        return [ast.Assign([ast.Name(name, ast.Store())], value) for name, value in pairs]
 
     def _written(self, statements):
         found, version = set(), self._version
@@ -149,7 +171,7 @@ class FirstValues:
     def _forget(self, statements):
         helpers = filter(None, (self._version.helper(it) for each in statements for it in ast.walk(each)))
         self._has_unknown_undo |= any(_is_undo(it) for each in (*statements, *helpers) for it in ast.walk(each))
-        self.known -= self._written(statements) | (self._during_steps if any(map(_has_step, statements)) else set())
+        self.known -= self._written(statements) | (self._during_steps if any(map(has_step, statements)) else set())
 
     def _is_known(self, node):
         read = {each.id for each in ast.walk(node) if isinstance(each, ast.Name) and isinstance(each.ctx, ast.Load)}
@@ -166,7 +188,7 @@ class FirstValues:
         read |= {_root(each.target) for each in parts if isinstance(each, ast.AugAssign)}
         used = read - counters - _EXCEPTIONS
         # An `undo` is no step. It adds to the list of compensations, and so depends on the earlier ones.
-        if not (_has_step(statement) or self._has_unknown_undo):
+        if not (has_step(statement) or self._has_unknown_undo):
             used -= {"undo", *(each.args[0].id for each in parts if _is_undo(each))}
         raises = any(isinstance(it, ast.Raise) for each in statement.body for it in ast.walk(each))
         # `finally` counts like a step: a value that depends on an exception before it is kept.
@@ -201,17 +223,21 @@ class FirstValues:
                 case ast.Try() | ast.For() | ast.While() if self._is_computation(each):
                     self._slice(each.body if isinstance(each, ast.Try) else [])
                     found.append(each)
-                case ast.Try(finalbody=[]) if not (_has_step(each) or _has_jump(each)):
+                case ast.Try(finalbody=[]) if not (has_step(each) or _has_jump(each)):
                     self._forget([each])  # It is one statement for a switch, and some part of it is unknown.
                 case ast.Try(body, handlers, _, cleanup):
                     # An `except` block that raises again does not lead to the loop.
                     if caught := [it for one in handlers if type(one.body[-1]) is not ast.Raise for it in one.body]:
-                        start = _unconditional(body) if cleanup or _has_step(each) else []
+                        start = _unconditional(body) if cleanup or has_step(each) else []
                         found += self._slice(start)
                         self._forget([*body[len(start) :], *caught])
                     found += self._slice(cleanup if caught else [*body, *cleanup])
                 case ast.Expr() if helper := self._version.helper(each):
                     found += self._slice(helper.body)
+                case ast.Assign(targets, call) if helper := self._version.helper(each):
+                    bindings = self._bindings(helper, call)
+                    found += self._slice([*bindings, *_without_returns(helper.body, targets)])
+                    self.known -= self._written([*bindings, *helper.body])  # Its variables end with the call.
                 case ast.FunctionDef() | ast.Pass() | ast.Nonlocal():
                     pass
                 case _:
