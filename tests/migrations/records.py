@@ -462,6 +462,9 @@ def differences(run, twin, before):
         if table == "PERMIT":
             unstarted = _unstarted_clocks(run, before)
             theirs = [(key, each) for key, each in theirs if key not in unstarted]
+        if table == "PART_THREAD_SET":
+            dropped = _watches_of_version_4(before) - run.rows[table].keys()
+            theirs = [(key, each) for key, each in theirs if key not in dropped]
         if len(ours) != len(theirs) or (table not in _TYPES and table not in COUNTED and ours != theirs):
             ours, theirs = [each for _, each in ours], [each for _, each in theirs]
             only = [[each for each in one if each not in other] for one, other in ((ours, theirs), (theirs, ours))]
@@ -550,6 +553,13 @@ def _late_receipts(run, before):
             guids |= {new.offered_guid, new.external_event_id.guid}
     events = (each for each in run["PART_EXTERNAL_EVENT"] if each.id.guid in guids)
     return [each.created_at for each in events if each.content.str in before.event_contents]
+
+
+def _watches_of_version_4(before):
+    """Up to version 4, every condition watches the heap's header. A move tests it again, which ends that watch."""
+    if all(each.machine_version > 4 for each in before["PART_WF_RUN"]):
+        return set()
+    return {key for key in before.rows["PART_THREAD_SET"] if key[keys.end_of_wf_run(key) + 1 : -4] == b"\x04\x01h"}
 
 
 def _unnoticed_stall(run, twin):

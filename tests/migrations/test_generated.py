@@ -34,6 +34,7 @@ RARE = {
     "twin that ends before a set": 368377,
     "two calls that get one limit": 368496,
     "rewind of a running task before finally": 100651100,
+    "condition that has waited since version 4": 754940109,
 }
 
 
