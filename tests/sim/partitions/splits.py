@@ -81,6 +81,8 @@ class ForkingReplica(Replica):
     def lose_disk(self, identity: bytes) -> None:
         for unfinished in self.directory.glob("fork-*"):
             shutil.rmtree(unfinished)
+        if not self.is_placed:  # The log that a fork has written is not on the simulated disk yet.
+            shutil.rmtree(self.directory, ignore_errors=True)
         super().lose_disk(identity)
 
 
