@@ -96,7 +96,7 @@ def _with_shared_decorators(files: list[Path]) -> set[Path]:
     while changed:
         # Only a file that names a module can import it, apart from its own packages.
         readers = [x for x in files if not changed.isdisjoint((*x.parts, *_words(x)))]
-        changed = set()
+        changed = set[str]()
         for file in readers:
             module = file.parent.name if file.stem == "__init__" else file.stem
             names = _with_derived(set(_imported(parsed(file), file, offered)), parsed(file))

@@ -99,11 +99,11 @@ def startable(given: Any) -> Any:
     """Returns the WithOptions of a task or of its `options`, or the Repeated of its `every`."""
     if (task := task_in(given)) is None:
         return given
-    workflow = _workflow_of(task.plain)
+    workflow, start_options = _workflow_of(task.plain), getattr(given, "start_options", {})
     # The id of a schedule that has none derives from its request, which must therefore be that of earlier releases.
     marks_defaults = not isinstance(given, RepeatedTask) or given.id is not None
     request = partial(workflow.request, _options_of(task, workflow.masked), marks_defaults)
-    started = WithOptions[..., Any](workflow, request, job_options(task.name, **getattr(given, "start_options", {})))
+    started = WithOptions[..., Any](workflow, request, job_options(task.name, **start_options))
     if isinstance(given, RepeatedTask):
         timing = Timing(given.when, str(given.timezone), given.overlap, given.catch_up)
         return Repeated[..., Any](started.request, timing, given.id, workflow)

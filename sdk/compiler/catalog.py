@@ -124,8 +124,9 @@ def features_of(code: walker.Code) -> Iterator[str]:
                 yield f".{name}"
             case tree.IsInstance(_, classes):
                 yield from (f"{name}()" for name in EXTENSIONS if name in classes)
-            case _ if type(node) in _FORMS:
-                yield _FORMS[type(node)]
+            case _:
+                if type(node) in _FORMS:
+                    yield _FORMS[type(node)]
 
 
 def features_of_module(module: Mapping[str, Any]) -> Iterator[str]:

@@ -5,7 +5,7 @@ import time
 import traceback
 from contextlib import suppress
 from functools import cache
-from typing import Any
+from typing import Any, cast
 
 from django.utils import timezone
 
@@ -58,7 +58,7 @@ def execute(function: str, call: str) -> str:
         raise _declined(context, str(error), _DELAY_S_MIN) from error
     result = results.result_of(context.wf_run_id, task, given, task_run)
     framework = framework_of(task)
-    sender = type(framework.backends[result.backend])
+    sender: type = framework.backends[result.backend].__class__
     try:
         framework.signals.task_started.send(sender, task_result=result)
         first = [framework.base.TaskContext(task_result=result)] if task.takes_context else []
@@ -143,4 +143,4 @@ def _finish(sender: type, result: "base.TaskResult[Any]", status: base.TaskResul
     object.__setattr__(result, "status", status)
     object.__setattr__(result, "finished_at", timezone.now())
     # A receiver's error must not change the outcome.
-    framework_of(result.task).signals.task_finished.send_robust(sender, task_result=result)
+    framework_of(cast(Any, result).task).signals.task_finished.send_robust(sender, task_result=result)

@@ -121,7 +121,7 @@ class RetryPolicy:
 
     def allows_retry(self, failed: int, error: BaseException) -> bool:
         """Whether attempt number `failed` is retried."""
-        is_listed = isinstance(error, self.retry_on or BaseException)
+        is_listed = not self.retry_on or isinstance(error, self.retry_on)
         return is_listed and not isinstance(error, self.non_retryable) and self.has_retry_left(failed)
 
     def has_retry_left(self, failed: int) -> bool:

@@ -316,7 +316,7 @@ class _Reader:
         best, problems = min(outcomes, key=lambda outcome: (len(outcome[1]), outcome[0] != document))
         is_converted = isinstance(document, str) and best != document and not problems
         if is_converted and any(map(_is_duration, members)) and any(map(_is_time, members)):
-            return self._duration_or_time(path, document, best)
+            return self._duration_or_time(path, cast(str, document), best)
         self.problems += problems
         is_mistakable = isinstance(document, WrittenFloat) and isinstance(best, str) and any(map(_is_string, members))
         return document if is_mistakable else best  # A Decimal in quotes could arrive as the union's string.

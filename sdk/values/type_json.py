@@ -149,7 +149,7 @@ def _parse_shared(stored: TypeJson, parse: Callable[[TypeJson], Type]) -> Type:
             return Unrecognized(str(stored), (), stored)
 
 
-def record_id(part: object) -> str | None:
+def record_id(part: Any) -> str | None:
     """Returns the id of the class if this part of a stored type is a record."""
     match part:
         case ["record", str(id), *_]:

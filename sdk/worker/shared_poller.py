@@ -57,7 +57,7 @@ class SharedPoller(Poller):
         if slots.unclaimed:
             ready = [stream for stream in usable if stream.can_poll]
             # An unused stream goes first, so that a node gets its share of the polls after its restart.
-            if reporting in ready and reporting is not None and (not reporting.load or all(x.load for x in ready)):
+            if reporting is not None and reporting in ready and (not reporting.load or all(x.load for x in ready)):
                 reporting.poll(slots.unclaimed)
             if slots.unclaimed:
                 for stream in sorted(ready, key=lambda each: (each.load, each.polls_ever)):

@@ -9,7 +9,6 @@ import asyncio
 from collections import deque
 from functools import reduce
 from itertools import repeat
-from operator import or_
 from typing import Any, Protocol
 
 import grpc
@@ -94,7 +93,7 @@ class WorkStream:
     @property
     def polled(self) -> int:
         """The queues for which a poll is waiting."""
-        return reduce(or_, self._polls, 0)
+        return reduce(int.__or__, self._polls, 0)
 
     @property
     def can_poll(self) -> bool:

@@ -51,7 +51,7 @@ from konik.sdk.worker.slots import Slots
 from konik.sdk.worker.streams import WorkStream
 
 if sys.platform == "win32":
-    Pool = Any
+    Pool = cast(Any, None)
 elif TYPE_CHECKING or hasattr(os, "fork"):
     from konik.sdk.worker.processes.pool import Pool
 

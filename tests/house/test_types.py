@@ -68,6 +68,9 @@ def program(wf: ThreadBuilder) -> None:
 UNTYPED = 'Stub file not found for "littlehorse'
 """The client of others, which a quickstart uses, says nothing about its types."""
 
+RENAMED = "Use `ge` instead of `min` and `le` instead of `max`."
+"""The oldest Typer that pyproject.toml allows has only the old names."""
+
 
 @pytest.mark.thorough
 def test_users_may_check_their_programs_strictly(tmp_path: Path) -> None:
@@ -93,5 +96,7 @@ def test_what_users_import_and_copy_passes_pyright_too(tmp_path: Path) -> None:
     (tmp_path / "pyrightconfig.json").write_text(json.dumps(configuration))
     pyright = [sys.executable, "-m", "basedpyright", "--pythonpath", sys.executable, "--outputjson"]
     said = json.loads(subprocess.run(pyright, cwd=tmp_path, capture_output=True, text=True).stdout)
-    assert [each for each in said["generalDiagnostics"] if not each["message"].startswith(UNTYPED)] == []
+    found = [f"{x['file']}:{x['range']['start']['line'] + 1}: {x['message']}" for x in said["generalDiagnostics"]]
+    unexpected = [each for each in found if UNTYPED not in each and RENAMED not in each]
+    assert not unexpected, "\n".join(unexpected)
     assert said["summary"]["filesAnalyzed"] > 100

@@ -72,7 +72,7 @@ def only_until(good_ms: int, reason: str) -> NotRestorable:
 def _intact_files(
     place: Place, directory: Path, spans: Sequence[Span], progress: OnProgress
 ) -> dict[Span, SegmentFile]:
-    files, pool = {}, ThreadPoolExecutor(CONCURRENT_DOWNLOADS)
+    files, pool = dict[Span, SegmentFile](), ThreadPoolExecutor(CONCURRENT_DOWNLOADS)
     try:
         for position, file in enumerate(pool.map(partial(fetch_segment, place, directory), spans)):
             if file is not None:

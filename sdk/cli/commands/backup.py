@@ -164,7 +164,7 @@ def take(
 
 def _own_backups(place: backup_locations.Place, names: list[str], cluster_id: str) -> list[str]:
     """Returns the backups whose headers name the cluster, and reports the rest."""
-    own = []
+    own: list[str] = []
     for name in names:
         try:
             owner = cluster_of(place.first_bytes(name, HEADER_BYTES_MAX))

@@ -116,11 +116,11 @@ class Semaphore:
             self._tickets.append(ticket)
         else:
             self._free -= 1
-            ticket._previous = True
+            ticket._previous = True  # pyright: ignore[reportPrivateUsage]
 
     def _release_slot(self, ticket: Ticket, handover: list[Any]) -> None:
-        ticket._resumed.append(True)
-        if ticket._previous is None:  # Its thread was cancelled while it waited.
+        ticket._resumed.append(True)  # pyright: ignore[reportPrivateUsage]
+        if ticket._previous is None:  # pyright: ignore[reportPrivateUsage]  # Its thread was cancelled while it waited.
             return
         while self._tickets:
             following = self._tickets.popleft()

@@ -22,6 +22,7 @@ def resumed(block: Block, progress: Expression, to: Translator) -> Block:
     Repeating an interrupted part of the block must be harmless.
     """
     reached, error = to.temporary(), to.temporary()
-    again = [ir.If(tree.Compare("==", reached, progress), [tree.RaiseError(error)]), tree.Assign(reached, progress)]
+    is_stuck = tree.Compare("==", reached, progress)
+    again: Block = [ir.If(is_stuck, [tree.RaiseError(error)]), tree.Assign(reached, progress)]
     attempt = ir.Try([*block, tree.Break()], [ir.Handler(["LimitExceeded"], error, again)], needs_edges=True)
     return [tree.Assign(reached, None), ir.While(True, [attempt])]

@@ -11,8 +11,9 @@ def _(node: ast.Import | ast.ImportFrom, to: Translator) -> None:
     to.module.require_extension()
     scope, imported = to.context.scope, dict[str, Any]()
     source = scope.source
+    function: Any = source.function
     with to.inspecting(node, "Install the module, or import it in a @task"):
-        exec(compile(ast.Module([node], []), source.file, "exec"), source.function.__globals__, imported)
+        exec(compile(ast.Module([node], []), source.file, "exec"), function.__globals__, imported)
     for name, value in imported.items():
         if scope.owner_of(name) is not None or source.outside.setdefault(name, value) is not value:
             raise to.refuse(node, f"{name!r} also names something else. Import it under another name, with `as`")

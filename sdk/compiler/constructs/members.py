@@ -317,7 +317,7 @@ def _check(use: MemberUse, to: Translator) -> None:
 
 
 _MOVE = "Move this into a @task"
-_INSTEAD = dict.fromkeys(
+_INSTEAD: dict[str, str] = dict.fromkeys(
     ("bind", "debug", "info", "warning", "error", "critical"),
     "If this is a logger, keep it in a variable of its own: `log = logger.bind(…)`. Otherwise move this into a @task",
 )

@@ -4,6 +4,7 @@ import ast
 import asyncio
 import inspect
 from collections.abc import Callable
+from typing import Any
 
 from konik.api.programs import tree, walker
 from konik.sdk.compiler import effects, ir
@@ -15,7 +16,7 @@ from konik.sdk.compiler.operands import Computed, Known, Operand
 from konik.sdk.compiler.translator import Translator, expression
 from konik.sdk.compiler.types import class_of
 
-CLASSES = (asyncio.Semaphore, asyncio.BoundedSemaphore, asyncio.Lock)
+CLASSES: tuple[Any, ...] = (asyncio.Semaphore, asyncio.BoundedSemaphore, asyncio.Lock)
 
 _NO_HANDOVER = tree.ListDisplay([True])
 _OF_MODULE = (

@@ -129,7 +129,7 @@ def _(node: ast.AugAssign, to: Translator) -> None:
             to.masking.on_mutation(to.code(before, node), value)
         target = names.target(node.target, code, hint or type_of(before), to)
     sharing.on_augmented_assignment(first_access, has_step, to)
-    to.emit(tree.Assign(target, code))
+    to.emit(tree.Assign(target, code))  # pyright: ignore[reportPossiblyUnboundVariable]
 
 
 def _part(node: ast.expr, value: Expression, to: Translator) -> tuple[Assignable, Operand]:

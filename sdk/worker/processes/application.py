@@ -7,7 +7,7 @@ import sys
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from types import ModuleType
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 from konik.sdk.errors import WorkerError
 from konik.sdk.language.interceptors import Interceptor
@@ -104,7 +104,7 @@ def _places() -> dict[int, _Places]:
     for module_name, module in sys.modules.copy().items():
         if type(module) is ModuleType:
             for name, value in vars(module).copy().items():
-                kind: type = type(value)  # `isinstance` would evaluate lazy objects, such as Django's.
+                kind = type(cast(object, value))  # `isinstance` would evaluate lazy objects, such as Django's.
                 if issubclass(kind, (Task, Interceptor)):
                     places[id(value.function if issubclass(kind, Task) else value)].append((module_name, name))
     return places

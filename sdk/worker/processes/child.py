@@ -41,7 +41,8 @@ def main(settings: Settings, served: Served | None, attempts_fd: int, answers_fd
     atexit.register(_on_exit)
     _write_stacks_to(stack_fd)
     if isinstance(sys.stdout, io.TextIOWrapper):
-        sys.stdout.reconfigure(line_buffering=True)  # A crash must not lose what the task has printed.
+        # A crash must not lose what the task has printed.
+        sys.stdout.reconfigure(line_buffering=True)  # pyright: ignore[reportUnknownMemberType]
     with ExitStack() as resources, suppress(ConnectionError):
         try:
             served = served or settings.application.load()

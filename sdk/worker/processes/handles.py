@@ -138,7 +138,7 @@ class Child:
                     return self._answer(id, WorkerError(OVER))
                 execution.relay = execution.relay or Relay(execution.call)
                 execution.relay.handle(method, arguments, partial(self._answer, id))
-            case "log", handler, fields:
+            case "log", int(handler), fields:
                 record = logging.makeLogRecord(fields)
                 with suppress(Exception):  # An application's handler must not hold up the messages after this one.
                     if logging.getLogger(record.name).filter(record):

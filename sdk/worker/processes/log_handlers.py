@@ -86,7 +86,7 @@ class _Forwarder(logging.Handler):
 
 def _plain(value: Any) -> Any:
     """A record's `extra` may hold objects that cannot be pickled."""
-    kind: object = value.__class__
+    kind = value.__class__
     if kind is dict:
         return {str(key): _plain(each) for key, each in value.items()}
     if kind in (list, tuple):

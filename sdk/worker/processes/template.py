@@ -70,7 +70,7 @@ def _fork_on_request(worker: socket.socket) -> list[int] | None:
     woken, waking = socket.socketpair()
     waking.setblocking(False)
     signal.set_wakeup_fd(waking.fileno(), warn_on_full_buffer=False)
-    previous = signal.signal(signal.SIGCHLD, lambda *_: None)
+    previous = signal.signal(signal.SIGCHLD, lambda number, frame: None)
     with woken, waking, suppress(ConnectionError):
         worker.sendall(encoded("loaded"))
         while os.getppid() == worker_pid:
