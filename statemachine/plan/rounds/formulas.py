@@ -132,14 +132,26 @@ class Formulas:
         value = found[0] if len(found) == 1 else self._combined("or", list(found))
         if name not in self.constants:
             return value
-        if any(not isinstance(each.code, tree.Assign) for each in self.first[name].points):
+        if self._needs_signature(name):
             value = value._replace(digest=self.first[name].signature)  # It also covers conditions and mutations.
         return value._replace(uses=value.uses | {Use(self.constants[name])})
+
+    def _needs_signature(self, name: str) -> bool:
+        return name in self.constants and any(not isinstance(x.code, tree.Assign) for x in self.first[name].points)
+
+    def _without_kept_uses(self, made: _Definitions, point: Point) -> _Definitions:
+        """A constant reads a kept variable's first value, which its signature covers, and not the kept value."""
+        return made | {
+            name: tuple(x._replace(uses=frozenset(it for it in x.uses if it.variable not in self._kept)) for x in found)
+            for name, found in made.items()
+            if self._needs_signature(name) and point in self.first[name].points
+        }
 
     def _visit(self, point: Point) -> None:
         before = self.definitions[point]
         if (key := (point, *map(before.get, point.reads))) not in self._executed:
-            self._executed[key] = self._execute(point) if point in self._whole else self._execute_parts(point)
+            made = self._execute(point) if point in self._whole else self._execute_parts(point)
+            self._executed[key] = self._without_kept_uses(made, point)
         after = before | self._executed[key]
         for each in point.following:
             self._pass_on(after, each)

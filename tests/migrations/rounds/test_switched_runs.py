@@ -113,6 +113,11 @@ def test_a_first_value_that_a_handler_can_change_during_the_wait_for_a_lock_is_k
 
 
 @pytest.mark.thorough
+def test_a_log_line_in_a_try_that_builds_constants_needs_no_consent():
+    campaigns.check_seed(16981070).require_no_failure()
+
+
+@pytest.mark.thorough
 def test_the_oracle_notices_if_the_engine_does_not_ask(monkeypatch):
     monkeypatch.setattr(PairedEdits, "remarks", lambda self: ())
     monkeypatch.setattr(switch_plans, "compare", cache(switch_plans.compare.__wrapped__))

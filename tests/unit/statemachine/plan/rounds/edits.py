@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 LIBRARY = """
-import enum, random
+import enum, logging, random
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
