@@ -79,7 +79,8 @@ def upgrade(site):
     """Leaves a finished, a running and a queued call of the earlier version."""
     site.engine.view.put(version.KEY, keys.number(version.KNOWN - 1))
     site.is_waiting = False
-    yield
+    with patch("konik.sdk.resources.machine_version.LANGUAGE", version.KNOWN - 1):  # The client has cached today's.
+        yield
     site.start()
     site.start()
     site.poll()
