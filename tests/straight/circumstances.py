@@ -207,12 +207,18 @@ def child_with_the_id_of_a_root(site):
     site.call("RunWf", wf_spec_name="child", id="z", parent_wf_run_id={"id": "a"})
 
 
-@at(UNSTARTED, of=JOB + PYTHON)
+@at(UNSTARTED)
 def schedule(site):
-    created = site.cluster.start(site.program.every(programs.DAY), "ada")
-    created.trigger()
-    yield
-    created.end()
+    if isinstance(site.program, Workflow):
+        site.call("ScheduleWf", id="minutely", wf_spec_name=site.program.name, cron_expression="* * * * *")
+        site.engine.wait(60)
+        yield
+        site.call("DeleteScheduledWfRun", id={"id": "minutely"})
+    else:
+        created = site.cluster.start(site.program.every(programs.DAY), "ada")
+        created.trigger()
+        yield
+        created.end()
 
 
 # Workers
@@ -277,7 +283,9 @@ def late_report(site):
 @at(QUEUED)
 def undelivered_attempt(site):
     """Its worker reports it while it is queued again."""
-    site.engine.offer("echo")
+    if (call := site.queued) is None:  # The program has no steps, or starts with a delay.
+        return
+    site.engine.offer(call.task_def_id.name, queue=call.queue)
     site.call("konik.ReturnAttempts", node=NODE, nonce=NONCE, tickets=[{"stream": 1, "number": site.engine.tickets}])
     site.report()
 

@@ -59,6 +59,14 @@ class Site:
         """The oldest attempt that the worker has not reported, or None."""
         return self.engine.delivered(self._reported)
 
+    @property
+    def queued(self):
+        """The TaskRun of the first queued call, or None."""
+        if (entry := self.engine.view.first(keys.TASK_QUEUE, keys.after(keys.TASK_QUEUE))) is None:
+            return None
+        key = tables.task_run_key(self.engine.tenant, tables.TASK_QUEUE.parse(entry[1]).task_run_id)
+        return tables.TASK_RUNS.parse(self.engine.view.get(key))
+
     def poll(self):
         """Gives the worker a call if there is one, and leaves further tickets if it is one that waits."""
         tasks = self.cluster._worker.tasks
@@ -69,9 +77,7 @@ class Site:
             self._is_polling = True
             for queue in QUEUES:
                 self._offer(queue, *tasks, *tasks)
-        elif self.running is None and (queued := self.engine.view.first(keys.TASK_QUEUE, keys.after(keys.TASK_QUEUE))):
-            key = tables.task_run_key(self.engine.tenant, tables.TASK_QUEUE.parse(queued[1]).task_run_id)
-            task_run = tables.TASK_RUNS.parse(self.engine.view.get(key))
+        elif self.running is None and (task_run := self.queued) is not None:
             self._offer(task_run.queue, task_run.task_def_id.name)
 
     def report(self):
