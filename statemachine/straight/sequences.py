@@ -1,5 +1,6 @@
 """Moves a builder workflow's only thread from one task to the next. `engines/littlehorse/` is the specification."""
 
+from konik.api.pb.enums_pb2 import RUNNING
 from konik.statemachine.context import Context
 from konik.statemachine.engines.littlehorse import advance, suspension
 from konik.statemachine.plan.compiled import EdgePlan, NodePlan, Plan
@@ -24,6 +25,8 @@ def on_success(run: Run, call: FirstAttempt) -> None:
     try:
         node_run = steps.waiting(context, key)
         assert node_run.task.task_run_id.SerializeToString() == call.id, "the only thread does not wait for this call"
+        if thread.status != RUNNING:  # After a stop and a resume, it is HALTING until its task ends.
+            raise Declined("state of the thread")
         if suspension.find(run) is not None:
             raise Declined("state of the step")
         left, edge, step = linked(context, _following, run.plan, node_run.node_name)

@@ -319,9 +319,17 @@ def pause(site):
     site.call("ResumeWfRun", wf_run_id=site.run_id)
 
 
-@at(QUEUED, RUNNING, of=JOB + PYTHON)
+@at(QUEUED, RUNNING)
 def short_pause(site):
     list(pause(site))
+
+
+@at(RUNNING)
+def unfinished_resumption(site):
+    site.call("StopWfRun", wf_run_id=site.run_id)
+    with patch.object(limits, "SENT_PER_ENTRY_MAX", 0):
+        site.call("ResumeWfRun", wf_run_id=site.run_id)
+    report_before_deferred_messages(site)
 
 
 @at(RUNNING, of=[*JOB, *PYTHON, "saga", "branches"])
