@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, cast
 from konik.cluster.links.roster import Roster
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.store.errors import StoreError
+from konik.statemachine import dedup
 from konik.statemachine.entry import Result
 from konik.statemachine.machine import Machine
 from konik.statemachine.partitions import definitions
@@ -162,7 +163,8 @@ class Group(Nodes):
         return self.guarantees.is_done(machine)
 
     def is_quiet(self) -> bool:
-        return self._is_quiet()
+        """A fork can crash a replica after the faults have ended, and the leader must then forget its old process."""
+        return self._is_quiet() and set(dedup.sessions(self.state)) <= {node.process for node in self.nodes}
 
     def check(self) -> None:
         """Checks what one partition guarantees at rest."""
