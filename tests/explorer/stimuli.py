@@ -210,6 +210,8 @@ class Send(Stimulus):
             return ledger
         finished = {each.scope for each in ledger.handlers if each.outcome is not None}
         after = frozenset(each.content for each in ledger.sent if each.scope == ledger.scope) - finished
+        if sum(not e.site.construct.pauses for e in ledger.open_handlers) >= cluster.limits["INTERRUPT_HANDLERS_MAX"]:
+            after = frozenset()  # A queued interrupt holds nothing, because these handlers may wait for the body.
         scope = f"run{ledger.generation or 1}" if self.event == "own" else None
         waiters = len(ledger.waiting_for(self.event)) + len(ledger.orphans)  # The child of a deleted run may wait too.
         sleeps = (each for each in ledger.steps if each.kind == "sleep" and each.outcome is None)
