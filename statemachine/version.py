@@ -379,6 +379,8 @@ EXACT_WATCHES: Final = Change(5)
 """A change of the heap's size wakes only the conditions that read the clock or a random value."""
 EXPLAINED_EXPIRY: Final = Change(5)
 """The timeout of a wait says if the event can have expired while the run was on its way there."""
+WHOLE_RACES: Final = Change(5)
+"""No handler starts while the workflow's body has started only some branches of a `first`."""
 FACTORY_SYNTAX: Final = Change(5)
 """A migration compares the syntax of the default factories that cannot be compiled, instead of their text."""
 

@@ -11,6 +11,14 @@ SCRIPTS = {
     "held-event": "Script([Wait()], [Start(), Pause(), Send('a'), Terminate()])",
     "aborted-wait": "Script([Wait()], [Start(), Pause(), Send('a'), Abort()])",
     "early-interrupt": "Script([OnInterrupt('returns'), Wait()], [Interrupt('returns'), Start()])",
+    "poll-held-until-the-deadline": (
+        "Script([OnInterrupt('waits'), Deadline([First([Yield()], [Wait()])])], "
+        "[Send('a'), Interrupt('waits'), Start(), Time()])"
+    ),
+    "interrupt-beyond-the-limit": (
+        "Script([OnInterrupt('raises'), LockedHandler('blocks', pauses=False), Wait('b')], "
+        "[Start(), Interrupt('blocks'), Interrupt('blocks'), Interrupt('raises'), Send('b')])"
+    ),
     "dropped-interrupt": "Script([OnInterrupt('returns'), Wait()], [Start(), Pause(), Interrupt('returns'), Abort()])",
     "repeated-id": "Script([Wait(), Wait()], [Start(), Send('a'), Repeat()])",
     "race": "Script([First([Sleep()], [Wait()])], [Start(), Pause(), Send('a'), Time()])",
@@ -95,6 +103,15 @@ def test_one_millisecond_decides_a_paused_race_between_two_partitions(rival, arr
 def test_a_later_event_in_a_pause_overtakes_only_a_failure_that_needs_another_step(failing, received, cluster):
     stimuli = "Start(), Pause(), Time(), Tick(), Send('a'), Resume()"
     assert marked("received", f"[Parallel([Wait()], [Sleep(), {failing}])], [{stimuli}], {cluster}") == received
+
+
+@pytest.mark.parametrize("cluster", ["OnePartition", "TwoPartitions"])
+@pytest.mark.parametrize("rival", ["Yield()", "Sleep()", "Wait('b')"])
+def test_an_early_interrupt_does_not_change_the_winner_of_a_race(rival, cluster):
+    workflow = f"OnInterrupt('waits'), Timeout([First([{rival}], [Wait()])])"
+    timers = "Time(), " * (1 + (rival == "Sleep()"))
+    stimuli = f"Send('a'), Tick(), Send('b'), Interrupt('waits'), Start(), {timers}Send('reply')"
+    assert marked("won", f"[{workflow}], [{stimuli}], {cluster}") == ["1"]
 
 
 def marked(word, text):

@@ -20,7 +20,7 @@ class ThreadState(IntEnum):
     DELAYED = auto()
     """The run was started with a delay, which is not over."""
     COMPUTING = auto()
-    """An interrupt is queued, but thread 0 is between steps. A handler would see half of that code's writes."""
+    """An interrupt is queued, but thread 0 is between steps, or is starting a race."""
     INTERRUPT_QUEUED = auto()
     """Thread 0 has handlers to start."""
     INTERRUPTED = auto()
@@ -70,12 +70,17 @@ def of_live(turn: ThreadTurn) -> ThreadState:
     if is_starting := thread.current_node_position == wf_run.first_position:
         interrupts.on_start(run)
     if wf_run.pending_interrupts:
-        if is_starting or (not interrupts.holding(run) and transitions.is_between_steps(current_node(run, thread))):
+        if is_starting or (not interrupts.holding(run) and _precedes_handlers(current_node(run, thread))):
             return ThreadState.COMPUTING
         return ThreadState.INTERRUPT_QUEUED
     if wf_run.has_stored_interrupts:
         return ThreadState.INTERRUPT_QUEUED
     return of_unpaused(turn) if thread.halt_reasons else of_unheld(turn)
+
+
+def _precedes_handlers(at: At) -> bool:
+    """A handler would see half of the code's writes, or make a branch begin too late to win its race."""
+    return transitions.is_between_steps(at) or group.is_starting_race(at)
 
 
 def of_unpaused(turn: ThreadTurn) -> ThreadState:

@@ -62,8 +62,7 @@ def start_member(at: At) -> ThreadRun | None:
     """Starts the group's next thread if it may start now."""
     node, started = at.plan.node.start_multiple_threads, at.node_run.start_multiple_threads
     group = started.group
-    # Failed members of a group that is not stopping are about to be rescued, so they keep their places.
-    if not _will_start_member(at) or group.started - group.completed >= group.limit:
+    if not _may_start_member(at):
         return None
     spec = spec_of(node, group, group.started)
     member = threads.start(at.run, spec, CHILD, at.thread, at.node_run.id.position, group.started)
@@ -72,6 +71,20 @@ def start_member(at: At) -> ThreadRun | None:
         started.child_thread_ids.append(member.number)
     at.run.save_node_run(at.node_run)
     return member
+
+
+def is_starting_race(at: At) -> bool:
+    """Returns whether the thread's next action is to start a further branch of a `first`."""
+    if not at.plan.node.start_multiple_threads.group.first or at.node_run.turn or at.node_run.failures:
+        return False
+    has_begun = at.node_run.start_multiple_threads.group.started > 0
+    return has_begun and _may_start_member(at) and version.WHOLE_RACES.is_active(at.run.context.txn)
+
+
+def _may_start_member(at: At) -> bool:
+    """Failed members of a group that is not stopping are about to be rescued, so they keep their places."""
+    group = at.node_run.start_multiple_threads.group
+    return _will_start_member(at) and group.started - group.completed < group.limit
 
 
 def _will_start_member(at: At) -> bool:
