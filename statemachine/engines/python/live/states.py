@@ -5,6 +5,7 @@ from enum import IntEnum, auto
 from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
 from konik.statemachine.engines.python.live import transitions
 from konik.statemachine.engines.python.live.control import abort, interrupts, pause
+from konik.statemachine.engines.python.live.scheduling import races
 from konik.statemachine.engines.python.live.steps import group
 from konik.statemachine.runs import delays
 from konik.statemachine.runs.node_type import At, current_node
@@ -80,7 +81,7 @@ def of_live(turn: ThreadTurn) -> ThreadState:
 
 def _precedes_handlers(at: At) -> bool:
     """A handler would see half of the code's writes, or make a branch begin too late to win its race."""
-    return transitions.is_between_steps(at) or group.is_starting_race(at)
+    return transitions.is_between_steps(at) or races.would_start_late(at.run, group.unstarted_rivals(at))
 
 
 def of_unpaused(turn: ThreadTurn) -> ThreadState:

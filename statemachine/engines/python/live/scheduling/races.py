@@ -28,6 +28,7 @@ from konik.statemachine.storage.encoding import milliseconds
 
 _MAY_TAKE_EVENTS = frozenset(("external_event", "start_multiple_threads", "wait_for_child_wf"))
 _WAITS = frozenset(("sleep", "external_event", "user_task"))
+_INSTANT = frozenset(("entrypoint", "nop", "exit"))
 
 
 def has_rivals(at: At, arrival: bytes) -> bool:
@@ -83,6 +84,16 @@ def on_member_started(at: At, member: ThreadRun) -> None:
     siblings = at.node_run.start_multiple_threads.child_thread_ids
     if any(at.run.node_run(at.run.thread(each)).turn for each in siblings):
         turns.record(current_node(at.run, member), at.run.context.next_arrival())
+
+
+def would_start_late(run: Run, branches: list[str]) -> bool:
+    """Returns whether a queued handler can hold one of these unstarted branches until its event has lost the race."""
+    if not any(_may_take_events(run, each) for each in branches):
+        return False
+    queued = (each.handler_spec_name for each in run.wf_run.pending_interrupts)
+    pausing = (run.plan.threads[each] for each in queued if each not in run.plan.concurrent_handlers)
+    has_steps = any(not _INSTANT.issuperset(each.kinds) for each in pausing)
+    return has_steps and version.WHOLE_RACES.is_active(run.context.txn)
 
 
 def on_wait_began(at: At) -> None:

@@ -73,12 +73,15 @@ def start_member(at: At) -> ThreadRun | None:
     return member
 
 
-def is_starting_race(at: At) -> bool:
-    """Returns whether the thread's next action is to start a further branch of a `first`."""
-    if not at.plan.node.start_multiple_threads.group.first or at.node_run.turn or at.node_run.failures:
-        return False
-    has_begun = at.node_run.start_multiple_threads.group.started > 0
-    return has_begun and _may_start_member(at) and version.WHOLE_RACES.is_active(at.run.context.txn)
+def unstarted_rivals(at: At) -> list[str]:
+    """Returns the ThreadSpecs that are left, if the thread's next action is to start a further branch of a `first`."""
+    node, group = at.plan.node.start_multiple_threads, at.node_run.start_multiple_threads.group
+    if not node.group.first or at.node_run.turn or at.node_run.failures:
+        return []
+    if not group.started or not _may_start_member(at):
+        return []
+    specs = list(node.group.branches) or [node.thread_spec_name]
+    return specs[specs.index(spec_of(node, group, group.started)) :]
 
 
 def _may_start_member(at: At) -> bool:
