@@ -15,6 +15,10 @@ SCRIPTS = {
         "Script([OnInterrupt('waits'), Deadline([First([Yield()], [Wait()])])], "
         "[Send('a'), Interrupt('waits'), Start(), Time()])"
     ),
+    "loser-retried-during-a-handler": (
+        "Script([OnInterrupt('calls'), First([RetriedTask()], [Wait('own')])], "
+        "[Start(), Fail(0), Interrupt('calls'), Send('own'), Time(), Succeed(0)])"
+    ),
     "interrupt-beyond-the-limit": (
         "Script([OnInterrupt('raises'), LockedHandler('blocks', pauses=False), Wait('b')], "
         "[Start(), Interrupt('blocks'), Interrupt('blocks'), Interrupt('raises'), Send('b')])"

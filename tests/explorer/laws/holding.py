@@ -8,7 +8,7 @@ from tests.explorer.constructs import Child, Deadline, First, Group, OnRequest, 
 from tests.explorer.exchanges import Collect, Poll, Yield
 from tests.explorer.laws.rules import history_rule, rule
 from tests.explorer.ledger import CANCELLATIONS, LEAVES, OK
-from tests.explorer.stimuli import Answer, Interrupt, Pause, Report, Resume, Send, Tick, Time
+from tests.explorer.stimuli import Answer, Fail, Interrupt, Pause, Report, Resume, Send, Tick, Time
 
 
 def _stays_paused(t):
@@ -68,6 +68,7 @@ def hold_changes_only_timing(space, history):
     twin = _twin(space, history[start:])
     if twin is None or _is_tie_of_partitions(history[start:], twin):
         return
+    held = _after_retries_of_losers(space, history[-1].node, twin)
     seen = {(each.site, each.word, each.value) for each in held.marks}
     late = _late_sites(ledgers[start], held, twin)
     for mark in (each for each in twin.marks if not any(_follows(each, site) for site in late)):
@@ -78,6 +79,16 @@ def hold_changes_only_timing(space, history):
         was_open = any(each.id == step.id for each in ledgers[start].open_steps)
         if was_open and step.kind == "external_event" and step.outcome not in (None, OK) and outcomes[step.id] == OK:
             yield f"without the hold, {step.site} takes no event"
+
+
+def _after_retries_of_losers(space, held, twin):
+    """Tasks are retried during a handler, and a cancellation waits for the attempt. Fails those that the twin lacks."""
+    cancelled = {e.site.number for e in twin.steps if e.site and e.outcome and e.outcome.exception in CANCELLATIONS}
+    calls, known = {f"{twin.scope}/{each}" for each in cancelled}, {(e.call, e.number) for e in twin.attempts}
+    for attempt in held.ledger.open_attempts:
+        if attempt.call in calls and attempt.number > 0 and (attempt.call, attempt.number) not in known:
+            held = space.after(held, Fail(held.ledger.open_attempts.index(attempt))).node
+    return held.ledger
 
 
 def _late_sites(before, held, twin):
