@@ -76,7 +76,7 @@ def in_a_pod(image: str) -> Clients:
     there = ["kubectl", "--namespace", NAMESPACE, "exec", "--stdin", "clients", "--"]
     with subprocess.Popen([*there, "tar", "-x", "-C", "/tmp"], stdin=subprocess.PIPE) as unpacking:
         assert unpacking.stdin is not None
-        with tarfile.open(fileobj=unpacking.stdin, mode="w|") as archive:
+        with tarfile.open(fileobj=unpacking.stdin, mode="w|", dereference=True) as archive:
             archive.add(PROGRAM, PROGRAM.name)
             for package in PUBLISHED_CLIENT:
                 spec = find_spec(package)
