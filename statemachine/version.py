@@ -380,7 +380,7 @@ EXACT_WATCHES: Final = Change(5)
 EXPLAINED_EXPIRY: Final = Change(5)
 """The timeout of a wait says if the event can have expired while the run was on its way there."""
 WHOLE_RACES: Final = Change(5)
-"""A `first` that has begun starts its branches that take events before a handler with steps can hold them."""
+"""A running `first` starts its branches that take events before a handler with steps can hold them."""
 FACTORY_SYNTAX: Final = Change(5)
 """A migration compares the syntax of the default factories that cannot be compiled, instead of their text."""
 
