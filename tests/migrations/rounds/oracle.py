@@ -220,6 +220,8 @@ class Run:
         """By a statement's id: the sequence and position of a `for`, a block's deadline, or a `try`'s exception."""
         self._round, self._first_wait, self._wait_start_ms, self._has_jumped = None, None, None, False
         """`_round` is the path of the loop whose round has begun, until that round has taken a step."""
+        self._left_loop = None
+        """The id of a loop that a switch at its first wait has ended. An outer loop must lead back to that wait."""
         self._steps, self._ledgers = {}, []
         """The steps of each loop's current round; and the rounds before and after each switch without a consent."""
         self._load(self.version, self._arguments(self.version))
@@ -237,6 +239,7 @@ class Run:
                 self.names.get(task.args[0].function.__name__, task)(*arguments)
             raise
         finally:
+            self._check_return(None)
             self._check_ledgers()
 
     def _execute(self):
@@ -301,6 +304,7 @@ class Run:
 
     def _step(self, kind):
         if not self._is_handling:
+            self._check_return(self._round[-1].id if self._round and kind == "wait" else None)
             self._round = self._wait_start_ms = None
             for each in self._path:
                 self._steps.get(each.id, []).append((kind, self._path[-1].id))
@@ -540,9 +544,12 @@ class Run:
         call, required, seen = self._paths(self.version, loop).index(path), rule.required[numbers], self._observed
         is_required = bool(required) and required.loop == loop.id and (required.is_at_wait or not is_at_wait)
         here = self.world.now_ms, is_at_wait and self._first_wait[1] < self.world.now_ms, loop.id
-        is_taken = is_required or (bool(seen) and seen[:3] == here and seen.call in (call, None))
+        is_seen = bool(seen) and seen[:3] == here and seen.call in (call, None)
+        is_taken = is_required or is_seen
         if is_at_wait and not self._would_begin_round(path):
-            return False
+            if not is_seen:
+                return False
+            self._left_loop = loop.id
         self.world.features.update(["a required switch"] * is_required)
         self.world.opportunities.append(Opportunity(self._spec, numbers, rule, loop.id, call, is_at_wait, is_taken))
         return is_taken
@@ -570,7 +577,7 @@ class Run:
             self._switch(path)
 
     def _would_begin_round(self, path):
-        """A run finishes a round that the new condition of its `while` would not have started."""
+        """Returns whether the new condition of a `while` would have started the present round."""
         version = self._rule.release.version
         if not self._paths(version, path[-1]) or not isinstance(loop := self._target(version, path)[-1], ast.While):
             return True
@@ -628,6 +635,11 @@ class Run:
         added = {name: lists.get(id(first[name]), first[name]) for name in first.keys() & version.variables}
         added |= {name: kept[source] for name, source in new.copies.items() if isinstance(kept.get(source), list)}
         return added | kept | {name: first[name] for name in recomputed & first.keys()}
+
+    def _check_return(self, waiting_loop):
+        left, self._left_loop = self._left_loop, None
+        if left not in (None, waiting_loop):
+            self.world.stop(Violation("a run that switches at a wait keeps waiting there", f"loop {left}"))
 
     def _check_ledgers(self):
         """A call and a wait that each round has once must alternate across a switch."""

@@ -93,6 +93,7 @@ RARE_CASES = {
     "a try without steps reads the clock": 100651142,
     "a value that was set is the source of another": 100651188,
     "the new condition would not begin the round": 100651204,
+    "the new condition ends an inner loop, which starts again with the same wait": 991093756,
     "a stored interrupt meets a child": 100651363,
     "the oracle has too many nested blocks": 100651377,
     "an event ends the first wait, and the next round begins at once": 150545,

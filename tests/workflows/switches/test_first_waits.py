@@ -45,6 +45,26 @@ def test_a_sleep_keeps_its_start(started, days):
     assert charged(cluster, 0.1) == [12]
 
 
+def terms(days):
+    def subscription():
+        for term in (10, 20):
+            day = 0
+            while day < days:
+                sleep(DAY)
+                charge(term + day)
+                day += 1
+
+    return subscription
+
+
+def test_a_sleep_keeps_its_start_if_the_new_condition_leads_to_the_next_outer_round(started):
+    cluster, _ = started(terms(3))
+    assert charged(cluster, 2.5) == [10, 11]
+    from_now_on(cluster, terms(2))
+    assert charged(cluster, 0.5) == [20]
+    assert charged(cluster) == [21]
+
+
 def locked(name, prefix, cents):
     lock = Limit(name, concurrent=1)
 
