@@ -35,12 +35,12 @@ def is_forked(command: Sequence[str]) -> bool:
     return command == SERVER or (command[0] == NODE_PYTHON and str(command[1]).endswith("_server.py"))
 
 
-def status_of(address: str) -> NodeStatus | None:
+def status_of(address: str, seconds: float = STATUS_SECONDS_MAX) -> NodeStatus | None:
     """A node's own answer, None if it gives none."""
     with grpc.insecure_channel(address, options=[("grpc.use_local_subchannel_pool", 1)]) as channel:
         ask = channel.unary_unary(STATUS, StatusRequest.SerializeToString, NodeStatus.FromString)
         try:
-            answer: NodeStatus = ask(StatusRequest(), timeout=STATUS_SECONDS_MAX)
+            answer: NodeStatus = ask(StatusRequest(), timeout=seconds)
         except grpc.RpcError:
             return None
         return answer

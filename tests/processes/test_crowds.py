@@ -17,7 +17,7 @@ from littlehorse.model import LHStatus
 from tests.polling import eventually
 from tests.processes.http2 import Idler, idlers
 from tests.processes.published_client import PublishedClient
-from tests.processes.server_processes import SERVER, Cluster
+from tests.processes.server_processes import SERVER, Cluster, status_of
 
 pytestmark = pytest.mark.slow
 
@@ -139,7 +139,7 @@ def test_thousands_who_search_without_pause_leave_time_for_others_and_the_leader
         try:
             assert flood.stdout is not None and flood.stdout.readline(), "all of them have had an answer"
             for node in cluster.nodes * 10:
-                eventually(node.status, f"{node.name} answers during the flood", 30)
+                assert status_of(node.client, 30), f"{node.name} answers during the flood"
             assert flood.poll() is None
         finally:
             flood.kill()
