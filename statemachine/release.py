@@ -194,6 +194,7 @@ _ADDED_IN_6: Final = {
     "UTActionTrigger": "is_notification",
     "ResolveIncidentRequest": "include_waiting",
     "ConfigureCluster": "random_run_ids",
+    "PutStandaloneTaskRequest": "types",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

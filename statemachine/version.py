@@ -413,6 +413,8 @@ UNREAD_OUTPUTS: Final = Change(6)
 """A rescue repeats a step whose result, event or answer the code could not read."""
 CHECKED_ANSWERS: Final = Change(6)
 """An answer that its Python run could not read, or that breaks a constraint of the form, is refused."""
+JOB_TYPES: Final = Change(6)
+"""The version of a job has the Python types of its inputs and its result, which are read in this language version."""
 
 
 class UnknownVersion(Exception):

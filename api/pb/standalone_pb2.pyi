@@ -8,7 +8,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class PutStandaloneTaskRequest(_message.Message):
-    __slots__ = ("task", "inputs", "fingerprint", "is_of_caller", "module", "limits_digest", "is_named", "retention_seconds")
+    __slots__ = ("task", "inputs", "fingerprint", "is_of_caller", "module", "limits_digest", "is_named", "retention_seconds", "types")
     TASK_FIELD_NUMBER: _ClassVar[int]
     INPUTS_FIELD_NUMBER: _ClassVar[int]
     FINGERPRINT_FIELD_NUMBER: _ClassVar[int]
@@ -17,6 +17,7 @@ class PutStandaloneTaskRequest(_message.Message):
     LIMITS_DIGEST_FIELD_NUMBER: _ClassVar[int]
     IS_NAMED_FIELD_NUMBER: _ClassVar[int]
     RETENTION_SECONDS_FIELD_NUMBER: _ClassVar[int]
+    TYPES_FIELD_NUMBER: _ClassVar[int]
     task: _expressions_pb2.TaskNode
     inputs: _containers.RepeatedCompositeFieldContainer[_expressions_pb2.VariableDef]
     fingerprint: str
@@ -25,7 +26,8 @@ class PutStandaloneTaskRequest(_message.Message):
     limits_digest: str
     is_named: bool
     retention_seconds: int
-    def __init__(self, task: _Optional[_Union[_expressions_pb2.TaskNode, _Mapping]] = ..., inputs: _Optional[_Iterable[_Union[_expressions_pb2.VariableDef, _Mapping]]] = ..., fingerprint: _Optional[str] = ..., is_of_caller: bool = ..., module: _Optional[str] = ..., limits_digest: _Optional[str] = ..., is_named: bool = ..., retention_seconds: _Optional[int] = ...) -> None: ...
+    types: str
+    def __init__(self, task: _Optional[_Union[_expressions_pb2.TaskNode, _Mapping]] = ..., inputs: _Optional[_Iterable[_Union[_expressions_pb2.VariableDef, _Mapping]]] = ..., fingerprint: _Optional[str] = ..., is_of_caller: bool = ..., module: _Optional[str] = ..., limits_digest: _Optional[str] = ..., is_named: bool = ..., retention_seconds: _Optional[int] = ..., types: _Optional[str] = ...) -> None: ...
 
 class TaskOptions(_message.Message):
     __slots__ = ("task", "fields", "masked", "defaulted")

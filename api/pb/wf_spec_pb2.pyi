@@ -83,7 +83,7 @@ class WfSpec(_message.Message):
     def __init__(self, id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., frozen_variables: _Optional[_Iterable[_Union[ThreadVarDef, _Mapping]]] = ..., status: _Optional[_Union[_enums_pb2.MetadataStatus, str]] = ..., thread_specs: _Optional[_Mapping[str, ThreadSpec]] = ..., entrypoint_thread_name: _Optional[str] = ..., retention_policy: _Optional[_Union[WorkflowRetentionPolicy, _Mapping]] = ..., migration: _Optional[_Union[WfSpecVersionMigration, _Mapping]] = ..., parent_wf_spec: _Optional[_Union[WfSpec.ParentWfSpecReference, _Mapping]] = ..., module: _Optional[str] = ..., json_path_dialect: _Optional[int] = ..., input_index: _Optional[_Union[InputIndex, _Mapping]] = ..., sources: _Optional[_Iterable[_Union[SourceText, _Mapping]]] = ..., fingerprint: _Optional[str] = ..., job: _Optional[_Union[JobVersion, _Mapping]] = ..., declares_retention: bool = ...) -> None: ...
 
 class JobVersion(_message.Message):
-    __slots__ = ("module", "limits_digest", "first_revision", "is_superseded", "others")
+    __slots__ = ("module", "limits_digest", "first_revision", "is_superseded", "others", "types")
     class Function(_message.Message):
         __slots__ = ("module", "parameters")
         MODULE_FIELD_NUMBER: _ClassVar[int]
@@ -96,12 +96,14 @@ class JobVersion(_message.Message):
     FIRST_REVISION_FIELD_NUMBER: _ClassVar[int]
     IS_SUPERSEDED_FIELD_NUMBER: _ClassVar[int]
     OTHERS_FIELD_NUMBER: _ClassVar[int]
+    TYPES_FIELD_NUMBER: _ClassVar[int]
     module: str
     limits_digest: str
     first_revision: int
     is_superseded: bool
     others: _containers.RepeatedCompositeFieldContainer[JobVersion.Function]
-    def __init__(self, module: _Optional[str] = ..., limits_digest: _Optional[str] = ..., first_revision: _Optional[int] = ..., is_superseded: bool = ..., others: _Optional[_Iterable[_Union[JobVersion.Function, _Mapping]]] = ...) -> None: ...
+    types: str
+    def __init__(self, module: _Optional[str] = ..., limits_digest: _Optional[str] = ..., first_revision: _Optional[int] = ..., is_superseded: bool = ..., others: _Optional[_Iterable[_Union[JobVersion.Function, _Mapping]]] = ..., types: _Optional[str] = ...) -> None: ...
 
 class InputIndex(_message.Message):
     __slots__ = ("fields", "unindexed")

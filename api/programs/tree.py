@@ -331,6 +331,9 @@ class Which(Form, Computation, tag="which"):
 # Classes
 
 
+WORKERS_DEFAULT = "%default"
+"""In the types of a job, the factory of a default that only workers know. In the cluster it gives None."""
+
 UNSET_KEY = "%unset"
 """Among the fields of `New` and `Restore`: the names of those that count as unset in a model, separated by spaces."""
 

@@ -27,6 +27,7 @@ from konik.sdk.language.retries import InvalidOption
 from konik.sdk.language.tasks import Parameter, Task, needed_versions
 from konik.sdk.logs import logger
 from konik.sdk.registration.added_limits import job_warnings
+from konik.sdk.registration.job_types import types_of
 from konik.sdk.registration.limit_settings import put_for_tasks
 from konik.sdk.registration.signatures import Signature, digest
 from konik.sdk.registration.specs import latest_version
@@ -172,7 +173,7 @@ async def put(
 ) -> WfSpec:
     """Registers a task whose TaskDef has its signature as that revision."""
     request = PutStandaloneTaskRequest(task=task.node(), fingerprint=fingerprint(task), is_of_caller=is_of_caller)
-    request.module, request.is_named = _module_of(task), is_named
+    request.module, request.is_named, request.types = _module_of(task), is_named, types_of(task)
     if task.permits:
         request.limits_digest = digest(*(each.limit.definition().SerializeToString() for each in task.permits))
     for option, needed in needed_versions(request.task).items():

@@ -3,6 +3,7 @@
 import json
 from collections import Counter
 from collections.abc import Callable
+from contextlib import suppress
 from functools import cached_property, lru_cache, partial
 from typing import Any, Final
 
@@ -12,6 +13,7 @@ from konik.api.programs.notes import Notes
 from konik.api.programs.serialization import dump, parse_block
 from konik.api.programs.walker import find, rewrite
 from konik.statemachine import version
+from konik.statemachine.plan import job_types
 from konik.statemachine.plan.batch_uses import BatchUses
 from konik.statemachine.plan.clauses import UNDO_STACK, Clauses
 from konik.statemachine.plan.conditions import Conditions
@@ -95,6 +97,22 @@ class Programs:
     @cached_property
     def notes(self) -> Notes:
         return checked_notes(self.document)
+
+    @property
+    def typed(self) -> "Programs":
+        """The programs whose module has the types of the inputs. A job keeps those outside the module that it runs."""
+        return self._of_job_types or self
+
+    @cached_property
+    def _of_job_types(self) -> "Programs | None":
+        """Types that are malformed or exceed the limits of a module count as none."""
+        if self._spec.job.types:
+            with suppress(InvalidProgram):
+                found = Programs(WfSpec(module=job_types.module_of(self._spec.job.types)))
+                found.module.definitions.codec.link(found.document["result"])
+                found.has_masks = self.has_masks
+                return found
+        return None
 
     def output_type(self, thread: str, node: str) -> tree.Json:
         """Returns the type as which the code after a step reads its output, or `exchanges.UNKNOWN`."""

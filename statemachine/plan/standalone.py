@@ -49,6 +49,8 @@ def spec_of(request: PutStandaloneTaskRequest, task_def: TaskDef, struct_defs: S
     spec.id.name = TASK_PREFIX + name
     spec.retention_policy.seconds_after_wf_termination = request.retention_seconds or limits.STANDALONE_RETENTION_S
     spec.declares_retention = bool(request.retention_seconds)
+    if request.types:
+        spec.job.types = request.types
     thread = spec.thread_specs[_THREAD]
     entry, step, exit = (thread.nodes[each] for each in ("0-entrypoint-ENTRYPOINT", f"1-{name}-TASK", "2-exit-EXIT"))
     entry.entrypoint.SetInParent()

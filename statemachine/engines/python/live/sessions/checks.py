@@ -47,7 +47,7 @@ def _run(
     fuel: int,
     is_strict: bool,
 ) -> ValueCheck:
-    programs = plan.programs
+    programs = plan.programs.typed
     session = Session(programs.module, GivenInputs(context, {}))
     session.meter.refill(fuel)
     check = ValueCheck(session.meter, programs.notes, is_strict, programs.has_masks, rounded)

@@ -1,0 +1,68 @@
+"""Describes the types of a job's inputs and result, for `PutStandaloneTaskRequest.types`."""
+
+import json
+from typing import Any, Final
+
+import msgspec
+
+from konik.api.programs.notes import BLANK, NOTES, Note, Notes
+from konik.api.programs.tree import WORKERS_DEFAULT, Json
+from konik.sdk.errors import TaskSignatureError
+from konik.sdk.language.tasks import Task
+from konik.sdk.values import schema
+from konik.sdk.values.notes import NoteReader, without_blanks
+from konik.sdk.values.records import UnreadableAnnotation, record_of
+
+_CHARACTERS_MAX: Final = 200_000
+
+
+def types_of(task: Task[Any]) -> str:
+    """Returns the empty string for types that are too large. Such a job has only the types of its TaskDef."""
+    table, inputs = _ClassTable(), {each.name: each.annotation for each in task.parameters if not each.is_context}
+    variables, result = {name: table.describe(each) for name, each in inputs.items()}, table.describe(task.returns)
+    reader = NoteReader(table.class_id)
+    values = {
+        kind: Note(parts=without_blanks({name: reader.read(each) for name, each in annotations.items()}))
+        for kind, annotations in (("input", inputs), ("result", {"": task.returns}))
+    }
+    records = {id: reader.records.get(kind, BLANK) for kind, id in table.ids.items()}
+    notes = msgspec.to_builtins(Notes(without_blanks(values), without_blanks(records)))
+    types = {"classes": table.entries, "variables": variables, "result": result, NOTES: json.dumps(notes)}
+    text = json.dumps(types, separators=(",", ":"))
+    return text if len(text) <= _CHARACTERS_MAX else ""
+
+
+class _ClassTable:
+    def __init__(self) -> None:
+        self.ids: dict[type, str] = {}
+        self.entries: dict[str, Json] = {}
+
+    def describe(self, annotation: Any) -> Json:
+        """A job can have types that no workflow could. Only its worker checks those."""
+        try:
+            return schema.describe(annotation, self.class_id)
+        except (TaskSignatureError, UnreadableAnnotation, RecursionError):
+            return "any"
+
+    def class_id(self, kind: type) -> str:
+        if kind not in self.ids:
+            count = len(self.ids)
+            self.ids[kind] = id = f"{kind.__name__}-{count}" if kind.__name__ in self.ids.values() else kind.__name__
+            try:
+                self.entries[id] = self._entry(kind)
+            except Exception:
+                while len(self.ids) > count:  # The classes inside it may refer to it.
+                    self.entries.pop(self.ids.popitem()[1], None)
+                raise
+        return self.ids[kind]
+
+    def _entry(self, kind: type) -> Json:
+        """Keeps only the defaults that are empty or True. Any other may be a secret, or differ in each process."""
+        entry = schema.describe_class(kind, self.class_id)
+        for field in entry.get("fields", ()):
+            is_kept = "default" in field and (field["default"] is True or not field["default"])
+            if not is_kept and not record_of(kind).fields[field["name"]].is_required:
+                field.pop("default", None)
+                field.pop("default_tags", None)
+                field["factory"] = WORKERS_DEFAULT
+        return entry
