@@ -1,0 +1,123 @@
+"""The plain JSON routes of the HTTP listeners. The server dispatches by this table, and OpenAPI describes it."""
+
+from collections.abc import Mapping
+from typing import Final, NamedTuple
+
+from konik.api.programs.json_schema import Schema
+
+PREFIX: Final = "/v1/"
+JSON: Final = "application/json"
+PROBLEM_JSON: Final = "application/problem+json"
+
+
+def _text(description: str, **keywords: object) -> Schema:
+    return {"type": "string", "description": description, **keywords}
+
+
+def _object(required: str, **properties: Schema) -> Schema:
+    return {"type": "object", "properties": properties, "required": required.split()}
+
+
+IDEMPOTENCY_KEY: Final = _text(
+    "For 24 hours, a repetition of this request with the same key has no further effect.", pattern="^[ -~]{1,255}$"
+)
+"""The header `Idempotency-Key`, which every POST takes."""
+
+_WAITING: Final[Mapping[str, Schema]] = {
+    "wait": {"type": "integer", "minimum": 0, "maximum": 60, "description": "Seconds to wait for the result."}
+}
+_STARTING: Final = {"id": _text("The run's id. By default, one is generated."), **_WAITING}
+_LISTING: Final[Mapping[str, Schema]] = {
+    "box": _text("By default, all open forms.", enum=["open", "mine", "groups", "answered"]),
+    "name": _text("Only forms with this name."),
+    "user": _text("The user whose forms are listed."),
+    "group": _text("The group whose forms are listed."),
+    "limit": {"type": "integer", "minimum": 1, "maximum": 1000, "description": "The most forms in one page."},
+    "cursor": _text("The cursor of the previous page.", pattern="^([0-9a-f]{2})+$"),
+}
+_ANSWERING: Final = {"user": _text("The user for whom a backend answers.")}
+
+
+class Route(NamedTuple):
+    method: str
+    path: str
+    statuses: tuple[int, ...]
+    """Those of success. 202 says that there is no result yet, and has a `Location` at which to ask again."""
+    query: Mapping[str, Schema] = {}
+    """Each parameter is optional."""
+
+
+START_WORKFLOW: Final = Route("POST", "/v1/workflows/{name}", (200, 202), _STARTING)
+START_JOB: Final = Route("POST", "/v1/jobs/{name}", (200, 202), _STARTING)
+GET_WORKFLOW_RUN: Final = Route("GET", "/v1/workflows/{name}/{id}", (200, 202), _WAITING)
+GET_JOB: Final = Route("GET", "/v1/jobs/{name}/{id}", (200, 202), _WAITING)
+GET_RUN: Final = Route("GET", "/v1/runs/{id}", (200, 202), _WAITING)
+ABORT_RUN: Final = Route("POST", "/v1/runs/{id}/abort", (204,))
+SEND_EVENT: Final = Route("POST", "/v1/runs/{id}/events/{name}", (204,))
+SEND_KEYED_EVENT: Final = Route("POST", "/v1/events/{name}/{key}", (204,))
+SEND_REQUEST: Final = Route("POST", "/v1/runs/{id}/requests/{name}", (200, 202), _WAITING)
+GET_REPLY: Final = Route("GET", "/v1/runs/{id}/requests/{name}/{request}", (200, 202), _WAITING)
+LIST_FORMS: Final = Route("GET", "/v1/forms", (200,), _LISTING)
+GET_FORM: Final = Route("GET", "/v1/forms/{name}/{id}", (200,))
+ANSWER_FORM: Final = Route("POST", "/v1/forms/{name}/{id}", (204,), _ANSWERING)
+
+FAILURE: Final = _object(
+    "name message",
+    name=_text("The name of a business error, `aborted`, `terminated`, or a type of error such as `TASK_FAILURE`."),
+    message={"type": "string"},
+    content={"description": "The content of a business error."},
+)
+OUTCOME: Final = _object(
+    "id status",
+    id={"type": "string"},
+    status=_text(
+        "`accepted` answers a POST that has not read the status. A `held` run has a failure that waits for a fix.",
+        enum=["accepted", "running", "paused", "held", "completed", "failed"],
+    ),
+    result={"description": "Present once it has completed, unless it is masked."},
+    error=FAILURE,
+)
+"""A run, or the reply to a request."""
+
+ABORT: Final = _object("", reason={"type": "string"}) | {"additionalProperties": False}
+
+FORM_SUMMARY: Final = _object(
+    "id name run status title notes created",
+    id={"type": "string"},
+    name={"type": "string"},
+    run={"type": "string"},
+    status={"type": "string", "enum": ["open", "answered", "cancelled"]},
+    title={"type": "string"},
+    notes={"type": "string"},
+    user={"type": "string"},
+    group={"type": "string"},
+    created={"type": "string", "format": "date-time"},
+    due=_text("Its next escalation, or else its deadline.", format="date-time"),
+)
+FORM_PAGE: Final = _object(
+    "forms",
+    forms={"type": "array", "items": FORM_SUMMARY},
+    cursor=_text("Present if more forms may follow, even after a short page."),
+)
+_ANY_OBJECT: Final[Schema] = {"type": "object", "additionalProperties": True}
+FORM: Final = _object(
+    " ".join([*FORM_SUMMARY["required"], "schema", "shown", "initial", "values"]),
+    **FORM_SUMMARY["properties"],
+    schema=_ANY_OBJECT | {"description": "The JSON Schema of the answer."},
+    shown={"description": "What the person reads before answering."},
+    initial=_ANY_OBJECT | {"description": "The proposed fields."},
+    values=_ANY_OBJECT | {"description": "The fields of the saved draft, or of the answer."},
+)
+
+WRONG_FIELD: Final = _object(
+    "pointer detail", pointer=_text("A JSON Pointer into the request's body."), detail=_text("What is expected there.")
+)
+PROBLEM: Final = _object(
+    "title status detail code",
+    title={"type": "string"},
+    status={"type": "integer"},
+    detail={"type": "string"},
+    code=_text("The name of the gRPC status, such as `not_found`."),
+    errors={"type": "array", "items": WRONG_FIELD},
+)
+"""RFC 9457. It is the body of every error."""
