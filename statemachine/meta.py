@@ -3,7 +3,7 @@
 from hashlib import blake2b
 from typing import Final
 
-from konik.api.pb.internal_pb2 import ConfigureCluster
+from konik.api.pb.internal_pb2 import ConfigureCluster, Founding
 from konik.api.pb.task_requests_pb2 import LHHostInfo
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.transaction import Readable
@@ -37,6 +37,14 @@ def hosts(state: Readable) -> list[LHHostInfo]:
     """Returns the addresses that workers connect to, ordered by node id regardless of which node leads."""
     ordered = sorted(members(state).members, key=lambda member: member.node)
     return [LHHostInfo(host=member.host, port=member.port) for member in ordered]
+
+
+FOUNDING_KEY: Final = keys.META + b"founding"
+
+
+def founding(state: Readable) -> Founding:
+    """Returns the cluster's founding, which is empty before version 6. Only that of partition 0 counts."""
+    return Founding.FromString(state.get(FOUNDING_KEY) or b"")
 
 
 RANDOM_RUN_IDS_KEY: Final = keys.META + b"random-run-ids"

@@ -189,11 +189,13 @@ _ADDED_IN_5: Final = {
 }
 
 _ADDED_IN_6: Final = {
+    "Founding": "id name origin predecessor",
     "UserTaskNode": "title shown hidden initial excluded distinct escalations",
     "UserTaskEscalationDef": "delay_seconds user_id user_group",
     "UTActionTrigger": "is_notification",
     "ResolveIncidentRequest": "include_waiting",
     "ConfigureCluster": "random_run_ids",
+    "CompleteUserTaskRunRequest": "check_constraints",
     "PutStandaloneTaskRequest": "types",
 }
 

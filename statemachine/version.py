@@ -412,9 +412,19 @@ PEOPLE: Final = Change(6)
 UNREAD_OUTPUTS: Final = Change(6)
 """A rescue repeats a step whose result, event or answer the code could not read."""
 CHECKED_ANSWERS: Final = Change(6)
-"""An answer that its Python run could not read, or that breaks a constraint of the form, is refused."""
+"""An answer that its Python run could not read is refused. So is a person's that breaks a constraint of the form."""
+DECLARED_RESULTS: Final = Change(6)
+"""The result of a declared task is completed and checked at its report."""
+UNIQUE_GUIDS: Final = Change(6)
+"""In a run that this version has started, the guid of a declared task's call differs from those of all other runs."""
+GO_BUSINESS_ERRORS: Final = Change(6)
+"""In a `@workflow` run or a job, a report of TASK_FAILED with an exception is a business error."""
 JOB_TYPES: Final = Change(6)
 """The version of a job has the Python types of its inputs and its result, which are read in this language version."""
+FOUNDINGS: Final = Change(6)
+"""A cluster stores a random id, and a restored cluster replaces it."""
+PLAIN_WORKERS: Final = Change(6)
+"""A heartbeat records its node. A worker without extensions counts only for the default queue and first revision."""
 
 
 class UnknownVersion(Exception):

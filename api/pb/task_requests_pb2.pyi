@@ -194,14 +194,18 @@ class RetryDelay(_message.Message):
     def __init__(self, delay_ms: _Optional[int] = ..., closes_limit: _Optional[str] = ...) -> None: ...
 
 class TaskWorkerMetadata(_message.Message):
-    __slots__ = ("task_worker_id", "latest_heartbeat", "hosts")
+    __slots__ = ("task_worker_id", "latest_heartbeat", "hosts", "node", "has_extensions")
     TASK_WORKER_ID_FIELD_NUMBER: _ClassVar[int]
     LATEST_HEARTBEAT_FIELD_NUMBER: _ClassVar[int]
     HOSTS_FIELD_NUMBER: _ClassVar[int]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    HAS_EXTENSIONS_FIELD_NUMBER: _ClassVar[int]
     task_worker_id: str
     latest_heartbeat: _timestamp_pb2.Timestamp
     hosts: _containers.RepeatedCompositeFieldContainer[LHHostInfo]
-    def __init__(self, task_worker_id: _Optional[str] = ..., latest_heartbeat: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., hosts: _Optional[_Iterable[_Union[LHHostInfo, _Mapping]]] = ...) -> None: ...
+    node: str
+    has_extensions: bool
+    def __init__(self, task_worker_id: _Optional[str] = ..., latest_heartbeat: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., hosts: _Optional[_Iterable[_Union[LHHostInfo, _Mapping]]] = ..., node: _Optional[str] = ..., has_extensions: bool = ...) -> None: ...
 
 class TaskWorkerGroup(_message.Message):
     __slots__ = ("id", "created_at", "task_workers")

@@ -12,6 +12,7 @@ from konik.api.pb.internal_pb2 import (
     ConfigureCluster,
     CountQuotaUse,
     ForgetNode,
+    Founding,
     LoseNode,
     LostAttempt,
     OfferTickets,
@@ -87,6 +88,17 @@ def set_random_secret(context: Context, request: SetRandomSecret) -> Empty:
         raise invalid(f"the secret has {len(request.secret)} bytes instead of {meta.SECRET_BYTES}")
     signatures.keep_secret(context.txn)
     context.txn.put(meta.SECRET_KEY, request.secret)
+    return Empty()
+
+
+@internal("konik.RecordFounding", Founding, since=version.FOUNDINGS)
+def record_founding(context: Context, request: Founding) -> Empty:
+    """Keeps the first founding of each name. A restore and a recovery need a new name, so each gets a new one."""
+    stored = meta.founding(context.txn)
+    if request.name != stored.name:
+        origin = Founding.RESTORED if stored.id else request.origin
+        founding = Founding(id=request.id, name=request.name, origin=origin, predecessor=stored.id)
+        context.txn.put(meta.FOUNDING_KEY, founding.SerializeToString(deterministic=True))
     return Empty()
 
 

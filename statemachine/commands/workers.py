@@ -12,11 +12,11 @@ from konik.api.pb.task_requests_pb2 import (
     TaskWorkerGroup,
     TaskWorkerMetadata,
 )
-from konik.statemachine import limits, meta
+from konik.statemachine import limits, meta, version
 from konik.statemachine.context import Context
 from konik.statemachine.registry import Traits, command, stream
 from konik.statemachine.rejection import invalid
-from konik.statemachine.runs.tasks import presence
+from konik.statemachine.runs.tasks import plain_workers, presence
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import (
@@ -88,7 +88,20 @@ def _record_heartbeat(context: Context, name: str, id: str) -> None:
         _start_silence_timer(context, TaskWorkerRef(task_def=name, worker_id=id), context.now_ms)
         presence.review_versions(context, name)
     set_timestamp(worker.latest_heartbeat, context.now_ms)
+    _record_sender(context, name, worker)
     context.save(TASK_WORKERS, key, worker)
+
+
+def _record_sender(context: Context, task_def: str, worker: TaskWorkerMetadata) -> None:
+    """A request id is one of Konik's extensions, which its workers of every release use."""
+    if not version.PLAIN_WORKERS.is_active(context.txn):
+        return
+    assert context.command is not None
+    was_plain = plain_workers.is_plain(worker)
+    worker.node = context.command.id.node
+    worker.has_extensions |= context.command.client_id is not None
+    if plain_workers.is_plain(worker) != was_plain:
+        plain_workers.review(context, task_def)
 
 
 def _ensure_group(context: Context, task_def: str) -> None:
@@ -118,6 +131,8 @@ def _on_silence_timer(context: Context, subject: Message, created_ms: int) -> No
         context.remove(TASK_WORKERS, key)
         _delete_unused_group(context, subject.task_def)
         presence.review_versions(context, subject.task_def)
+        if plain_workers.is_plain(worker):
+            plain_workers.review(context, subject.task_def)
     else:
         _start_silence_timer(context, subject, heartbeat_ms)
 

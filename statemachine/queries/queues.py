@@ -16,10 +16,11 @@ from konik.statemachine.indexing.call_lists import DEFAULT_QUEUE, READING_MS, Ca
 from konik.statemachine.limits import PAGE_LOOKUPS_MIN, PAGE_RESULTS_MAX
 from konik.statemachine.queries import calls
 from konik.statemachine.queries.shared.pagination import ShareReader, everything, fill
-from konik.statemachine.queries.tasks import heartbeats_of, workers_of
+from konik.statemachine.queries.tasks import workers_of
 from konik.statemachine.registry import query
 from konik.statemachine.runs.queues import backfill, groups
 from konik.statemachine.runs.tasks import presence, queue_pauses, task_sets
+from konik.statemachine.runs.tasks.plain_workers import heartbeats_of, is_plain
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import TASK_DEFS
@@ -87,14 +88,16 @@ def _sum(parts: Sequence[QueueSummary], workers: Iterable[str] = ()) -> QueueSum
 
 
 def _share(reader: Reader, task: str) -> TaskQueue:
-    queues = [_sum(alike) for alike in _by_name(_parts(reader, task))]
+    heartbeats = list(islice(heartbeats_of(reader, task), PAGE_RESULTS_MAX))
+    plain = QueueSummary(name=DEFAULT_QUEUE, workers=[each.task_worker_id for each in heartbeats if is_plain(each)])
+    queues = [_sum(alike) for alike in _by_name([plain, *_parts(reader, task)])]
     for each in queues:
         each.is_paused = queue_pauses.is_paused(reader, task, each.name)
     return TaskQueue(
         name=task,
         waiting=calls.count_scheduled(reader, task),
         workers=islice(workers_of(reader, task), PAGE_RESULTS_MAX),
-        workers_of_all_queues=[each.task_worker_id for each in islice(heartbeats_of(reader, task), PAGE_RESULTS_MAX)],
+        workers_of_all_queues=[each.task_worker_id for each in heartbeats if not is_plain(each)],
         queues=queues,
     )
 

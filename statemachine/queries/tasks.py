@@ -18,7 +18,7 @@ from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.queries.shared.pagination import created, everything, fill, in_key
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import Rejection, failed_precondition
-from konik.statemachine.runs.tasks import presence
+from konik.statemachine.runs.tasks import plain_workers, presence
 from konik.statemachine.security import carriers
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import set_timestamp
@@ -27,12 +27,10 @@ from konik.statemachine.storage.tables import (
     TASK_DEFS,
     TASK_RUNS,
     TASK_WORKER_GROUPS,
-    TASK_WORKERS,
     checkpoint_key,
     task_def_key,
     task_run_key,
     task_worker_group_key,
-    task_workers_prefix,
 )
 from konik.statemachine.values.value import MASK
 
@@ -117,14 +115,9 @@ def get_task_worker_group(reader: Reader, request: TaskDefId) -> TaskWorkerGroup
     return group
 
 
-def heartbeats_of(reader: Reader, task_def: str) -> Iterator[TaskWorkerMetadata]:
-    prefix = task_workers_prefix(reader.tenant, task_def)
-    return (TASK_WORKERS.parse(raw) for _, raw in reader.scan(prefix, keys.after(prefix)))
-
-
 def workers_of(reader: Reader, task_def: str) -> Iterator[TaskWorkerMetadata]:
     """Yields the workers that send heartbeats, and those that are connected with shared polls."""
-    yield from heartbeats_of(reader, task_def)
+    yield from plain_workers.heartbeats_of(reader, task_def)
     for record in presence.serving(reader, task_def):
         worker = TaskWorkerMetadata(task_worker_id=record.worker_id)
         set_timestamp(worker.latest_heartbeat, reader.now_ms + reader.lag_ms)

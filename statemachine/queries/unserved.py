@@ -15,10 +15,10 @@ from konik.statemachine.indexing.call_lists import DEFAULT_QUEUE, CallGroup
 from konik.statemachine.limits import PAGE_RESULTS_MAX
 from konik.statemachine.names import TASK_PREFIX, is_task_name
 from konik.statemachine.queries import calls
-from konik.statemachine.queries.tasks import heartbeats_of
 from konik.statemachine.runs.incidents import records, steps
 from konik.statemachine.runs.queues import groups
-from konik.statemachine.runs.tasks import task_sets
+from konik.statemachine.runs.tasks import plain_workers, task_sets
+from konik.statemachine.runs.tasks.plain_workers import heartbeats_of, is_plain
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import TASK_WORKER_GROUPS
@@ -52,10 +52,10 @@ def incidents(reader: Reader, wf_spec: str = "") -> list[Incident]:
 
 
 def heartbeat_tasks(reader: Reader) -> Iterator[str]:
-    """Yields the tasks that have a worker which does not name its queues, and may therefore serve any call."""
+    """Yields the tasks with a worker that is not plain and does not name its queues, so it may serve any call."""
     prefix = keys.TASK_WORKER_GROUP + keys.text(reader.tenant)
     names = (TASK_WORKER_GROUPS.parse(raw).id.task_def_id.name for _, raw in reader.scan(prefix, keys.after(prefix)))
-    return (name for name in names if any(heartbeats_of(reader, name)))
+    return (name for name in names if not all(map(is_plain, heartbeats_of(reader, name))))
 
 
 def member(reader: Reader, id: TaskRunId) -> IncidentRun:
@@ -91,6 +91,16 @@ def _runs(reader: Reader, group: CallGroup) -> int:
 
 def _reason(reader: Reader, call: OpenCall) -> str:
     served = sorted({queue or DEFAULT_QUEUE for _, queue in task_sets.served_queues(reader, call.task)})
+    if not served and plain_workers.exist(reader, call.task):
+        if call.queue != DEFAULT_QUEUE:
+            return (
+                f"The live workers of {call.task} use LittleHorse's protocol, which serves only the default queue. "
+                f"Start a Konik worker for the queue {call.queue}, or use `konik queue move`"
+            )
+        return (
+            f"The live workers of {call.task} use LittleHorse's protocol, which serves only a task's first signature, "
+            "and these calls have a later one. Give the changed task a new name, and migrate or abort the runs"
+        )
     if not served:
         return (
             f"No live worker has a task named {call.task}. Start one. "

@@ -21,6 +21,7 @@ from konik.api.pb.ids_pb2 import (
     NodeRunId,
     ScheduledWfRunId,
     StructDefId,
+    TaskDefId,
     TaskRunId,
     UserTaskDefId,
     UserTaskRunId,
@@ -104,6 +105,7 @@ MIGRATION_PLANS = Table(WorkflowMigrationPlan)
 SWITCH_PLANS = Table(SwitchPlan)
 SWITCH_RULES = Table(SwitchRule)
 SERVED_VERSIONS = Table(ServedVersions)
+PLAIN_TASKS = Table(TaskDefId)
 QUEUE_PAUSES = Table(QueuePauses)
 SCHEDULED_WF_RUNS = Table(ScheduledWfRun)
 SCHEDULE_STATES = Table(ScheduleState)
@@ -160,6 +162,7 @@ DEFINITIONS: dict[bytes, Table[Any]] = {
     keys.SWITCH_RULE: SWITCH_RULES,
     keys.RETENTION_RULES: RETENTION_RULES,
     keys.SERVED_VERSIONS: SERVED_VERSIONS,
+    keys.PLAIN_TASK: PLAIN_TASKS,
     keys.QUEUE_PAUSES: QUEUE_PAUSES,
     keys.SUBSCRIPTIONS: SUBSCRIPTIONS,
 }
@@ -259,6 +262,10 @@ def migration_plan_key(tenant: str, id: WorkflowMigrationPlanId) -> bytes:
 
 
 @keys.cached(1024)
+def plain_task_key(tenant: str, task: str) -> bytes:
+    return keys.PLAIN_TASK + keys.text(tenant) + keys.text(task)
+
+
 def served_versions_key(tenant: str, task: str) -> bytes:
     return keys.SERVED_VERSIONS + keys.text(tenant) + keys.text(task)
 

@@ -13,6 +13,7 @@ from konik.statemachine.names import require_name
 from konik.statemachine.plan.intake import admitted
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import already_exists, not_found
+from konik.statemachine.runs.tasks import plain_workers
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import same, set_timestamp
 from konik.statemachine.storage.tables import (
@@ -90,3 +91,5 @@ def remove(context: Context, name: str) -> None:
     workers = task_workers_prefix(context.tenant, name)
     for worker, _ in list(context.scan(workers, keys.after(workers))):
         context.remove(TASK_WORKERS, worker)
+    if plain_workers.exist(context, name):
+        plain_workers.review(context, name)

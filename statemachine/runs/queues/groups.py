@@ -11,7 +11,7 @@ from konik.statemachine.context import Reader
 from konik.statemachine.indexing import call_lists
 from konik.statemachine.indexing.call_lists import CallGroup
 from konik.statemachine.names import TASK_PREFIX
-from konik.statemachine.runs.tasks import queue_pauses, task_sets
+from konik.statemachine.runs.tasks import plain_workers, queue_pauses, task_sets
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import TASK_RUNS, task_run_key
 
@@ -55,8 +55,8 @@ def is_unserved(reader: Reader, group: CallGroup) -> bool:
 
 
 def lacks_worker(reader: Reader, task_run: TaskRun) -> bool:
-    task, queue = task_run.task_def_id.name, task_run.queue
-    return not queue_pauses.is_paused(reader, task, queue) and not task_sets.is_served(reader, task_run)
+    is_paused = queue_pauses.is_paused(reader, task_run.task_def_id.name, task_run.queue)
+    return not (is_paused or task_sets.is_served(reader, task_run) or plain_workers.can_serve(reader, task_run))
 
 
 def incident_id(group: CallGroup) -> str:

@@ -39,7 +39,7 @@ from konik.statemachine import messages, signatures, version
 from konik.statemachine.context import Context
 from konik.statemachine.entry import Delivery, Process, ProcessLost, QueueChanged
 from konik.statemachine.metrics import counters
-from konik.statemachine.runs.tasks import holds, presence, queue_pauses, revisions, task_runs, task_sets
+from konik.statemachine.runs.tasks import holds, plain_workers, presence, queue_pauses, revisions, task_runs, task_sets
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.runs.tasks.task_sets import DIGEST_BYTES, POSITION, queue_name, queue_prefix
 from konik.statemachine.storage import keys
@@ -98,14 +98,15 @@ def poll(context: Context, process: Process, tickets: Iterable[Ticket], take: Ta
     """
     for (tenant, name, queue, revision, shared), group in groupby(tickets, _WANTED):
         context.enter(tenant)
+        alike = list(group)
         if not shared.worker:
+            plain_workers.on_polls(context, alike)
             line = queue_prefix(keys.TICKET, tenant, queue_name(name, queue)) + revisions.key_part(revision)
         elif presence.is_known(context, shared.worker):
             line = task_sets.line(tenant, shared)
         else:  # The ticket has outlasted its connection or overtaken it, so its node must submit both again.
             context.effects.append(ProcessLost(process))
             continue
-        alike = list(group)
         attempts = _attempts_for(context, alike[0], len(alike))
         for found, ticket in zip(attempts, alike, strict=False):
             take(context, found, process, ticket)

@@ -17,7 +17,7 @@ TREATMENTS = {
     "Their jobs fail (commands/reviews/jobs.py).": """
         RunBatchOfBulkJob RecordBatchOfBulkJob RecordOutcomeOfIncidentAction""",
     "Nothing waits for it. It is lost like an event from a client.": "ReturnBatchedEvent RecordEarlyEvent",
-    "The workers connect again, which sends it again.": "ReviewVersionsOfTask",
+    "The workers connect again, which sends it again.": "ReviewVersionsOfTask ReviewPlainWorkers",
     "The attempt ends by its timeout.": "TryLostAttemptAgain ReviewWorkerOfTaskRun",
     "Nothing waits for it. The key keeps taking that id for a repetition.": "ReleaseEventGuid",
     "Nothing waits for it. It is lost like the command that has sent it.": "StartMigration ReopenLimitKey",
