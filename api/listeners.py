@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Mapping
+from functools import partial
 
 import structlog
 from starlette.applications import Starlette
@@ -12,6 +13,7 @@ from konik.api.auth.callers import Identify, Listener, as_anonymous, by_certific
 from konik.api.auth.certificates import KEY_ADVICE, Certificates, key_problem
 from konik.api.auth.token_gate import TokenInterceptor
 from konik.api.grpc.admin import AdminService
+from konik.api.grpc.announcements import announcement
 from konik.api.grpc.methods import RPCS
 from konik.api.grpc.server import Handlers, Port, handlers
 from konik.api.grpc.unary import Unary
@@ -47,13 +49,14 @@ class Server:
         """Raises OSError if a certificate or key cannot be used."""
         self._serving, self._administration = router, Administration(router.partitions, config)
         self.health = self._administration.health
+        self._announcement = partial(announcement, router.partitions)
         plain = config.plain_listener
         self._connections_max = client_budget() // (len(config.listeners) + (plain is not None))
         self._ports: list[Port | Http] = []
         unverified = visitors.identify if visitors.are_allowed else as_anonymous
         if plain is not None:
             served = self._handlers(Listener(unverified, _own_address(config, plain)))
-            self._ports.append(Port(plain, None, served, self._connections_max))
+            self._ports.append(Port(plain, None, served, self._connections_max, (), self._announcement))
         for settings in config.listeners.values():
             self._ports.append(
                 self._port(settings, Listener(_identify(settings), _own_address(config, settings.listen)))
@@ -84,7 +87,8 @@ class Server:
         if settings.protocol == "grpc":
             served = self._handlers(listener)
             interceptors = [] if settings.oauth is None else [TokenInterceptor(listener.identify)]
-            return Port(settings.listen, certificates.credentials(), served, self._connections_max, interceptors)
+            credentials = certificates.credentials()
+            return Port(settings.listen, credentials, served, self._connections_max, interceptors, self._announcement)
         sources = EventSources(self._serving, self._connections_max // 2)
         application = Starlette(routes=[*console.routes(), *_login(settings), sources.route, self._connect(listener)])
         limits = self._connections_max, ANSWER_SECONDS_MAX

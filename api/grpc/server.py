@@ -4,7 +4,7 @@ Responses pass through as bytes. Only RegisterTaskWorker's is parsed, to rewrite
 """
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 import grpc
 from grpc_health.v1 import health, health_pb2, health_pb2_grpc
@@ -14,11 +14,13 @@ from konik.api.auth.token_gate import TokenInterceptor
 from konik.api.grpc import poll_stream, read_stream, start_batches, unary, wait_batches, work_stream
 from konik.api.grpc.acceptor import eager_server
 from konik.api.grpc.admin import AUDIT_PATH, BACKUP_PATH, READ_SEGMENT_PATH, AdminService
+from konik.api.grpc.announcements import Trailers
 from konik.api.grpc.methods import RPCS, WIRE_SERVICE, Rpc
 from konik.api.grpc.poll_stream import PollHandler
 from konik.api.grpc.reflection import enable_reflection, wire_path
-from konik.api.grpc.unary import Registration, Unary
+from konik.api.grpc.unary import Registration, Report, Unary
 from konik.api.grpc.work_stream import WorkHandler
+from konik.api.responses import RpcContext
 from konik.api.runtime import CONNECTIONS_MAX
 from konik.cluster.config.address import Address
 from konik.cluster.gateway.router import Router
@@ -75,6 +77,8 @@ def handlers(serving: Router, admin: AdminService, listener: Listener) -> Handle
     """Builds one listener's handlers for every RPC of the contract and the admin service."""
 
     def answers(rpc: Rpc) -> Unary:
+        if rpc.name == unary.REPORT:
+            return Report(rpc, serving, listener)
         readdressed = rpc.name == unary.REGISTRATION and listener.address is not None
         return (Registration if readdressed else Unary)(rpc, serving, listener)
 
@@ -100,6 +104,18 @@ def handlers(serving: Router, admin: AdminService, listener: Listener) -> Handle
     return found
 
 
+class _Health(health.aio.HealthServicer):  # type: ignore[name-defined, misc]  # missing in the stubs
+    """gRPC's health service, whose answers also name the cluster."""
+
+    def __init__(self, announcement: Callable[[], Trailers]) -> None:
+        super().__init__()
+        self._announcement = announcement
+
+    async def Check(self, request: health_pb2.HealthCheckRequest, context: RpcContext) -> object:
+        context.set_trailing_metadata(self._announcement())
+        return await super().Check(request, context)
+
+
 class Port:
     """One gRPC listener. Each has its own server, because gRPC does not tell a handler which port a call came to."""
 
@@ -110,6 +126,7 @@ class Port:
         served: Handlers,
         connections_max: int = CONNECTIONS_MAX,
         interceptors: Sequence[TokenInterceptor] = (),
+        announcement: Callable[[], Trailers] = tuple,
     ) -> None:
         self.address, self._credentials = address, credentials
         self._server = eager_server(
@@ -117,7 +134,7 @@ class Port:
         )
         self._table = HandlerTable(served)
         self._server.add_generic_rpc_handlers((self._table,))
-        self._health = health.aio.HealthServicer()  # type: ignore[attr-defined]  # missing in the stubs
+        self._health = _Health(announcement)
         health_pb2_grpc.add_HealthServicer_to_server(self._health, self._server)
         enable_reflection(self._server)
 

@@ -22,6 +22,7 @@ from konik.api.auth.callers import (
     caller,
     tenant_of,
 )
+from konik.api.grpc.announcements import announcement
 from konik.api.grpc.methods import Rpc
 from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerResponse
 from konik.api.responses import RpcContext, abort, timed
@@ -34,6 +35,7 @@ from konik.statemachine.registry import Kind
 from konik.statemachine.rejection import Code, Rejection
 
 REGISTRATION: Final = "RegisterTaskWorker"
+REPORT: Final = "ReportTask"
 SERVER_VERSION: Final = "GetServerVersion"
 
 
@@ -48,7 +50,8 @@ class Unary:
         result, seconds = await timed(self._rpc.name, self._run(request, context))
         trailers = self._trailers(seconds)
         if result.code is not Code.OK:
-            await abort(context, result, trailers)
+            await abort(context, result, trailers + announcement(self._serving.partitions))
+        trailers += announcement(self._serving.partitions, self._listener)
         if self._rpc.name == SERVER_VERSION and starts.is_degraded(partitions := self._serving.partitions):
             trailers = (*trailers, (RUN_ID, starts.serving_run_id(partitions, tenant_of(context))))
         context.set_trailing_metadata(trailers)
@@ -108,6 +111,17 @@ class Unary:
 async def admit(serving: Router, method: str, by: Caller) -> Result | None:
     """Returns a refusal, or None if the caller may open a stream. The permission for any one object suffices."""
     return await serving.admit(Call(method, by.tenant, by.principal))
+
+
+class Report(Unary):
+    """ReportTask, which also shows that its worker can reach this node with results."""
+
+    async def _run(self, request: bytes, context: RpcContext) -> Result:
+        call, checked = await self._read(request, context)
+        result = await self._serving.command(call, checked, context.time_remaining())
+        if result.code is Code.OK:
+            self._serving.tasks.standby.on_report(call.tenant, checked)
+        return result
 
 
 class Registration(Unary):

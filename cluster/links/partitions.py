@@ -13,7 +13,7 @@ from konik.cluster.links.client import Endpoint, LinkedPartition
 from konik.cluster.links.cluster_time import ClusterTime
 from konik.cluster.links.endpoints import TcpEndpoint, UnixEndpoint
 from konik.cluster.links.failover import Failover, ReplicaHandle
-from konik.cluster.links.roster import Roster
+from konik.cluster.links.roster import ClusterRecords, Roster
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.interface import Partition
 from konik.cluster.partitions.local import LocalPartition
@@ -39,6 +39,7 @@ class ClusterPartitions:
         self.config, self._node, self._tls = config, config.node, TlsFiles.of(config.tls)
         self._routing = self._announced = SINGLE
         self._roster: Roster | None = None
+        self._records, self._records_until = ClusterRecords(), 0.0
         self._links: dict[tuple[int, str], LinkedPartition] = {}
         self._failovers: dict[int, Failover] = {}
         self._time = ClusterTime(SystemClock())
@@ -124,6 +125,15 @@ class ClusterPartitions:
         if self.local is not None and self.local.number == DEFINITIONS:
             return Roster.of(self.local.replica)
         return self._roster
+
+    @property
+    def records(self) -> ClusterRecords:
+        """Those of the roster, as of the last POLL_SECONDS. Every response needs them."""
+        if self.local is None or self.local.number != DEFINITIONS:
+            return self._records if self._roster is None else self._roster.records
+        if not self._records.founding or monotonic() >= self._records_until:
+            self._records, self._records_until = ClusterRecords.of(self.local.replica), monotonic() + POLL_SECONDS
+        return self._records
 
     def on_roster(self, roster: Roster) -> None:
         self._roster = roster

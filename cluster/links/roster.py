@@ -15,6 +15,18 @@ from konik.cluster.peers.admission import NotAMember, admit
 from konik.cluster.peers.fence import other_generation
 from konik.cluster.raft.membership import Membership, unpack
 from konik.cluster.replica.replica import Replica
+from konik.statemachine import meta
+
+
+class ClusterRecords(NamedTuple):
+    """What a gateway tells clients about the cluster, as partition 0 stores it."""
+
+    founding: bytes = b""
+    members: bytes = b""
+
+    @classmethod
+    def of(cls, replica: Replica) -> "ClusterRecords":
+        return cls(replica.store.get(meta.FOUNDING_KEY) or b"", replica.store.get(meta.MEMBERS_KEY) or b"")
 
 
 class Roster(NamedTuple):
@@ -25,21 +37,24 @@ class Roster(NamedTuple):
     """The data directory with which this node first met each founder."""
     peers: Mapping[str, Address]
     """The peer address of partition 0 on each other node."""
+    records: ClusterRecords = ClusterRecords()
 
     @classmethod
     def of(cls, replica: Replica) -> "Roster":
         """Reads the roster from a replica of partition 0."""
         transport = replica.transport
         peers = {name: peer.address for name, peer in transport.nodes.items() if hasattr(peer, "address")}
-        return cls(transport.hello, replica.driver.core.membership, dict(replica.journal.directories), peers)
+        membership, directories = replica.driver.core.membership, dict(replica.journal.directories)
+        return cls(transport.hello, membership, directories, peers, ClusterRecords.of(replica))
 
     def pack(self) -> tuple[Any, ...]:
-        return self.hello, self.membership.pack(), self.directories, tuple(self.peers.items())
+        return self.hello, self.membership.pack(), self.directories, tuple(self.peers.items()), self.records
 
     @classmethod
     def unpack(cls, packed: tuple[Any, ...]) -> "Roster":
-        hello, membership, directories, peers = packed
-        return cls(wire.hello(hello), unpack(membership), directories, {name: Address(*at) for name, at in peers})
+        hello, membership, directories, peers, records = packed
+        addresses = {name: Address(*at) for name, at in peers}
+        return cls(wire.hello(hello), unpack(membership), directories, addresses, ClusterRecords(*records))
 
     def objection(self, other: Hello, names: frozenset[str] | None) -> str | None:
         """Returns why the node that sent `other` may not be the other end of a link, or None if it may.

@@ -17,6 +17,8 @@ from konik.cluster.raft import quorum
 BROADCAST_SECONDS: Final = 2.0
 """How often nodes send each other their time."""
 
+SILENT_SECONDS_MAX: Final = 2.5 * BROADCAST_SECONDS
+
 OFF_SECONDS: Final = 1.0
 """Two clocks agree if they differ by at most this. Frames take far less time than that."""
 
@@ -74,6 +76,12 @@ class ClockOffsets:
             self._peers[peer] = _PeerClock(now, reading, known.latest)
         if self._waiting is not None:
             self.when_compared(self._waiting)
+
+    def live_nodes(self) -> list[str]:
+        """Returns this node, and the connected peers that send their time. A frozen peer keeps its connection."""
+        since = self._clock.monotonic() - SILENT_SECONDS_MAX
+        heard = (name for name, peer in self._peers.items() if peer.read_at >= since)
+        return [self._view.node, *(name for name in heard if self._view.peer(name) is not None)]
 
     def when_compared(self, then: Callable[[], None]) -> None:
         """Calls `then` once a majority's clocks are known, unless a later call has replaced it.

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 
 import structlog
 
-from konik.api.pb.internal_pb2 import ConfigureCluster, ForgetNode, LoseNode, RaiseVersion, SetRandomSecret
+from konik.api.pb.internal_pb2 import ConfigureCluster, ForgetNode, Founding, LoseNode, RaiseVersion, SetRandomSecret
 from konik.cluster.applier import Applier
 from konik.cluster.callers.proposer import Proposer
 from konik.cluster.clock import Clock, Scheduler, Timer
@@ -19,6 +19,7 @@ from konik.cluster.maintenance.members import Members
 from konik.statemachine import dedup, meta, version
 from konik.statemachine.entry import Process, Result
 from konik.statemachine.storage.transaction import View
+from konik.statemachine.topology import routing
 
 NODE_LOSS_SECONDS = 5.0
 """How long a member must be unreachable before its undelivered tasks are reassigned."""
@@ -28,6 +29,8 @@ CHECK_SECONDS = 0.25
 
 FOUNDING_SECONDS_MAX = 10.0
 """How long a node that has founded a cluster alone waits for the others before it trusts its own clock."""
+
+FOUNDING_ID_BYTES = 16
 
 log = structlog.get_logger()
 
@@ -47,16 +50,18 @@ class LeaderDuties:
         members: Members,
         admits: bool = False,
         random_bytes: Callable[[int], bytes] = secrets.token_bytes,
+        cluster_name: str = "",
     ) -> None:
         """`configured` returns the cluster settings, which include the members' client addresses.
 
         `processes` returns the process of each member, or None for an unreachable member. With `admits`, nodes that ask
-        to join are added. `random_bytes` generates the secret from which workflows derive random values.
+        to join are added. `random_bytes` generates the secret from which workflows derive random values, and
+        the id of the founding of `cluster_name`.
         """
         self._configured, self._view, self._members = configured, view, members
         self._applier, self._proposer = applier, proposer
         self._clock, self._scheduler, self._processes = clock, scheduler, processes
-        self._admits, self._random_bytes = admits, random_bytes
+        self._admits, self._random_bytes, self._cluster_name = admits, random_bytes, cluster_name
         self.node_loss_seconds = NODE_LOSS_SECONDS
         self._leading = False
         self._check_timer: Timer | None = None
@@ -74,6 +79,7 @@ class LeaderDuties:
         """The latest version for which RaiseVersion was submitted in this term."""
         self._has_set_secret = False
         """Whether SetRandomSecret was submitted in this term."""
+        self._has_checked_founding = False
         self._configuring = False
         """Whether a ConfigureCluster command of this term is in flight."""
 
@@ -103,7 +109,7 @@ class LeaderDuties:
         self._lost.clear()
         self._forgotten.clear()
         self._raised = 0
-        self._has_set_secret = self._configuring = False
+        self._has_set_secret = self._has_checked_founding = self._configuring = False
         self._check()
 
     def follow(self) -> None:
@@ -151,6 +157,7 @@ class LeaderDuties:
         self._check_sessions(processes, now)
         self._raise_version(processes)
         self._set_secret()
+        self._record_founding()
         self._store_addresses()
         self._change_members()
         self.on_applied()
@@ -206,6 +213,17 @@ class LeaderDuties:
             self._has_set_secret = True
             request = SetRandomSecret(secret=self._random_bytes(meta.SECRET_BYTES))
             self._proposer.submit_own("konik.SetRandomSecret", request.SerializeToString())
+
+    def _record_founding(self) -> None:
+        """Gives a new, upgraded or restored cluster its id. A new one gets it in its first entry with a time."""
+        if self._has_checked_founding or not version.FOUNDINGS.is_in(self._version):
+            return
+        self._has_checked_founding = True
+        is_unrecorded = meta.founding(self._view).name != self._cluster_name
+        if is_unrecorded and routing.own_number(self._view) == routing.DEFINITIONS:
+            origin = Founding.UPGRADED if meta.now_ms(self._view) else Founding.EMPTY
+            request = Founding(id=self._random_bytes(FOUNDING_ID_BYTES).hex(), name=self._cluster_name, origin=origin)
+            self._proposer.submit_own("konik.RecordFounding", request.SerializeToString())
 
     def _check_sessions(self, processes: Mapping[str, Peer | None], now: float) -> None:
         """Finds processes that have a session in the state but have ended, or have been unreachable for too long."""

@@ -57,8 +57,9 @@ class MaintenanceServices:
         fail_at_thread_limit: bool,
         random_run_ids: bool,
         random_bytes: Callable[[int], bytes],
+        cluster_name: str,
     ) -> None:
-        """`ahead` and `met` are described in `Members`, and `random_bytes` in `LeaderDuties`.
+        """`ahead` and `met` are described in `Members`, and `random_bytes` and `cluster_name` in `LeaderDuties`.
 
         `when_checkpointed(then)` calls `then` once a checkpoint holds everything that is applied now.
 
@@ -90,6 +91,7 @@ class MaintenanceServices:
             self.members,
             admits,
             random_bytes,
+            cluster_name,
         )
         self.repair = Repair(applier, driver, clock, scheduler, when_checkpointed, callers.polls.on_node_lost)
         send, repair, leads = driver.send, self.repair.begin, lambda: driver.core.role is Role.LEADER

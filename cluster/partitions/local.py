@@ -8,7 +8,7 @@ from typing import Final
 
 from konik.cluster.callers.proposer import Done
 from konik.cluster.maintenance.apply_lag import LAG_ENTRIES_MAX
-from konik.cluster.partitions import quota_charges, streams
+from konik.cluster.partitions import heartbeats, quota_charges, streams
 from konik.cluster.partitions.interface import Operation, ReplicaStatus
 from konik.cluster.partitions.streams import Handler, Stream
 from konik.cluster.replica.frontend import DRAINING, Call, Frontend
@@ -34,7 +34,8 @@ class LocalPartition:
         self.replica = replica
         self.frontend = Frontend(replica.services)
         self.operations: dict[str, Operation] = {
-            quota_charges.OPERATION: partial(quota_charges.on_charge, replica.services)
+            quota_charges.OPERATION: partial(quota_charges.on_charge, replica.services),
+            heartbeats.OPERATION: partial(heartbeats.on_read, replica.services),
         }
         """What `operate` runs, by name. An operation does its own authorisation."""
         self.streams: dict[str, Handler] = {}

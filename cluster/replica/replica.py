@@ -125,6 +125,7 @@ class Replica:
             expected_nodes=len(config.members) if (config.partitions, config.replicas) == (1, REPLICAS_DEFAULT) else 1,
             fail_at_thread_limit=config.fail_at_thread_limit,
             random_run_ids=config.random_run_ids,
+            cluster_name=config.cluster_id,
             straight_path=config.straight_path,
             memory=self._memory,
             shares=TenantShares(config.tenant_query_share, config.tenant_short_streams_per_s),

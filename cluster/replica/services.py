@@ -80,6 +80,7 @@ class Services:
         random_run_ids: bool = False,
         straight_path: bool = True,
         random_bytes: Callable[[int], bytes] = secrets.token_bytes,
+        cluster_name: str = "",
     ) -> None:
         """`state` is the state after entry `applied` (index, term).
 
@@ -154,6 +155,7 @@ class Services:
             fail_at_thread_limit=fail_at_thread_limit,
             random_run_ids=random_run_ids,
             random_bytes=random_bytes,
+            cluster_name=cluster_name,
         )
         self.courier = Courier(state, self.applier, clock, scheduler, self.callers.proposer.submit_own)
         self.disk_alarms = DiskAlarms(self.member_view, driver, clock)

@@ -19,7 +19,7 @@ from konik.cluster.callers.poll_limits import PollLimits
 from konik.cluster.callers.workers import SharedWorker
 from konik.cluster.clock import Clock, Scheduler, Timer
 from konik.cluster.tickets import protocol
-from konik.cluster.tickets.pool import Demand, Pool, PoolKey
+from konik.cluster.tickets.pool import Demand, Pool, PoolKey, QueueKey
 from konik.cluster.tickets.protocol import HEARTBEAT_SECONDS, SILENT_SECONDS_MAX, Connect, Message
 from konik.cluster.tickets.session import RelayedTask, TicketSession
 from konik.cluster.tickets.shared_pools import SharedPools
@@ -138,6 +138,7 @@ class _Watch(NamedTuple):
 
     queue: PoolKey
     on_backlog: Callable[[int, int], None]
+    has_pool: bool = True
 
 
 class Dispatcher:
@@ -250,6 +251,11 @@ class Dispatcher:
             else:
                 del self._pools[pool.key]
                 self._unwatch(pool.id)
+
+    def watch(self, queue: QueueKey, on_backlog: Callable[[int, int], None]) -> Callable[[], None]:
+        """See `TaskSources.watch`."""
+        self._watch(id := self.next_number(), _Watch(queue, on_backlog, has_pool=False))
+        return partial(self._unwatch, id)
 
     def _watch(self, id: int, watch: _Watch) -> None:
         self._watches[id] = watch
@@ -374,6 +380,9 @@ class Dispatcher:
                 pool.on_disconnect(session.partition)
             for shared in self._shared.values():
                 shared.on_disconnect(session.partition)
+            for watch in self._watches.values():
+                if not watch.has_pool:
+                    watch.on_backlog(session.partition, 0)
 
     def _on_close(self, session: TicketSession) -> None:
         if session in self._retiring:

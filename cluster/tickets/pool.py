@@ -24,7 +24,8 @@ NOWHERE: Final = -1
 FOLLOWED_MAX: Final = 1_000
 """How many of a demand's tasks are remembered for new tickets to follow."""
 
-PoolKey = tuple[str, str, int] | tuple[str, bytes, bytes]
+QueueKey = tuple[str, str, int]
+PoolKey = QueueKey | tuple[str, bytes, bytes]
 """The tenant with the name of a queue and a revision, or with the digest of a task set and the excluded queues."""
 
 

@@ -2,19 +2,24 @@
 
 import asyncio
 from collections.abc import Callable
+from functools import partial
 from typing import Any, Protocol
 
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
+from konik.cluster.callers.backlogs import Backlog
 from konik.cluster.callers.cancellations import Held, Notify
 from konik.cluster.callers.fairness import Budget, Contention
 from konik.cluster.callers.poll_limits import PollLimits
 from konik.cluster.callers.workers import SharedWorker
 from konik.cluster.clock import LoopScheduler, SystemClock
 from konik.cluster.links.partitions import ClusterPartitions
+from konik.cluster.partitions import heartbeats
 from konik.cluster.tickets.channels import LinkChannel
 from konik.cluster.tickets.dispatcher import Dispatcher
+from konik.cluster.tickets.pool import QueueKey
 from konik.cluster.tickets.protocol import Channel, Message
-from konik.statemachine.topology.routing import Routing
+from konik.cluster.tickets.standby import Standby
+from konik.statemachine.topology.routing import DEFINITIONS, Routing
 
 
 class AssignedTask(Protocol):
@@ -74,6 +79,7 @@ class TaskSources:
         self._dispatcher: Dispatcher | None = None
         self.contention = Contention(self._clock)
         """For a gateway, which has no replica that tracks the calling tenants. The router notes them here."""
+        self.standby = Standby(self, partial(heartbeats.read, partitions), self._clock)
         self._on_routing(partitions.routing)
         partitions.subscribe(self._on_routing)
 
@@ -111,12 +117,22 @@ class TaskSources:
         assert self._services is not None
         return self._services.callers.connect(worker, held, on_cancelled, on_overdue)
 
+    def watch(self, queue: QueueKey, on_backlog: Callable[[int, int], None]) -> Callable[[], None]:
+        """Calls `on_backlog` with a partition and its number of waiting tasks. Returns a function that ends this."""
+        if self._dispatcher is not None:
+            return self._dispatcher.watch(queue, on_backlog)
+        assert self._services is not None
+        backlogs = self._services.callers.backlogs
+        backlogs.watch(backlog := Backlog(*queue, partial(on_backlog, DEFINITIONS)))
+        return partial(backlogs.forget, backlog)
+
     def stop(self) -> None:
         """Ends the dispatcher's streams. A replica ends its own when it stops."""
         if self._dispatcher is not None:
             self._dispatcher.stop()
 
     def close(self) -> None:
+        self.standby.close()
         if self._dispatcher is not None:
             self._dispatcher.close()
 
@@ -128,6 +144,7 @@ class TaskSources:
             self._dispatcher = Dispatcher(self._connect, self._clock, scheduler, self._limits())
             if self._services is not None:
                 self._services.callers.polls.supersede()
+                self.standby.on_first_split()
         self._dispatcher.set_partitions(len(routing.partitions))
 
     def _limits(self) -> PollLimits:

@@ -29,10 +29,10 @@ from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError, Unavailable
 from konik.sdk.transport.channels import host_and_port, is_loopback
 from konik.sdk.transport.diagnosis import no_answer
+from konik.sdk.transport.discovery import HEALTH_CHECK
 from konik.sdk.transport.statuses import from_status
 
 STATUS = "/konik.v1.Cluster/Status"
-GRPC_HEALTH = "/grpc.health.v1.Health/Check"
 TIMEOUT_S = 2.0
 
 ROUNDS_MAX = 2
@@ -283,7 +283,7 @@ async def _no_status(client: Client, asked: _Answers) -> KonikError:
 async def _is_running(client: Client, address: str) -> bool:
     """Whether the gateway answers gRPC's own health check, which needs no partition."""
     try:
-        await client.channel(address).unary_unary(GRPC_HEALTH, None, None)(b"", timeout=TIMEOUT_S)
+        await client.channel(address).unary_unary(HEALTH_CHECK, None, None)(b"", timeout=TIMEOUT_S)
     except grpc.aio.AioRpcError:
         return False
     return True

@@ -41,6 +41,7 @@ from konik.sdk.clock import Clock, SystemClock, seconds
 from konik.sdk.errors import SettingError, TokenError
 from konik.sdk.transport import sizes
 from konik.sdk.transport.channels import listed
+from konik.sdk.transport.discovery import CLUSTER, HEALTH_CHECK, Discovery
 from konik.sdk.transport.failover import ELSEWHERE, FailedTry, Metadata, Pause, Servers, Success, Try, attempts
 from konik.sdk.transport.metadata_alias import also_a_tuple
 from konik.sdk.transport.pool import ChannelPool
@@ -90,6 +91,8 @@ PARTITIONS_MAX_AGE_S = 1.0
 # The prefixes of read-only methods, which need no request id.
 READS = ("Get", "List", "Search", "Count", "Await", "Whoami", "Validate")
 
+DENIED = (grpc.StatusCode.UNAUTHENTICATED, grpc.StatusCode.PERMISSION_DENIED)
+
 Answer = TypeVar("Answer", bound=Message)
 
 
@@ -118,6 +121,7 @@ class Connection:
         self._clock = clock or SystemClock()
         self._chance = chance or secrets.SystemRandom()
         self._channels = ChannelPool(credentials)
+        self._discovery = Discovery(self._servers, self._clock, self._probe)
         self._shared_starts, self._shared_waits = SharedStarts(self._clock), SharedWaits(self._clock)
         self._cluster_time: _ClusterTime | None = None
         self._all_serve_until = -math.inf
@@ -280,7 +284,6 @@ class Connection:
                     outcome = replace(outcome, code=grpc.StatusCode.DEADLINE_EXCEEDED, message=message)
                 step = policy.send(outcome)
                 continue
-            self._servers.answered(step.server)
             if outcome.leader is not None:
                 self._servers.leads(outcome.leader, self._clock.monotonic())
             return outcome
@@ -289,20 +292,46 @@ class Connection:
         self, step: Try, name: str, payload: bytes, identity: Metadata, shared: SharedCalls | None
     ) -> tuple[Success | FailedTry, Metadata]:
         """Returns the outcome, and the identity for the next try."""
-        channel, deadline = self.channel(step.server), self._clock.monotonic() + step.timeout_s
-        if isinstance(headers := await self._headers_within(step.timeout_s), FailedTry):
+        deadline = self._clock.monotonic() + step.timeout_s
+        if isinstance(server := await self._discovery.route(step), FailedTry):
+            return server, identity
+        route = _Route(server, self.channel(server))
+        if isinstance(headers := await self._headers_within(deadline - self._clock.monotonic()), FailedTry):
             return headers, identity
         if shared is not None and shared.accepts(payload):
-            to = Destination(self._invoke, channel, headers)
+            to = Destination(self._invoke, route, headers)
             outcome, identity = await shared.first_try(to, payload, identity, deadline)
         else:
-            outcome = await self._invoke(channel, name, payload, headers + identity, deadline)
+            outcome = await self._invoke(route, name, payload, headers + identity, deadline)
         if isinstance(outcome, FailedTry):
+            if server != step.server and outcome.code in DENIED:  # The configured address may grant more than a spare.
+                message = f"{step.server} is unavailable, and {server} has refused the call: {outcome.message}"
+                outcome = replace(outcome, code=grpc.StatusCode.UNAVAILABLE, message=message)
             # A long poll that reaches its deadline is no sign of a failed server.
             has_waited = name.startswith("Await") and outcome.code is grpc.StatusCode.DEADLINE_EXCEEDED
             if outcome.code in ELSEWHERE and not has_waited:
-                self._servers.failed(step.server, outcome.at)
+                self._servers.failed(server, outcome.at)
+        else:
+            self._servers.answered(server)
         return outcome, identity
+
+    async def _probe(self, address: str, timeout_s: float) -> bool:
+        """See `Discovery`."""
+        with self._channels.in_use():
+            call = self.channel(address).unary_unary(HEALTH_CHECK, None, None)(b"", timeout=timeout_s)
+            try:
+                await call
+            except grpc.aio.AioRpcError as error:
+                if error.code() in ELSEWHERE:
+                    return False
+            except asyncio.CancelledError:
+                if is_cancelled():
+                    raise
+                raise client_closed("Check") from None
+            trailer = str(by_key(await call.trailing_metadata()).get(CLUSTER, ""))
+        if trailer or address not in self._servers.configured:  # A load balancer may answer health checks itself.
+            self._discovery.on_response(address, trailer)
+        return True
 
     async def _headers_within(self, timeout_s: float) -> Metadata | FailedTry:
         try:
@@ -318,7 +347,7 @@ class Connection:
 
     async def _invoke(
         self,
-        channel: Any,
+        route: "_Route",
         name: str,
         payload: bytes,
         metadata: Metadata,
@@ -326,7 +355,7 @@ class Connection:
         on_message: Callable[[bytes], None] | None = None,
     ) -> Success | FailedTry:
         """Makes one gRPC call, and learns from its trailers. With `on_message`, its response is a stream."""
-        kind = channel.unary_unary if on_message is None else channel.unary_stream
+        kind = route.channel.unary_unary if on_message is None else route.channel.unary_stream
         method = kind(OWN_PATHS.get(name, SERVICE + name), None, None)
         started_at, started_wall = self._clock.monotonic(), time.time()
         call = method(payload, timeout=deadline - started_at, metadata=metadata)
@@ -335,6 +364,8 @@ class Connection:
         except grpc.aio.AioRpcError as error:
             trailers = by_key(error.trailing_metadata())
             self._learn_time(trailers, started_at, started_wall)
+            if CLUSTER in trailers:
+                self._discovery.on_response(route.address, str(trailers[CLUSTER]))
             now, is_answer = self._clock.monotonic(), CLUSTER_TIME in trailers
             message, fields = error.details() or "", _wrong_fields(trailers)
             return FailedTry(error.code(), message, now, retry_after_s(trailers), is_answer, fields)
@@ -344,6 +375,8 @@ class Connection:
             raise client_closed(name) from None
         trailers = by_key(await call.trailing_metadata())
         self._learn_time(trailers, started_at, started_wall)
+        if on_message is None:
+            self._discovery.on_response(route.address, str(trailers.get(CLUSTER, "")))
         self._has_random_run_ids = RANDOM_RUN_IDS in trailers
         serving, _, count = str(trailers.get(PARTITIONS, "")).partition("/")
         self._shared_starts.is_partitioned = bool(count)
@@ -367,6 +400,16 @@ class Connection:
         # Responses can arrive out of order, and that of an earlier request must not replace a later time.
         if isinstance(time_ms, str) and time_ms.isdecimal() and (known is None or known.asked_at <= asked_at):
             self._cluster_time = _ClusterTime(time_ms, asked_at, asked_wall)
+
+
+class _Route(NamedTuple):
+    address: str
+    channel: Any
+
+
+def discovery_of(connection: Connection) -> Discovery:
+    """For the SDK's streams, which do not go through `call`."""
+    return connection._discovery
 
 
 async def _read_all(call: Any, on_message: Callable[[bytes], None]) -> bytes:

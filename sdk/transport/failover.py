@@ -10,6 +10,7 @@ not `repeatable`: it fails as soon as a server may have received it.
 import random
 from collections.abc import Generator, Iterable, Sequence
 from dataclasses import dataclass
+from math import inf
 from typing import NamedTuple, Never
 
 import grpc
@@ -81,6 +82,10 @@ class Servers:
         self._configured = tuple(self._addresses)
         self._current = self._addresses[0]
         self._failed_at: dict[str, float] = {}
+        self._down: set[str] = set()
+        """The servers that have not answered since they failed."""
+        self.spares: Sequence[str] = ()
+        """Other nodes that the cluster has named. They are not among `addresses`; see `last_resorts`."""
 
     @property
     def addresses(self) -> Sequence[str]:
@@ -97,12 +102,27 @@ class Servers:
 
     def answered(self, address: str) -> None:
         """Makes the server the first to try. An unlisted address, such as that of a worker's stream, is ignored."""
+        self._down.discard(address)
         if address in self._addresses:
             self._current = address
 
     def failed(self, address: str, now: float) -> None:
         """Records that the server did not respond."""
         self._failed_at[address] = now
+        self._down.add(address)
+
+    def last_resorts(self, now: float) -> list[str]:
+        """Returns the spares to try instead of a listed server, the one whose failure is oldest first.
+
+        There are none unless all listed servers have failed. Those get their next try after DISTRUST_S, or when all
+        spares have failed too.
+        """
+        if not self._down.issuperset(self._addresses):
+            return []
+        latest = max(self._failed_at[each] for each in self._addresses)
+        failures = {each: self._failed_at.get(each, -inf) for each in self.spares if each not in self._addresses}
+        untried = (each for each, at in failures.items() if at < latest)
+        return sorted(untried, key=failures.__getitem__) if now - latest < DISTRUST_S else []
 
     def leads(self, address: str, now: float) -> None:
         """Prefers a server that was named as the leader, unless it failed recently: this client may not reach it."""

@@ -35,7 +35,7 @@ UNSHARED_S: Final = 60.0
 class Invoke(Protocol):
     async def __call__(
         self,
-        channel: Any,
+        route: Any,
         name: str,
         payload: bytes,
         metadata: Metadata,
@@ -50,7 +50,7 @@ class Destination(NamedTuple):
     """What the callers of one call have in common. A token source may give each caller another token."""
 
     invoke: Invoke
-    channel: Any  # It belongs to one server and one event loop.
+    route: Any  # It belongs to one server and one event loop.
     headers: Metadata
 
 
@@ -110,7 +110,7 @@ class SharedCalls(ABC):
                 self._seal(to, batch)
                 batch.work.cancel()
         if outcome is None:
-            outcome = await to.invoke(to.channel, self.method, request, to.headers + caller.identity, deadline)
+            outcome = await to.invoke(to.route, self.method, request, to.headers + caller.identity, deadline)
         return outcome, caller.identity
 
     def close(self) -> None:
@@ -155,7 +155,7 @@ class SharedCalls(ABC):
         """Returns the outcome for the callers that have got none of their own."""
         first, deadline = callers[0], min(caller.deadline for caller in callers)
         if len(callers) == 1:
-            return await to.invoke(to.channel, self.method, first.request, to.headers + first.identity, deadline)
+            return await to.invoke(to.route, self.method, first.request, to.headers + first.identity, deadline)
         if isinstance(whole := await self._call(to, callers, deadline), FailedTry):
             if whole.code in ELSEWHERE:
                 return whole
@@ -186,7 +186,7 @@ class SharedStarts(SharedCalls):
             caller.identity = (header, f"{id}-{number}"), time
         stall = asyncio.get_running_loop().call_later(STALL_S, self._on_stall, callers)
         try:
-            whole = await to.invoke(to.channel, "RunWfs", request.SerializeToString(), to.headers + identity, deadline)
+            whole = await to.invoke(to.route, "RunWfs", request.SerializeToString(), to.headers + identity, deadline)
         finally:
             stall.cancel()
         if isinstance(whole, Success):
@@ -224,6 +224,6 @@ class SharedWaits(SharedCalls):
         for caller in callers:
             request.ids.add().ParseFromString(caller.request)
         payload = request.SerializeToString()
-        whole = await to.invoke(to.channel, "AwaitWfRuns", payload, to.headers, deadline, on_message)
+        whole = await to.invoke(to.route, "AwaitWfRuns", payload, to.headers, deadline, on_message)
         deliver()
         return whole

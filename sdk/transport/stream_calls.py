@@ -9,8 +9,8 @@ import grpc.aio
 
 from konik.api.pb.streams_pb2 import ReadStreamRequest, StreamPieces
 from konik.sdk.errors import TokenError
-from konik.sdk.transport.connection import OWN_PATHS, Connection, by_key, is_cancelled, retry_after_s
-from konik.sdk.transport.failover import SILENCE_MAX_S, FailedTry, Pause, Try, attempts
+from konik.sdk.transport.connection import OWN_PATHS, Connection, by_key, discovery_of, is_cancelled, retry_after_s
+from konik.sdk.transport.failover import ELSEWHERE, SILENCE_MAX_S, FailedTry, Pause, Try, attempts
 from konik.sdk.transport.statuses import client_closed
 
 METHOD: Final = "ReadStream"
@@ -34,10 +34,13 @@ async def read(
             await clock.sleep(step.seconds)
             step = next(policy)
             continue
+        if isinstance(server := await discovery_of(client).route(step), FailedTry):
+            step = policy.send(server)
+            continue
         call: Any = None
         has_answered, wait_s = False, step.timeout_s
         try:
-            method = client.channel(step.server).unary_stream(
+            method = client.channel(server).unary_stream(
                 OWN_PATHS[METHOD], ReadStreamRequest.SerializeToString, StreamPieces.FromString
             )
             call = method(request, metadata=await client.metadata())
@@ -50,7 +53,7 @@ async def read(
                 wait_s = min(SILENCE_MAX_S, idle_until - clock.monotonic())
             if has_answered and clock.monotonic() >= idle_until:
                 return
-            failure = FailedTry(grpc.StatusCode.UNAVAILABLE, f"{step.server} has stopped sending", clock.monotonic())
+            failure = FailedTry(grpc.StatusCode.UNAVAILABLE, f"{server} has stopped sending", clock.monotonic())
         except grpc.aio.AioRpcError as error:
             delay_s = retry_after_s(by_key(error.trailing_metadata()))
             failure = FailedTry(error.code(), error.details() or "", clock.monotonic(), delay_s)
@@ -66,6 +69,8 @@ async def read(
         if has_answered:  # The outage starts now. A token that has expired meanwhile is fetched again.
             step = next(policy := tries())
         else:
+            if call is not None and failure.code in ELSEWHERE:
+                client.servers.failed(server, failure.at)
             step = policy.send(failure)
 
 

@@ -1,8 +1,9 @@
 """Chooses the addresses at which a worker keeps Work streams.
 
 A worker normally has one stream to every node, at the address that the node advertises. Behind a load balancer or a
-forwarded port those addresses may be unreachable. Any node can hand out any task, so the worker then falls back to the
-addresses that its client was configured with. It keeps dialling the advertised ones and returns when one answers.
+forwarded port those addresses may be unreachable, or lead to another cluster. Any node can hand out any task, so the
+worker then falls back to the addresses that its client was configured with. It keeps dialling the advertised ones and
+returns when one answers.
 """
 
 import asyncio
@@ -45,12 +46,16 @@ class Routes:
         """Whether tasks arrive through a configured address because no advertised one is reachable."""
         return any(stream.is_open for stream in self._fallback.values())
 
-    def follow(self, advertised: Sequence[str]) -> None:
-        """Keeps a stream to each of these addresses, and closes those to nodes that have left the cluster."""
+    def follow(self, advertised: Sequence[str], cluster: str) -> None:
+        """Keeps a stream to each of these addresses, and closes those to nodes that are not in this cluster."""
         if self._is_stopped:
             return
-        for address in self._advertised.keys() - set(advertised):
-            self._close_stream(self._advertised.pop(address))
+        for address, stream in list(self._advertised.items()):
+            is_foreign = stream.cluster not in ("", cluster) and address not in self._servers.configured
+            if is_foreign or address not in advertised:
+                self._close_stream(self._advertised.pop(address))
+            else:
+                stream.cluster = cluster  # An upgrade gives a cluster its first id.
         for address in advertised:
             if address in self._fallback:
                 self._advertised[address] = self._fallback.pop(address)

@@ -18,8 +18,8 @@ from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.api.pb.worker_pb2 import DESCRIPTOR, WorkRequest, WorkResponse
 from konik.sdk.client.async_client import Client
 from konik.sdk.logs import logger
-from konik.sdk.transport.connection import is_cancelled
-from konik.sdk.transport.failover import backoffs
+from konik.sdk.transport.connection import discovery_of, is_cancelled
+from konik.sdk.transport.failover import SILENCE_MAX_S, backoffs
 from konik.sdk.transport.statuses import from_status
 from konik.sdk.worker.outages import PATIENCE_S, Outages
 from konik.sdk.worker.outputs import Output
@@ -67,6 +67,8 @@ class WorkStream:
 
     def __init__(self, client: Client, address: str, owner: StreamOwner, slots: Slots, outages: Outages) -> None:
         self.address = address
+        self.cluster = ""
+        """The id of the client's cluster when the stream was last opened."""
         self.is_open = self.is_broken = self.is_lagging = False
         self.polls = self.polls_ever = 0
         """The number of unanswered polls, and the number of all polls so far."""
@@ -183,6 +185,11 @@ class WorkStream:
 
     async def _session(self) -> None:
         """Opens the stream, and reads it until it ends."""
+        discovery = discovery_of(self._client)
+        if (why := await discovery.objection(self.address, SILENCE_MAX_S)) is not None:
+            self._on_disconnect()
+            raise from_status("Work", grpc.StatusCode.UNAVAILABLE, why)
+        self.cluster = discovery.cluster
         method: Any = self._client.channel(self.address).stream_stream(
             WORK, WorkRequest.SerializeToString, WorkResponse.FromString
         )
