@@ -126,6 +126,7 @@ _FIELDS_BY_LIMIT: Final = {
         SearchWorkflowEventRequest.bookmark SearchWorkflowMigrationPlanRequest.bookmark
         PreviewMigrationRequest.bookmark ListLimitsRequest.bookmark ListLimitKeysRequest.bookmark
         ListCallsRequest.bookmark ListFormsRequest.bookmark ListFormsRequest.user_id GetFormRequest.user_id
+        ListSchemasRequest.bookmark
         ListClaimsRequest.bookmark ReadStreamRequest.after StreamChunk.pieces[] StreamChunk.tags[] Header.value
     """,
     # First the data, and then the references.
@@ -170,6 +171,7 @@ _FIELDS_BY_LIMIT: Final = {
         SearchWfSpecRequest.name SearchWfSpecRequest.prefix SearchWfSpecRequest.task_def_name
         SearchWorkflowEventDefRequest.prefix SearchWorkflowMigrationPlanRequest.prefix
         SearchWorkflowMigrationPlanRequest.wf_spec_name TaskDefMetricsQueryRequest.task_def_name
+        ListSchemasRequest.prefix
     """,
     START_BYTES_MAX: "RunWfsRequest.Start.request",
     JSON_BYTES_MAX: "VariableValue.json_obj VariableValue.json_arr",

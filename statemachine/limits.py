@@ -321,6 +321,12 @@ FUEL_PER_EVENT_CHECK = 200_000
 EVENT_RECEIVERS_BYTES_MAX = 1_000_000
 """The WfSpecs that one CheckEvent links. It leaves out the oldest versions."""
 
+DESCRIBED_NAMES_MAX = 2_000
+"""The workflows and jobs of one OpenAPI document. Each page of ListSchemas skips the names of the earlier pages."""
+
+SCHEMA_PAGE_BYTES_MAX = 100_000
+"""The definitions and schemas after which a page of ListSchemas ends."""
+
 WRONG_FIELDS_MAX = 50
 """The fields that the refusal of one value lists."""
 

@@ -26,7 +26,7 @@ from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
 from konik.api.pb import values_pb2 as konik_dot_v1_dot_values__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16konik/v1/schemas.proto\x12\x08konik.v1\x1a\x12konik/v1/ids.proto\x1a\x15konik/v1/values.proto\"\xf7\x01\n\x0eWorkflowSchema\x12\x0e\n\x06inputs\x18\x01 \x01(\t\x12\x0e\n\x06result\x18\x02 \x01(\t\x12\x34\n\x06\x65vents\x18\x03 \x03(\x0b\x32$.konik.v1.WorkflowSchema.EventsEntry\x12\x32\n\x05\x66orms\x18\x04 \x03(\x0b\x32#.konik.v1.WorkflowSchema.FormsEntry\x1a-\n\x0b\x45ventsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\x1a,\n\nFormsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\",\n\nWrongField\x12\x0c\n\x04path\x18\x01 \x01(\t\x12\x10\n\x08\x65xpected\x18\x02 \x01(\t\"3\n\x0bWrongFields\x12$\n\x06\x66ields\x18\x01 \x03(\x0b\x32\x14.konik.v1.WrongField\"\xa2\x01\n\x11\x43heckEventRequest\x12;\n\x15\x65xternal_event_def_id\x18\x01 \x01(\x0b\x32\x1c.konik.v1.ExternalEventDefId\x12(\n\x07\x63ontent\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12&\n\nwf_spec_id\x18\x03 \x01(\x0b\x32\x12.konik.v1.WfSpecIdb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16konik/v1/schemas.proto\x12\x08konik.v1\x1a\x12konik/v1/ids.proto\x1a\x15konik/v1/values.proto\"\xf7\x01\n\x0eWorkflowSchema\x12\x0e\n\x06inputs\x18\x01 \x01(\t\x12\x0e\n\x06result\x18\x02 \x01(\t\x12\x34\n\x06\x65vents\x18\x03 \x03(\x0b\x32$.konik.v1.WorkflowSchema.EventsEntry\x12\x32\n\x05\x66orms\x18\x04 \x03(\x0b\x32#.konik.v1.WorkflowSchema.FormsEntry\x1a-\n\x0b\x45ventsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\x1a,\n\nFormsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\",\n\nWrongField\x12\x0c\n\x04path\x18\x01 \x01(\t\x12\x10\n\x08\x65xpected\x18\x02 \x01(\t\"3\n\x0bWrongFields\x12$\n\x06\x66ields\x18\x01 \x03(\x0b\x32\x14.konik.v1.WrongField\"\xa2\x01\n\x11\x43heckEventRequest\x12;\n\x15\x65xternal_event_def_id\x18\x01 \x01(\x0b\x32\x1c.konik.v1.ExternalEventDefId\x12(\n\x07\x63ontent\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12&\n\nwf_spec_id\x18\x03 \x01(\x0b\x32\x12.konik.v1.WfSpecId\"H\n\x12ListSchemasRequest\x12\x0e\n\x06prefix\x18\x01 \x01(\t\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmark\"Y\n\nSchemaList\x12\'\n\x07results\x18\x01 \x03(\x0b\x32\x16.konik.v1.ListedSchema\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmark\"\xcd\x01\n\x0cListedSchema\x12)\n\x04kind\x18\x01 \x01(\x0e\x32\x1b.konik.v1.ListedSchema.Kind\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x0e\n\x06schema\x18\x03 \x01(\t\x12\x10\n\x08may_send\x18\x04 \x01(\x08\x12\x10\n\x08may_read\x18\x05 \x01(\x08\"P\n\x04Kind\x12\x0c\n\x08WORKFLOW\x10\x00\x12\x07\n\x03JOB\x10\x01\x12\t\n\x05\x45VENT\x10\x02\x12\x0f\n\x0bKEYED_EVENT\x10\x03\x12\x0b\n\x07REQUEST\x10\x04\x12\x08\n\x04\x46ORM\x10\x05\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -49,4 +49,12 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_WRONGFIELDS']._serialized_end=426
   _globals['_CHECKEVENTREQUEST']._serialized_start=429
   _globals['_CHECKEVENTREQUEST']._serialized_end=591
+  _globals['_LISTSCHEMASREQUEST']._serialized_start=593
+  _globals['_LISTSCHEMASREQUEST']._serialized_end=665
+  _globals['_SCHEMALIST']._serialized_start=667
+  _globals['_SCHEMALIST']._serialized_end=756
+  _globals['_LISTEDSCHEMA']._serialized_start=759
+  _globals['_LISTEDSCHEMA']._serialized_end=964
+  _globals['_LISTEDSCHEMA_KIND']._serialized_start=884
+  _globals['_LISTEDSCHEMA_KIND']._serialized_end=964
 # @@protoc_insertion_point(module_scope)

@@ -1,6 +1,7 @@
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import values_pb2 as _values_pb2
 from google.protobuf.internal import containers as _containers
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
 from collections.abc import Iterable as _Iterable, Mapping as _Mapping
@@ -57,3 +58,47 @@ class CheckEventRequest(_message.Message):
     content: _values_pb2.VariableValue
     wf_spec_id: _ids_pb2.WfSpecId
     def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ...) -> None: ...
+
+class ListSchemasRequest(_message.Message):
+    __slots__ = ("prefix", "bookmark")
+    PREFIX_FIELD_NUMBER: _ClassVar[int]
+    BOOKMARK_FIELD_NUMBER: _ClassVar[int]
+    prefix: str
+    bookmark: bytes
+    def __init__(self, prefix: _Optional[str] = ..., bookmark: _Optional[bytes] = ...) -> None: ...
+
+class SchemaList(_message.Message):
+    __slots__ = ("results", "bookmark")
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    BOOKMARK_FIELD_NUMBER: _ClassVar[int]
+    results: _containers.RepeatedCompositeFieldContainer[ListedSchema]
+    bookmark: bytes
+    def __init__(self, results: _Optional[_Iterable[_Union[ListedSchema, _Mapping]]] = ..., bookmark: _Optional[bytes] = ...) -> None: ...
+
+class ListedSchema(_message.Message):
+    __slots__ = ("kind", "name", "schema", "may_send", "may_read")
+    class Kind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        WORKFLOW: _ClassVar[ListedSchema.Kind]
+        JOB: _ClassVar[ListedSchema.Kind]
+        EVENT: _ClassVar[ListedSchema.Kind]
+        KEYED_EVENT: _ClassVar[ListedSchema.Kind]
+        REQUEST: _ClassVar[ListedSchema.Kind]
+        FORM: _ClassVar[ListedSchema.Kind]
+    WORKFLOW: ListedSchema.Kind
+    JOB: ListedSchema.Kind
+    EVENT: ListedSchema.Kind
+    KEYED_EVENT: ListedSchema.Kind
+    REQUEST: ListedSchema.Kind
+    FORM: ListedSchema.Kind
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    SCHEMA_FIELD_NUMBER: _ClassVar[int]
+    MAY_SEND_FIELD_NUMBER: _ClassVar[int]
+    MAY_READ_FIELD_NUMBER: _ClassVar[int]
+    kind: ListedSchema.Kind
+    name: str
+    schema: str
+    may_send: bool
+    may_read: bool
+    def __init__(self, kind: _Optional[_Union[ListedSchema.Kind, str]] = ..., name: _Optional[str] = ..., schema: _Optional[str] = ..., may_send: bool = ..., may_read: bool = ...) -> None: ...

@@ -35,6 +35,7 @@ _SCALARS: Final[dict[str, Schema]] = {
     "timedelta": {"type": "number", "format": "seconds"},
     "run_id": {"type": "string"},
 }
+_TIME: Final = r"^[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]+)?(Z|[-+][0-9:.]+)?$"
 _JSON_TYPES: Final = {str: "string", int: "integer", float: "number", bool: "boolean"}
 _ENVELOPES: Final = ("$stored", "$sealed", "$stored+sealed")
 
@@ -153,9 +154,16 @@ class Schemas:
         self._count(key := repr(identity))
         if key not in self._names:
             name = re.sub(r"\W+", "_", title, flags=re.ASCII).strip("_") or "Type"
-            name = self._names[key] = f"{name}.{len(self._names)}" if name in self._pending else name
+            name = self._names[key] = self._numbered(name) if name in self._pending else name
             self._pending[name] = describe
         return {"$ref": f"#/$defs/{self._names[key]}"}
+
+    def _numbered(self, name: str) -> str:
+        """Counts only namesakes, so that another class does not change the number."""
+        number = 2
+        while f"{name}.{number}" in self._pending:
+            self._count(number := number + 1)
+        return f"{name}.{number}"
 
     def _of(self, described: Json, note: Note, place: _Place) -> Schema:
         self._count(note.title, note.description, note.pattern, note.checks)
@@ -289,10 +297,52 @@ class Schemas:
         schemas: dict[str, Schema] = {}
         for key, each in properties.items():
             self._count(key, key, each.default)
-            title = re.sub(r"(?<=[a-z0-9])(?=[A-Z])|_", " ", key).strip().capitalize()
-            schemas[key] = _with_default({"title": title} | self._of(each.type, each.note, place), each.default)
+            schemas[key] = self._property(key, each, place)
         required = [key for key, each in properties.items() if each.is_required]
         return {"type": "object", "properties": schemas, "required": required}
+
+    def _property(self, key: str, of: Property, place: _Place) -> Schema:
+        title = re.sub(r"(?<=[a-z0-9])(?=[A-Z])|_", " ", key).strip().capitalize()
+        return _with_default({"title": title} | self._of(of.type, of.note, place), of.default)
+
+
+class NamedSchemas(Schemas):
+    """The spelling for code generators. Every record and enum is a definition, so that it gets a name.
+
+    Fields have no titles, which generators take for the names of types. They have no defaults either: a generator makes
+    such a field required, or sends the default of the day on which it ran.
+    """
+
+    def of_call(self, sent: Callable[[], Schema], answer: Callable[[], Schema]) -> Schema:
+        """Returns an `input` and an `output` with their common `$defs`. The other methods leave those out."""
+        self._names, self._pending = {}, {}
+        return super()._finished({"type": "object", "properties": {"input": sent(), "output": answer()}})
+
+    def of_value(self, described: Json, note: Note = BLANK, *, is_json: bool = False) -> Schema:
+        return self._of(described, note, _WHOLE.inner if is_json else _WHOLE)
+
+    def _finished(self, root: Schema) -> Schema:
+        return root
+
+    def _of(self, described: Json, note: Note, place: _Place) -> Schema:
+        schema = super()._of(described, note, place)
+        schema.pop("title", None)
+        if note.is_masked and place.dialect is _Dialect.STRUCT and schema != {"type": "string", "x-masked": True}:
+            return {"anyOf": [schema, {"type": "string", "enum": ["*****"]}]}  # A result has that in the field's place.
+        return schema
+
+    def _plain(self, described: Json, note: Note, place: _Place) -> Schema:
+        if described == "time":  # The format `time` requires an offset.
+            return {"type": "string", "pattern": _TIME}
+        schema = super()._plain(described, note, place)
+        return schema | ({"format": "byte"} if "contentEncoding" in schema else {})
+
+    def _enum(self, id: str, place: _Place, only: set[str] | None = None) -> Schema:
+        schema = super()._enum(id, place, only)
+        return schema if only else self._reference(self._classes[id]["name"], (id, schema), lambda: schema)
+
+    def _property(self, key: str, of: Property, place: _Place) -> Schema:
+        return self._of(of.type, of.note, place)
 
 
 def _tuple(items: list[Schema]) -> Schema:

@@ -9,11 +9,13 @@ from operator import attrgetter
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.external_event_pb2 import ExternalEventDef
-from konik.api.pb.ids_pb2 import UserTaskDefId, WfSpecId
+from konik.api.pb.ids_pb2 import StructDefId, UserTaskDefId, WfSpecId
 from konik.api.pb.schemas_pb2 import CheckEventRequest, WorkflowSchema
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, ACL_WORKFLOW, READ, RUN
+from konik.api.pb.struct_def_pb2 import StructDef
 from konik.api.pb.user_task_pb2 import UserTaskDef, UserTaskField, UserTaskRun
-from konik.api.pb.values_pb2 import ReturnType
+from konik.api.pb.values_pb2 import InlineStructDef, ReturnType
+from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs import workflow_schemas
 from konik.api.programs.exchanges import UNKNOWN, encoded_type
 from konik.api.programs.json_schema import Schemas, SchemaTooLarge
@@ -23,6 +25,7 @@ from konik.statemachine import limits
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.plan.programs import Programs
 from konik.statemachine.queries.shared.lookups import require_natural
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import failed_precondition, invalid, not_found, wrong_fields
@@ -36,7 +39,12 @@ from konik.statemachine.values.ingest import ingest
 def get_workflow_schema(reader: Reader, request: WfSpecId) -> WorkflowSchema:
     """Describes exactly this version. Raises NOT_FOUND, or FAILED_PRECONDITION if its schemas are too large."""
     plan = _plan(reader, request)
-    steps = [each.node.user_task for thread in plan.threads.values() for each in thread.nodes.values()]
+    with _within_limit(f"the workflow {plan.name}"):
+        return types_of(reader, plan.spec, plan.programs).schema()
+
+
+def types_of(reader: Reader, spec: WfSpec, programs: Programs) -> workflow_schemas.WorkflowTypes:
+    steps = [each.user_task for thread in spec.thread_specs.values() for each in thread.nodes.values()]
     versions = {each.user_task_def_name: each.user_task_def_version for each in steps}
 
     def event_type(name: str) -> ReturnType:
@@ -46,8 +54,13 @@ def get_workflow_schema(reader: Reader, request: WfSpecId) -> WorkflowSchema:
         key = tables.user_task_def_key(reader.tenant, UserTaskDefId(name=name, version=versions[name]))
         return (reader.load(tables.USER_TASK_DEFS, key) or UserTaskDef()).fields
 
-    with _within_limit(f"the workflow {plan.name}"):
-        return workflow_schemas.of_workflow(plan.spec, plan.programs.notes, event_type, form_fields)
+    def struct(id: StructDefId) -> InlineStructDef:
+        fields = (reader.struct_def(id) or StructDef()).struct_def
+        reader.loaded_bytes += fields.ByteSize()
+        return fields
+
+    definitions = workflow_schemas.Definitions(event_type, form_fields, struct)
+    return workflow_schemas.WorkflowTypes(spec, programs.typed.document, programs.typed.notes, definitions)
 
 
 def of_form(reader: Reader, form: UserTaskRun, definition: UserTaskDef | None) -> tuple[str, str]:

@@ -236,6 +236,7 @@ def world():
         ("DeleteCorrelatedEvent", {"id": {"key": "key", **paid}}),
         ("PutRequest", {"wf_run_id": PYTHON_RUN, "external_event_def_id": {"name": "ask"}}),
         ("CheckEvent", paid),
+        ("ListSchemas", {}),
         ("GetWorkflowSchema", {"name": "python"}),
         ("AssignUserTaskRun", form),
         ("GetForm", form),

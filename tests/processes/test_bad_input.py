@@ -273,6 +273,7 @@ def _damage(message: Any, random: Random) -> None:
 
 OF_NO_OBJECT = (
     "GetCaller",
+    "ListSchemas",
     "GetServerVersion",
     "GetMachineVersion",
     "GetTaskDefMetricsWindow",

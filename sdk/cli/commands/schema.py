@@ -9,9 +9,9 @@ import typer
 from konik.api.pb.enums_pb2 import VariableType
 from konik.api.pb.schemas_pb2 import WorkflowSchema
 from konik.api.pb.values_pb2 import TypeDefinition
-from konik.api.programs import workflow_schemas
 from konik.api.programs.json_schema import DIALECT, Schema, SchemaTooLarge
-from konik.api.programs.notes import Notes
+from konik.api.programs.openapi import document
+from konik.sdk.cli import local_schemas
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.loader import load
@@ -32,6 +32,9 @@ def schema(
     deployed: Annotated[
         bool, typer.Option("--deployed", help="The argument is the name of a workflow in the cluster.")
     ] = False,
+    openapi: Annotated[
+        bool, typer.Option("--openapi", help="Print the OpenAPI document of a module's or folder's workflows and jobs.")
+    ] = False,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
@@ -40,6 +43,11 @@ def schema(
     A worker must keep the order and the names of a task's parameters. `x-variable-type` is the type in the TaskDef.
     A workflow has a separate schema for its inputs, its result, and each of its events and forms.
     """
+    if openapi and deployed:
+        raise UsageError("--openapi reads a file. An HTTP listener serves the cluster's document at /openapi.json")
+    if openapi:
+        typer.echo(json.dumps(document(local_schemas.listed_in(where)), indent=2))
+        return
 
     async def of_current(client: Client) -> Schema:
         spec = await current_spec(client, where)
@@ -66,12 +74,8 @@ def _of_file(where: str) -> Schema:
 
 def schema_of_workflow(workflow: WorkflowFunction[..., Any]) -> WorkflowSchema:
     """Returns what GetWorkflowSchema would give after a deploy."""
-    compiled = workflow.compiled
-    events = {each.name: each.content_type for each in compiled.events}
-    forms = {each.name: each.fields for each in compiled.forms}
-    notes = Notes.of(json.loads(compiled.request.module))
     try:
-        return workflow_schemas.of_workflow(compiled.request, notes, events.__getitem__, forms.__getitem__)
+        return local_schemas.of_workflow(workflow).schema()
     except SchemaTooLarge as error:
         raise UsageError(f"{workflow.name} cannot be described: {error}. Use fewer or smaller types") from None
 

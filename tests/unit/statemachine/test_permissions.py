@@ -58,7 +58,7 @@ PAIRS = {
     for action, table in (("READ", READERS), ("RUN", RUNNERS), ("WRITE_METADATA", WRITERS), ("REPAIR", REPAIRERS))
     for resource, names in table.items()
     for name in names.split()
-} | {"Whoami": None, "GetCaller": None, "GetServerVersion": None, "GetMachineVersion": None}
+} | {"Whoami": None, "GetCaller": None, "ListSchemas": None, "GetServerVersion": None, "GetMachineVersion": None}
 
 
 @pytest.mark.parametrize("name", sorted(name for name, method in METHODS.items() if method.kind is not Kind.INTERNAL))

@@ -1,0 +1,224 @@
+"""Builds the OpenAPI 3.1 document of the routes in `http_routes.py`, for a cluster or for a file."""
+
+import json
+import re
+from collections import defaultdict
+from collections.abc import Iterable
+from typing import Final, NamedTuple
+from urllib.parse import quote
+
+from konik.api.pb.schemas_pb2 import ListedSchema
+from konik.api.programs import http_routes as routes
+from konik.api.programs.components import Components, Names, identifier
+from konik.api.programs.http_routes import Route
+from konik.api.programs.json_schema import Schema
+from konik.api.programs.tree import Json
+
+
+class _Operation(NamedTuple):
+    """`{}` stands for the name of a workflow, a job, an event or a form."""
+
+    route: Route
+    id: str
+    summary: str
+
+
+class _Kind(NamedTuple):
+    tag: str
+    suffix: str
+    """Tells the names of this kind from those of the others."""
+    send: _Operation
+    read: _Operation | None = None
+    outcome: str = ""
+    """The suffix of the component that has the result."""
+
+
+_KINDS: Final = {
+    ListedSchema.WORKFLOW: _Kind(
+        "workflows",
+        "",
+        _Operation(routes.START_WORKFLOW, "start{}", "Start the workflow {}"),
+        _Operation(routes.GET_WORKFLOW_RUN, "get{}Run", "Get the status and the result of a run of {}"),
+        "Run",
+    ),
+    ListedSchema.JOB: _Kind(
+        "jobs",
+        "Job",
+        _Operation(routes.START_JOB, "start{}", "Start the job {}"),
+        _Operation(routes.GET_JOB, "get{}Run", "Get the status and the result of a job of {}"),
+        "Run",
+    ),
+    ListedSchema.EVENT: _Kind("events", "Event", _Operation(routes.SEND_EVENT, "send{}", "Send the event {} to a run")),
+    ListedSchema.KEYED_EVENT: _Kind(
+        "events", "EventByKey", _Operation(routes.SEND_KEYED_EVENT, "send{}", "Send the event {} by its key")
+    ),
+    ListedSchema.REQUEST: _Kind(
+        "requests",
+        "Request",
+        _Operation(routes.SEND_REQUEST, "send{}", "Send the request {} to a run"),
+        _Operation(routes.GET_REPLY, "get{}Reply", "Get the reply to the request {}"),
+        "Reply",
+    ),
+    ListedSchema.FORM: _Kind(
+        "forms",
+        "Form",
+        _Operation(routes.ANSWER_FORM, "answer{}", "Answer the form {}"),
+        _Operation(routes.GET_FORM, "get{}", "Get the form {}"),
+    ),
+}
+_STARTED: Final = (ListedSchema.WORKFLOW, ListedSchema.JOB)
+
+_GET_RUN: Final = _Operation(routes.GET_RUN, "getRun", "Get the status and the result of any run")
+_ABORT_RUN: Final = _Operation(routes.ABORT_RUN, "abortRun", "Abort a run")
+_LIST_FORMS: Final = _Operation(routes.LIST_FORMS, "listForms", "List forms")
+
+_FIXED: Final = {
+    "KonikStatus": routes.OUTCOME["properties"]["status"],
+    "KonikFailure": routes.FAILURE,
+    "KonikRun": routes.OUTCOME,
+    "KonikAbort": routes.ABORT,
+    "KonikFormSummary": routes.FORM_SUMMARY,
+    "KonikFormPage": routes.FORM_PAGE,
+    "KonikForm": routes.FORM,
+    "KonikWrongField": routes.WRONG_FIELD,
+    "KonikProblem": routes.PROBLEM,
+}
+"""Each comes after those that it contains. The prefix leaves names such as `Status` to the user's classes."""
+
+_STATUSES: Final = {200: "The answer.", 202: "There is no result yet.", 204: "The cluster has stored the change."}
+_LOCATION: Final = {"Location": {"description": "Where to ask for the result.", "schema": {"type": "string"}}}
+_TENANT: Final = {"type": "string", "description": "The tenant, if it is not `default`."}
+_UNTYPED: Final = json.dumps(
+    {"properties": {key: {"description": "Its type is too large to describe."} for key in ("input", "output")}}
+)
+
+
+def document(listed: Iterable[ListedSchema]) -> Schema:
+    """The order of `listed` does not matter. Several workflows can list the same event or form."""
+    groups = defaultdict[tuple[ListedSchema.Kind, str], list[ListedSchema]](list)
+    for each in listed:
+        groups[each.kind, each.name].append(each)
+    builder = _Builder()
+    for (kind, name), group in sorted(groups.items()):
+        if kind in _KINDS:  # A node of a later release may know more.
+            builder.add(kind, name, group)
+    return builder.finished()
+
+
+class _Builder:
+    def __init__(self) -> None:
+        self._paths = defaultdict[str, Schema](dict)
+        self._components, self._owners, self._ids = Components(), Names(), Names()
+        self._owned: list[tuple[str, Schema]] = []
+        self._choices: list[tuple[Schema, list[Schema]]] = []
+        self._fixed: dict[int, Schema] = {}
+        """The reference to each schema of `_FIXED`, by its `id`."""
+        for name, schema in _FIXED.items():
+            self._fixed[id(schema)] = self._components.add(name, self._linked(schema))
+
+    def _linked(self, part: Json) -> Json:
+        """Copies a schema of the routes, with references to the fixed components."""
+        if not isinstance(part, dict):
+            return part
+        return self._fixed.get(id(part)) or {key: self._linked(each) for key, each in part.items()}
+
+    def add(self, kind: ListedSchema.Kind, name: str, group: list[ListedSchema]) -> None:
+        tag, suffix, send, read, outcome = _KINDS[kind]
+        owner = self._owners.take(identifier(name) + suffix)
+        texts = sorted({each.schema or _UNTYPED for each in group})
+        calls = [json.loads(each, parse_constant=str) for each in texts]  # One NaN would make the document invalid.
+        self._owned += [(owner, each) for each in calls]
+        answer = self._linked(routes.OUTCOME if outcome else routes.FORM)
+        if read is not None and any(each.may_read for each in group):
+            if outcome:
+                typed = self._linked(dict(routes.OUTCOME))
+                typed["properties"]["result"] = self._any_of(calls, "output")
+                answer = self._components.add(owner + outcome, typed)
+            self._operation(read, tag, name, owner, answer=answer)
+            if kind in _STARTED:
+                self._operation(_GET_RUN, "runs", answer=self._linked(routes.OUTCOME))
+            elif kind == ListedSchema.FORM:
+                self._operation(_LIST_FORMS, tag, answer=self._linked(routes.FORM_PAGE))
+        else:
+            query = {key: each for key, each in send.route.query.items() if key != "wait"}
+            send = send._replace(route=send.route._replace(query=query))
+        if any(each.may_send for each in group):
+            body = self._any_of(calls, "input")
+            if kind in _STARTED:
+                body |= {"additionalProperties": False} if group[0].schema else {}
+                body = self._components.add(f"{owner}Inputs", body)
+                self._operation(_ABORT_RUN, "runs", body=self._linked(routes.ABORT))
+            elif kind == ListedSchema.FORM:
+                body = self._components.add(f"{owner}Answer", body)
+            is_empty = all(each["properties"]["input"] == {"type": "null"} for each in calls)
+            self._operation(send, tag, name, owner, body=None if is_empty else body, answer=answer)
+
+    def _any_of(self, calls: list[Schema], part: str) -> Schema:
+        """Returns a schema that `finished` fills. Only then does it show which references mean the same type."""
+        self._choices.append(({}, [each["properties"][part] for each in calls]))
+        return self._choices[-1][0]
+
+    def _operation(
+        self,
+        operation: _Operation,
+        tag: str,
+        name: str = "",
+        owner: str = "",
+        *,
+        body: Schema | None = None,
+        answer: Schema | None = None,
+    ) -> None:
+        route = operation.route
+        path, method = route.path.replace("{name}", quote(name, safe="")), route.method.lower()
+        if method in self._paths[path]:
+            return
+        parameters = [_parameter(x, "path", {"type": "string", "minLength": 1}) for x in re.findall(r"{(\w+)}", path)]
+        parameters += [_parameter(key, "query", each) for key, each in route.query.items()]
+        headers = ["IdempotencyKey", "Tenant"] if method == "post" else ["Tenant"]
+        responses = {str(status): _response(status, answer) for status in route.statuses}
+        self._paths[path][method] = {
+            "operationId": self._ids.take(operation.id.format(owner)),
+            "summary": operation.summary.format(name),
+            "tags": [tag],
+            "parameters": parameters + [{"$ref": f"#/components/parameters/{each}"} for each in headers],
+            **({} if body is None else {"requestBody": {"required": True, **_content(body)}}),
+            "responses": responses | {"default": {"$ref": "#/components/responses/KonikError"}},
+        }
+
+    def finished(self) -> Schema:
+        self._components.adopt(self._owned)
+        for schema, choices in self._choices:
+            distinct = list({json.dumps(each): each for each in choices}.values())
+            schema.update({"anyOf": distinct} if distinct[1:] else distinct[0])
+            schema.pop("title", None)
+        problem = _content(self._linked(routes.PROBLEM), routes.PROBLEM_JSON)
+        return {
+            "openapi": "3.1.0",
+            "info": {"title": "Konik", "version": "1"},
+            "security": [{}, {"token": []}],
+            "paths": dict(sorted(self._paths.items())),
+            "components": {
+                "schemas": dict(sorted(self._components.schemas.items())),
+                "parameters": {
+                    "IdempotencyKey": _parameter("Idempotency-Key", "header", routes.IDEMPOTENCY_KEY),
+                    "Tenant": _parameter("tenantid", "header", _TENANT),
+                },
+                "responses": {"KonikError": {"description": "Problem details, as in RFC 9457.", **problem}},
+                "securitySchemes": {"token": {"type": "http", "scheme": "bearer"}},
+            },
+        }
+
+
+def _parameter(name: str, place: str, schema: Schema) -> Schema:
+    rest = dict(schema)
+    described = {"description": rest.pop("description")} if "description" in rest else {}
+    return {"name": name, "in": place, "required": place == "path", **described, "schema": rest}
+
+
+def _content(schema: Schema, media_type: str = routes.JSON) -> Schema:
+    return {"content": {media_type: {"schema": schema}}}
+
+
+def _response(status: int, answer: Schema | None) -> Schema:
+    content = {} if status == 204 or answer is None else _content(answer)
+    return {"description": _STATUSES[status], **({"headers": _LOCATION} if status == 202 else {}), **content}
