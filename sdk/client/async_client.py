@@ -87,7 +87,7 @@ class Client(Connection):
     call, including its retries. `interceptors` surround each start of a run, and each task of a `Worker` with this
     client. `clock` and `chance` (a random number generator) are for tests.
 
-    A client fails over between the addresses that it knows, so list every node, or a load balancer.
+    List every node, or a load balancer. If all of them fail, a client tries other nodes that the cluster has named.
 
     Use it as an async context manager, or call `close`. One client serves any number of concurrent calls, also from
     several event loops. Each loop has its own connections.
@@ -841,7 +841,9 @@ class Client(Connection):
 
     async def register_task_worker(self, request: RegisterTaskWorkerRequest) -> RegisterTaskWorkerResponse:
         """Sends a worker's heartbeat. The response lists the nodes that the worker should poll."""
-        return await self.call("RegisterTaskWorker", request, RegisterTaskWorkerResponse)
+        # Only a configured address can show that the worker now belongs to a restored cluster.
+        first = next(each for each in self._servers.order() if each in self._servers.configured)
+        return await self.call("RegisterTaskWorker", request, RegisterTaskWorkerResponse, first=first)
 
     async def report_task(self, report: ReportTaskRun, *, first: str, timeout_s: float) -> None:
         """Reports the outcome of a task attempt. `first` is the server to try first: the one that delivered it."""

@@ -7,12 +7,7 @@ from collections import deque
 from collections.abc import Coroutine, Sequence
 from typing import Any, NamedTuple
 
-from konik.api.pb.task_requests_pb2 import (
-    PollTaskRequest,
-    RegisterTaskWorkerRequest,
-    RegisterTaskWorkerResponse,
-    ScheduledTask,
-)
+from konik.api.pb.task_requests_pb2 import PollTaskRequest, RegisterTaskWorkerRequest, ScheduledTask
 from konik.api.pb.worker_pb2 import HeldAttempt, HeldAttempts, WorkRequest, WorkResponse
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError
@@ -82,7 +77,7 @@ class Poller(ABC):
         while not self._is_draining:
             self._outages.tries(heartbeat)
             try:
-                answer = await self._send_heartbeat()
+                answer = await self._client.register_task_worker(self._heartbeat)
             except KonikError as error:
                 await self._outages.failed(heartbeat, self._client.servers.addresses, error)
                 await self._client.clock.sleep(HEARTBEAT_AFTER_FAILURE_S)
@@ -91,12 +86,6 @@ class Poller(ABC):
             advertised = [address_of(host.host, host.port) for host in answer.your_hosts]
             self.routes.follow(advertised, discovery_of(self._client).cluster)
             await self._client.clock.sleep(HEARTBEAT_S)
-
-    async def _send_heartbeat(self) -> RegisterTaskWorkerResponse:
-        """Tries a configured address first, which may lead to another cluster by now."""
-        servers = self._client.servers
-        first = next(each for each in servers.order() if each in servers.configured)
-        return await self._client.call("RegisterTaskWorker", self._heartbeat, RegisterTaskWorkerResponse, first=first)
 
     def drain(self) -> None:
         """Stops polling. `closing` is empty once the streams have closed."""
