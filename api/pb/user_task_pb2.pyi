@@ -131,7 +131,7 @@ class AssignUserTaskRunRequest(_message.Message):
     def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., override_claim: bool = ..., user_group: _Optional[str] = ..., user_id: _Optional[str] = ...) -> None: ...
 
 class CompleteUserTaskRunRequest(_message.Message):
-    __slots__ = ("user_task_run_id", "results", "user_id", "scheduled_time")
+    __slots__ = ("user_task_run_id", "results", "user_id", "scheduled_time", "check_constraints")
     class ResultsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -143,11 +143,13 @@ class CompleteUserTaskRunRequest(_message.Message):
     RESULTS_FIELD_NUMBER: _ClassVar[int]
     USER_ID_FIELD_NUMBER: _ClassVar[int]
     SCHEDULED_TIME_FIELD_NUMBER: _ClassVar[int]
+    CHECK_CONSTRAINTS_FIELD_NUMBER: _ClassVar[int]
     user_task_run_id: _ids_pb2.UserTaskRunId
     results: _containers.MessageMap[str, _values_pb2.VariableValue]
     user_id: str
     scheduled_time: _timestamp_pb2.Timestamp
-    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., results: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., user_id: _Optional[str] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    check_constraints: bool
+    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., results: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., user_id: _Optional[str] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., check_constraints: bool = ...) -> None: ...
 
 class SaveUserTaskRunProgressRequest(_message.Message):
     __slots__ = ("user_task_run_id", "results", "user_id", "policy")

@@ -285,7 +285,7 @@ async def complete(client: "ApiClient", id: FormId, form: object, user: str) -> 
         described = Asked.of(await get(client, id))
         results = await results_of(client, id, form, described)
         check_patterns(described.task, described.schema, results)
-        await submit(client, id, results, user)
+        await submit(client, id, results, user, is_strict=True)
         return
     asked = None
     with suppress(PermissionDenied):  # A caller may be allowed to complete a form but not to read it.
@@ -341,9 +341,12 @@ def check_patterns(form: UserTaskRun, schema: str, results: dict[str, VariableVa
         raise error
 
 
-async def submit(client: "ApiClient", id: FormId, results: dict[str, VariableValue], user: str) -> None:
+async def submit(
+    client: "ApiClient", id: FormId, results: dict[str, VariableValue], user: str, *, is_strict: bool = False
+) -> None:
     """Sends an answer. Raises FailedPrecondition if the form has ended, unless it has this answer already."""
     request = CompleteUserTaskRunRequest(user_task_run_id=id.task, results=results, user_id=user)
+    request.check_constraints = is_strict
     request.scheduled_time.FromMilliseconds(id.scheduled_ms)
     try:
         await client.call(_METHOD, request, Empty)

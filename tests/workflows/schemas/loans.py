@@ -91,9 +91,11 @@ def request_for(form, fields, kind=CompleteUserTaskRunRequest):
     return kind(user_task_run_id=FormId.parse(form.id).task, results=results, user_id="carl")
 
 
-def wrong_fields(cluster, fields, form=None):
+def wrong_fields(cluster, fields, form=None, *, is_strict=True):
     """Answers the only open form, and returns the fields of the refusal."""
-    result = cluster.engine.answer("CompleteUserTaskRun", request_for(form or cluster.forms()[0], fields))
+    request = request_for(form or cluster.forms()[0], fields)
+    request.check_constraints = is_strict
+    result = cluster.engine.answer("CompleteUserTaskRun", request)
     wrong = fields_of(result.code, result.body)
     assert wrong or result.code is Code.OK, result.message
     return wrong

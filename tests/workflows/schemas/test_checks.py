@@ -57,7 +57,7 @@ def opened(form):
         ({"decision": "Approve", "amount": "12,000"}, {"/decision": "one of approve, reject", "/amount": DECIMAL}),
         *(({"amount": each}, {"/amount": DECIMAL}) for each in ("1,000", "1 000", "", "1e9999", "9" * 150, "sNaN")),
         ({"amount": "0"}, {"/amount": "more than 0"}),
-        ({"amount": "NaN"}, {"/amount": "more than 0"}),
+        ({"amount": "NaN"}, {"/amount": DECIMAL}),
         ({"amount": "1.005"}, {"/amount": "a multiple of 0.01"}),
         ({"amount": 5, "amout": "5"}, {"/amount": "a value of the type STR", "/amout": "no such field"}),
         ({"first_payment": "2030-02-30"}, {"/first_payment": DATE}),
@@ -113,19 +113,25 @@ def test_only_a_person_is_refused_what_the_run_can_read_and_the_schema_excludes(
     given = {"amount": None, "fees": {"2030-01-01": "NaN"}, "address": {}, "assets": [CAR | {"valued": "2030-01-01"}]}
     monkeypatch.setattr(people, "is_person", lambda reader, task: True)
     monkeypatch.setattr(people, "acting_name", lambda reader, task, name: name)
-    wrong = wrong_fields(asked[0], GOOD | given | {"first_payment": None})
+    wrong = wrong_fields(asked[0], GOOD | given | {"first_payment": None}, is_strict=False)
     assert list(wrong) == ["/amount", "/assets/0/valued", "/fees/2030-01-01", "/address/city"]
     monkeypatch.undo()
-    assert not wrong_fields(asked[0], GOOD | given)
+    assert not wrong_fields(asked[0], GOOD | given, is_strict=False)
+
+
+def test_a_backends_answer_is_refused_only_if_the_run_cannot_read_it(asked):
+    cluster, run = asked
+    assert wrong_fields(cluster, GOOD | {"amount": "x", "reason": "no"}, is_strict=False) == {"/amount": DECIMAL}
+    cluster.answer(answer := Review(Decision.APPROVE, Decimal(-1)))
+    assert run.result == answer
 
 
 def test_the_sdk_raises_the_fields_and_a_default_need_not_meet_its_constraint(asked):
     cluster, run = asked
     with pytest.raises(InvalidArgument, match="does not fit the form review: amount: expected more than 0") as refusal:
-        cluster.answer(Review(Decision.APPROVE, Decimal(-1)))
+        cluster.sync_client().answer(run.id, GOOD | {"amount": "-1"}, user="carl", id=cluster.forms()[0].id)
     assert pickle.loads(pickle.dumps(refusal.value)).fields == {"/amount": "more than 0"}
-    cluster.answer(answer := Review(Decision.APPROVE, Decimal(1)))
-    assert run.result == answer
+    assert not wrong_fields(cluster, GOOD | {"reason": ""})
 
 
 def test_a_model_is_checked_under_its_aliases():
@@ -171,13 +177,14 @@ def test_an_open_form_has_the_constraints_of_its_run_until_that_migrates():
     assert wrong_fields(cluster, {"amount": 10}) == {"/amount": "at most 9"}
 
 
-def test_an_answer_that_the_code_ignores_is_checked_too():
+def test_an_answer_that_the_code_ignores_is_checked_only_strictly():
     @workflow
     def ignores() -> None:
         ask(Review, group="credit")
 
     (cluster := Cluster(ignores)).start(ignores)
     assert wrong_fields(cluster, GOOD | {"amount": "x"}) == {"/amount": DECIMAL}
+    assert not wrong_fields(cluster, GOOD | {"amount": "x"}, is_strict=False)
 
 
 @pytest.mark.parametrize("notes", [None, 1, "[" * 999, '{"records":{"Grant":{"content":["enum","X"]}}}'], ids=range(4))

@@ -6,7 +6,7 @@ from contextlib import suppress
 from decimal import Decimal
 
 from konik.api.pb.values_pb2 import VariableValue
-from konik.api.programs.notes import BLANK, Note
+from konik.api.programs.notes import BLANK, Note, Notes
 from konik.api.programs.tree import Json
 from konik.statemachine import limits
 from konik.statemachine.context import Context
@@ -50,7 +50,7 @@ def _run(
     programs = plan.programs.typed
     session = Session(programs.module, GivenInputs(context, {}))
     session.meter.refill(fuel)
-    check = ValueCheck(session.meter, programs.notes, is_strict, programs.has_masks, rounded)
+    check = ValueCheck(session.meter, programs.notes if is_strict else Notes(), is_strict, programs.has_masks, rounded)
     session.call(check.run, programs.module.definitions.codec.link(described), value, note)
     context.fuel += session.meter.used
     return check

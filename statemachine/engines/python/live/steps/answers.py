@@ -49,7 +49,8 @@ def wrong_parts(at: At, form: UserTaskRun, sent: Mapping[str, VariableValue], is
         joined = _joined(results, is_exact=True)
     except EvaluationError:
         return wrong or {"": "a smaller answer"}
-    if (described := plan.programs.form_type(at.thread.thread_spec_name, at.plan.name)) != UNKNOWN:
+    type_of = plan.programs.form_type if is_strict else plan.programs.output_type
+    if (described := type_of(at.thread.thread_spec_name, at.plan.name)) != UNKNOWN:
         originals = [sent[name] for name in results if name in sent]
         wrong = checks.of_answer(context, plan, described, joined, originals, is_strict) | wrong
     return dict(islice(wrong.items(), limits.WRONG_FIELDS_MAX))
