@@ -4,6 +4,7 @@ from tests.mutants.mutant import Mutant
 
 LIVE = "konik.statemachine.engines.python.live"
 CHECKS, RESCUES = "workflows/schemas/test_checks.py::", "workflows/schemas/test_unread_outputs.py::"
+OPENAPI = "workflows/schemas/test_openapi.py::"
 
 MUTANTS = (
     Mutant(
@@ -33,5 +34,19 @@ MUTANTS = (
         "return step if is_unread else None",
         "return step",
         RESCUES + "test_code_that_has_run_after_the_step_still_prevents_a_rescue",
+    ),
+    Mutant(
+        "the OpenAPI document has only what the caller may use",
+        "konik.statemachine.queries.schema_lists",
+        "reader.allows((ACL_WORKFLOW, READ), wf_spec)",
+        "True",
+        OPENAPI + "test_a_caller_sees_only_what_it_may_use",
+    ),
+    Mutant(
+        "a class around a namesake is not shared",
+        "konik.api.programs.components",
+        "ambiguous += users[name]",
+        "pass",
+        OPENAPI + "test_namesakes_and_the_classes_around_them_get_the_names_of_their_workflows",
     ),
 )

@@ -107,7 +107,7 @@ def test_recursive_marked_and_masked_types_are_described():
         assert result.is_valid({"lines": [], "replaces": {"lines": [{"sku": leaf}]}}) == is_valid
 
 
-def test_a_job_and_a_form_without_a_class_have_their_variable_types():
+def test_a_job_hides_its_options_and_a_form_without_a_class_has_its_field_types():
     @task
     def resize(width: int, name: str = "a") -> None:
         return None
