@@ -1,4 +1,4 @@
-"""What annotations say beyond the types of a module: descriptions, constraints, and the inside of marked types.
+"""What annotations say beyond the types of a module: descriptions, constraints, marked types and declared tasks.
 
 Notes are stored as one string in the module. Programs never read them, and they are no part of the fingerprint.
 """
@@ -41,6 +41,17 @@ class Note(Struct, omit_defaults=True):
 BLANK: Final = Note()
 
 
+class DeclaredTask(Struct, omit_defaults=True):
+    """A task whose body is empty, because another program serves it."""
+
+    result: Json
+    """The type. It is `any` if the module lacks its classes, and so never reads it."""
+    signature: str
+    """Only deploys read it (`sdk/registration/signatures.py`)."""
+    is_strict: bool = False
+    note: Note = msgspec.field(default_factory=Note)
+
+
 class Notes(Struct, omit_defaults=True):
     values: dict[str, Note] = {}
     """The parts of each are the inputs, the events or the result, by the kinds and names of `exchanges.Key`."""
@@ -48,6 +59,8 @@ class Notes(Struct, omit_defaults=True):
     """By class id."""
     classes: dict[str, Json] = {}
     """The classes that only a `Note.content` uses, as in the module's class table."""
+    declarations: dict[str, DeclaredTask] = {}
+    """By the task's name."""
 
     @classmethod
     def of(cls, module: Mapping[str, Json]) -> "Notes":

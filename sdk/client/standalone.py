@@ -22,7 +22,7 @@ from konik.sdk.registration import standalone
 from konik.sdk.registration.specs import latest_version
 from konik.sdk.registration.tasks import is_stub, register_call
 from konik.sdk.registration.workflows import _register_structs  # pyright: ignore[reportPrivateUsage]
-from konik.sdk.resources.machine_version import STANDALONE_TASKS, require_version
+from konik.sdk.resources.machine_version import DECLARED_RESULTS, STANDALONE_TASKS, require_version
 from konik.sdk.resources.schedules import Repeated, Timing
 from konik.sdk.resources.starts import WithOptions, job_options
 from konik.sdk.values.typedefs import masks_whole_value, structs_in
@@ -47,10 +47,11 @@ class TaskWorkflow:
         self._signature = declared.replace(parameters=[declared.parameters[name] for name in self.variable_types])
         hints = {**self.variable_types, "return": task.returns}
         self.function = _declaration(task, self._signature, hints)
-        self.fingerprint = "" if is_stub(task) else standalone.fingerprint(task)
-        """Empty for a declaration, whose classes need not be the worker's."""
+        self.is_stub = is_stub(task)
+        self.fingerprint = "" if self.is_stub and not task.is_strict else standalone.fingerprint(task)
+        """Empty for a declaration that is not strict, whose classes need not be the worker's."""
         self._types = {
-            name: ArgumentType(each, f"the input {name} of {self.name}", is_declared_only=not self.fingerprint)
+            name: ArgumentType(each, f"the input {name} of {self.name}", is_declared_only=self.is_stub)
             for name, each in self.variable_types.items()
         }
         self.masked = [each.name for each in inputs if masks_whole_value(each.annotation)]
@@ -138,9 +139,11 @@ async def prepare(client: "MetadataClient", given: object) -> None:
     prepared = _PREPARED.setdefault(client, set())
     if task.plain not in prepared:
         await require_version(client, f"starting the task {task.name} without a workflow", needed=STANDALONE_TASKS)
+        if task.is_strict:
+            await require_version(client, f"strict=True in the task {task.name}", needed=DECLARED_RESULTS)
         with suppress(PermissionDenied):
             await register(client, task.declared)
-        if _workflow_of(task.plain).fingerprint:  # The test kit serves it, unless it has another function.
+        if not _workflow_of(task.plain).is_stub:  # The test kit serves it, unless it has another function.
             client._on_tasks_registered([task.declared], by_worker=True)  # pyright: ignore[reportPrivateUsage]
         prepared.add(task.plain)
     for limit in (each.limit for each in task.permits if each.limit.name not in prepared):
@@ -159,8 +162,12 @@ async def register(client: "MetadataClient", task: Task[Any], *, force: bool = F
     workflow, latest = _workflow_of(task.plain), None
     with suppress(PermissionDenied):
         latest = await latest_version(client, workflow.name, workflow.fingerprint)
-    # A worker's registration has major version 1, and stays. A declaration does not replace another caller's either.
-    if latest is not None and (latest.id.major_version or not workflow.fingerprint):
+        if task.is_strict and latest is None and (other := await latest_version(client, workflow.name)) is not None:
+            standalone.warn_of_change(task, other)
+    if latest is not None and latest.id.major_version:  # A worker's registration stays.
+        return
+    if latest is not None and not workflow.fingerprint:
+        await standalone.redeclare(client, task, latest)
         return
     await _register_structs(client, structs_in(task.types), unless_known=True)
     revision = await register_call(client, task, force=force, replaced=(), for_jobs=True)

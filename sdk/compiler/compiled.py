@@ -68,6 +68,7 @@ from konik.sdk.language.primitives import Callee, Failure
 from konik.sdk.language.tasks import Task, needed_versions
 from konik.sdk.refusals import add_refusals
 from konik.sdk.resources.machine_version import (
+    DECLARED_RESULTS,
     EXCEPTIONS,
     LOCALS,
     MASKS,
@@ -238,7 +239,9 @@ def compile_source(
     if factories := factory_digests(to.module):
         module = json.dumps(json.loads(module) | factories)
     exchanged = _exchanged(_annotations(source, omissions), to)
-    module = with_notes(name, module, to.module, exchanged)
+    module = with_notes(name, module, to.module, exchanged, found.tasks.values())
+    if any(each.is_strict for each in found.tasks.values()):
+        assembler.needs["strict=True"] = DECLARED_RESULTS
     if to.restarts:
         module = json.dumps(json.loads(module) | {RESTARTS: restart_digests(to, inputs, request)})
     request.module = with_language(module, max([USUAL_LANGUAGE, *assembler.needs.values()]))

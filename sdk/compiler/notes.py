@@ -2,7 +2,8 @@
 
 import json
 import warnings
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
+from contextlib import suppress
 from typing import Any
 
 import msgspec
@@ -10,25 +11,33 @@ import msgspec
 from konik.api.programs.exchanges import Key
 from konik.api.programs.notes import BLANK, NOTES, Note, Notes
 from konik.sdk.compiler.module import Module
+from konik.sdk.errors import TaskSignatureError, WorkflowError
+from konik.sdk.language.tasks import Task
+from konik.sdk.registration import declared_tasks
+from konik.sdk.values import schema
 from konik.sdk.values.notes import NoteReader, without_blanks
-from konik.sdk.values.records import is_record
+from konik.sdk.values.records import UnreadableAnnotation, is_record
 
 _CHARACTERS_MAX = 900_000
 """Notes never take a module beyond the cluster's limit."""
 
 
-def with_notes(workflow: str, text: str, module: Module, exchanged: Mapping[Key, Any]) -> str:
+def with_notes(
+    workflow: str, text: str, module: Module, exchanged: Mapping[Key, Any], tasks: Collection[Task[Any]]
+) -> str:
     """Adds the notes to the module's text, if there are any."""
-    if not (notes := msgspec.to_builtins(_notes(module, exchanged))):
+    if not (notes := msgspec.to_builtins(_notes(module, exchanged, tasks))):
         return text
     extended = json.dumps(json.loads(text) | {NOTES: json.dumps(notes, separators=(",", ":"))})
     if len(extended) > _CHARACTERS_MAX:
+        if any(each.is_strict for each in tasks):
+            raise WorkflowError(f"{workflow} is too large to store the types of its strict tasks. Split the workflow")
         warnings.warn(f"{workflow} is too large to store the descriptions and constraints of its types", stacklevel=1)
         return text
     return extended
 
 
-def _notes(module: Module, exchanged: Mapping[Key, Any]) -> Notes:
+def _notes(module: Module, exchanged: Mapping[Key, Any], tasks: Collection[Task[Any]]) -> Notes:
     contents = Module()  # A further class in the workflow's own module would change its fingerprint.
     contents.class_ids |= module.class_ids
     reader, notes = NoteReader(contents.class_id), Notes(classes=contents.classes)
@@ -38,5 +47,10 @@ def _notes(module: Module, exchanged: Mapping[Key, Any]) -> Notes:
     if any(kind == "form" for kind, _ in exchanged):  # A form can show a value of any class.
         for each in filter(is_record, module.class_ids):
             reader.read(each)
+    for task in filter(declared_tasks.is_declared, tasks):
+        result = "any"
+        with suppress(KeyError, TaskSignatureError, UnreadableAnnotation):
+            result = schema.describe(task.returns, module.class_ids.__getitem__)
+        notes.declarations[task.name] = declared_tasks.described(task, result, reader)
     notes.records = without_blanks({id: reader.records.get(each, BLANK) for each, id in contents.class_ids.items()})
     return notes

@@ -161,6 +161,8 @@ class Task(Generic[Function]):
         """The most attempts that one worker runs concurrently. None selects the worker's setting."""
         self.retention: timedelta | None = None
         """How long its finished jobs are kept. None selects the default."""
+        self.is_strict = False
+        """Whether it is a declaration whose results the cluster checks."""
         self.permits: tuple[Permit, ...] = ()
         """What each attempt asks of its limits."""
         self.queue: str | None = None
@@ -484,6 +486,7 @@ def task(
     description: str | None = None,
     concurrency: int | None = None,
     retention: timedelta | None = None,
+    strict: bool = False,
     **options: Unpack[StepOptions],
 ) -> Callable[[Decorated], Task[Decorated]]: ...
 @takes_options
@@ -495,6 +498,7 @@ def task(
     description: str | None = None,
     concurrency: int | None = None,
     retention: timedelta | None = None,
+    strict: bool = False,
     **options: Unpack[StepOptions],
 ) -> Any:
     """Defines a task from a plain or async function: `@task`, or `@task(name="…")`.
@@ -516,17 +520,27 @@ def task(
 
     A job, which is a start of the task by a client, is deleted `retention` after it has finished. The default is that
     of the tenant, or else 7 days.
+
+    A function whose body is `...` declares a task that another program serves. With `strict`, the cluster checks each
+    of its results against the whole type, and reads a null list or dict as empty. A deploy then refuses an incompatible
+    change of its classes.
     """
     if retention is not None and not (retention and is_within(retention, timedelta, timedelta(), _TIMEOUT_MAX)):
         raise TaskSignatureError(
             f"retention is {retention!r}; write a positive timedelta of up to {_TIMEOUT_MAX.days:,} days"
         )
-    if function is not None:
+    if function is not None and not strict:
         return Task(function)
 
     def decorate(decorated: Callable[..., Any]) -> Task[Callable[..., Any]]:
         made: Task[Callable[..., Any]] = Task(decorated, name, description, concurrency=concurrency).options(**options)
         made.declared, made.given_options, made.retention = made, (), retention
+        made.is_strict = made.plain.is_strict = strict
+        if strict and not source_files.is_stub(inspect.unwrap(getattr(decorated, "__func__", decorated))):
+            raise TaskSignatureError(
+                f"{made.name}: strict=True is for a task that another program serves. Write `...` as its body, or "
+                "remove the option"
+            )
         return made
 
-    return decorate
+    return decorate if function is None else decorate(function)

@@ -7,6 +7,7 @@ comes first does it in the worker's place.
 import math
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
+from copy import deepcopy
 from typing import Any
 
 from konik.api.pb.limits_pb2 import LimitDef, LimitSettings, PutLimitRequest
@@ -26,13 +27,20 @@ from konik.sdk.language.limits import Limit
 from konik.sdk.language.retries import InvalidOption
 from konik.sdk.language.tasks import Parameter, Task, needed_versions
 from konik.sdk.logs import logger
+from konik.sdk.registration import declared_tasks
 from konik.sdk.registration.added_limits import job_warnings
 from konik.sdk.registration.job_types import types_of
 from konik.sdk.registration.limit_settings import put_for_tasks
 from konik.sdk.registration.signatures import Signature, digest
-from konik.sdk.registration.specs import latest_version
+from konik.sdk.registration.specs import latest_version, nodes_of, task_calls
 from konik.sdk.registration.tasks import register_task
-from konik.sdk.resources.machine_version import RETENTION_RULES, STANDALONE_TASKS, has_version, require_version
+from konik.sdk.resources.machine_version import (
+    DECLARED_RESULTS,
+    RETENTION_RULES,
+    STANDALONE_TASKS,
+    has_version,
+    require_version,
+)
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.schema import holds_envelope, is_masked
@@ -188,8 +196,39 @@ async def put(
     return await client.call("PutStandaloneTask", request, WfSpec)
 
 
+async def redeclare(client: ApiClient, task: Task[Any], latest: WfSpec) -> None:
+    """Gives the version of an earlier declaration this one's types. Its parameters and options stay."""
+    (call,) = (deepcopy(each) for node in nodes_of(latest) for each in task_calls(node))
+    names = [each.name for each in task.parameters if not each.is_context]
+    if call.task_def_revision or names != [each.variable_name for each in call.variables]:
+        return
+    types = types_of(task)
+    if declared_tasks.in_module(types) == declared_tasks.in_module(latest.job.types):
+        return
+    if not await has_version(client, DECLARED_RESULTS):
+        return
+    warn_of_change(task, latest)
+    del call.variables[:]
+    # With a fingerprint that it has had before, the cluster would not make this the latest version.
+    mark = digest(latest.fingerprint.encode(), latest.id.SerializeToString())
+    request = PutStandaloneTaskRequest(task=call, fingerprint=mark, is_of_caller=True, types=types)
+    if latest.declares_retention:
+        request.retention_seconds = latest.retention_policy.seconds_after_wf_termination
+    for each in latest.thread_specs[latest.entrypoint_thread_name].variable_defs[: len(names)]:
+        request.inputs.add(name=each.var_def.name, default_value=None if each.required else each.var_def.default_value)
+    await client.call("PutStandaloneTask", request, WfSpec)
+
+
+def warn_of_change(task: Task[Any], latest: WfSpec) -> None:
+    """No deploy checks the callers of jobs, so there is none that could force a change."""
+    if reasons := declared_tasks.problems(task, latest):
+        log.warning("%s", declared_tasks.change_text(task, latest, reasons))
+
+
 def fingerprint(task: Task[Any]) -> str:
-    return Signature.of(task).detailed_fingerprint
+    """A strict declaration has a version of its own, so that its jobs are checked whoever else registers the task."""
+    plain = Signature.of(task).detailed_fingerprint
+    return digest(plain.encode(), b"strict") if task.is_strict else plain
 
 
 def public_default(parameter: Parameter) -> VariableValue | None:

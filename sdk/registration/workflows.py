@@ -31,6 +31,7 @@ from konik.sdk.registration import (
     added_limits,
     crossings,
     declarations,
+    declared_tasks,
     earlier_compilers,
     event_retention,
     limit_order,
@@ -229,7 +230,12 @@ async def _registered_undeclared(
 
 def _warn_of_notes(known: WfSpec, request: PutWfSpecRequest) -> None:
     has_forms = any(node.HasField("user_task") for node in nodes_of(request))
-    if has_forms and json.loads(known.module).get(NOTES) != json.loads(request.module).get(NOTES):
+    if declared_tasks.in_module(request.module).keys() - declared_tasks.in_module(known.module).keys():
+        log.warning(
+            "%s %s does not yet check the results of its declared tasks. Run `konik deploy`",
+            *(request.name, version_text(known.id)),
+        )
+    elif has_forms and json.loads(known.module).get(NOTES) != json.loads(request.module).get(NOTES):
         log.warning(
             "the forms of %s %s keep their stored descriptions and constraints. Run `konik deploy` to change them",
             *(request.name, version_text(known.id)),
@@ -306,7 +312,9 @@ async def _require_same_meanings(client: ApiClient, every: Sequence[CompiledWork
     by_name = {each.request.name: each for each in every}
     candidates = [candidate(by_name[name], await _readable_version(client, name), every) for name in new]
     refusals = await meanings.refusals(client, candidates, by_name)
-    if misread := [each.text for each in refusals if each.misreads_runs]:
+    misread = [each.text for each in refusals if each.misreads_runs]
+    misread += await declared_tasks.refusals(client, [(by_name[x.name].tasks, x.current) for x in candidates], by_name)
+    if misread:
         raise DeployError("\n".join(f"{each} with `konik deploy --force`" for each in misread))
     for refusal in refusals:
         log.warning("`konik deploy` would refuse this code: %s", refusal.text)
@@ -500,6 +508,7 @@ def fingerprints(
         found[request.name] = digest(
             *(each.SerializeToString(deterministic=True) for each in messages),
             *(Signature.of(task).fingerprint.encode() for task in workflow.tasks),
+            *(f"strict {task.name}".encode() for task in workflow.tasks if task.is_strict),
             *(found[name].encode() for name in sorted(children)),
         )
     return found

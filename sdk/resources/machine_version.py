@@ -85,6 +85,9 @@ IMPROVEMENTS: Final = 5
 FORM_OPTIONS: Final = 6
 """The first version of the state machine whose forms have titles, rules, notifications and escalations."""
 
+DECLARED_RESULTS: Final = 6
+"""The first version of the state machine that checks the results of declared tasks."""
+
 USUAL_LANGUAGE: Final = 5
 """The language version of code that needs no later one. Those only add features, so a deploy has no reason to move."""
 

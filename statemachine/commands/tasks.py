@@ -28,7 +28,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.registry import Traits, command
-from konik.statemachine.rejection import failed_precondition, invalid, not_found
+from konik.statemachine.rejection import failed_precondition, invalid, not_found, wrong_fields
 from konik.statemachine.runs import ownership, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.tasks import attempts, closures, completion, history, revisions, supervision, task_runs
@@ -70,7 +70,7 @@ def report_task(context: Context, request: ReportTaskRun) -> Empty:
     if request.status == TASK_PENDING:
         _on_returned(task, request.attempt_number)
         return Empty()
-    status = _status(request)
+    status = _status(task, request)
     if not task.is_running(request.attempt_number):
         if status == TASK_SUCCESS and supervision.takes_late_success(task, request.attempt_number):
             completion.take_over(task, has_token=False)
@@ -93,7 +93,7 @@ def complete_task(context: Context, request: CompleteTaskRequest) -> Empty:
     task = task_runs.find(context, report.task_run_id)
     if task is None or (attempt := completion.attempt_of(task, request.signature)) is None:
         raise not_found("no task has this token: it is wrong or from another tenant, or the task's run was deleted")
-    status = _status(report)
+    status = _status(task, report)
     # A technical error leaves the call open for a result.
     if task.task_run.status not in OPEN or (task.has_postponed_end and _outcome(task) != TASK_FAILED):
         _require_repeat(task, report, status)
@@ -179,8 +179,14 @@ def reported_end_ms(context: Context, request: ReportTaskRun) -> int:
     return ended_ms if 0 < ended_ms <= limits.TIME_MS_MAX else context.now_ms
 
 
-def _status(request: ReportTaskRun) -> TaskStatus:
-    """Returns the reported status. LittleHorse's Go worker reports status 0 and no result for a void task."""
+def _status(task: Task, request: ReportTaskRun) -> TaskStatus:
+    """Returns the reported status.
+
+    LittleHorse's Go worker reports status 0 and no result for a void task, and TASK_FAILED for a business error.
+    """
+    if request.status == TASK_FAILED and request.HasField("exception"):
+        if version.GO_BUSINESS_ERRORS.is_active(task.context.txn) and (plan := task.plan) is not None:
+            return TASK_EXCEPTION if plan.semantics.trusts_exceptions else TASK_FAILED
     if request.status == TASK_SCHEDULED and request.WhichOneof("result") is None:
         return TASK_SUCCESS
     if request.status not in FINAL:
@@ -237,11 +243,27 @@ def _copy_result(task: Task, request: ReportTaskRun, status: TaskStatus) -> Task
             return _unusable(attempt, VAR_SUB_ERROR, str(error))
         except InvalidValue as error:
             return _unusable(attempt, VAR_SUB_ERROR, f"Task output incompatible with declared return type: {error}")
+        if status == TASK_SUCCESS:
+            return _check_declared(task, request.output)
     if result in ("exception", "error"):
         for cause in getattr(attempt, result).causes:
             if cause.HasField("content"):
                 cause.content.CopyFrom(_storable(context, cause.content, "content"))
     return status
+
+
+def _check_declared(task: Task, sent: VariableValue) -> TaskStatus:
+    """The workflow gets a TypeError for a wrong result, as when it cannot read one."""
+    if not version.DECLARED_RESULTS.is_active(task.context.txn):
+        return TASK_SUCCESS
+    if (plan := task.plan) is None or task.task_def not in plan.declarations:
+        return TASK_SUCCESS
+    if not (wrong := engine_of(plan).complete_result(task.context, plan, task.task_run, sent)):
+        return TASK_SUCCESS
+    error = task.attempt.error
+    error.text = wrong_fields("the result does not fit the task's declaration", wrong).message
+    error.classes[:] = ["TypeError"]
+    return _unusable(task.attempt, VAR_SUB_ERROR, error.text)
 
 
 def _values(report: ReportTaskRun, result: str) -> list[VariableValue]:

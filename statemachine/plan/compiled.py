@@ -1,6 +1,6 @@
 """A compiled WfSpec: the lookups that the engine needs at each step, computed once."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Final, NamedTuple
@@ -13,6 +13,7 @@ from konik.api.pb.retention_pb2 import Retention
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import TypeDefinition
 from konik.api.pb.wf_spec_pb2 import Edge, LegacyEdgeCondition, Node, ThreadSpec, ThreadVarDef, WfSpec
+from konik.api.programs.notes import DeclaredTask
 from konik.statemachine import limits, version
 from konik.statemachine.names import is_task_name
 from konik.statemachine.plan.batches import CollectCall, batches_of
@@ -109,6 +110,8 @@ class Semantics:
     """Its runs can be migrated and repaired by running code over their histories."""
     supervises_attempts: bool
     """A retry waits for the end of an attempt that has timed out, and not for the timeout of a lost worker."""
+    trusts_exceptions: bool
+    """A report that carries an exception is a business error, even with the status TASK_FAILED."""
 
 
 LITTLEHORSE: Final = Semantics(
@@ -122,6 +125,7 @@ LITTLEHORSE: Final = Semantics(
     ends_reminders=False,
     can_be_retraced=False,
     supervises_attempts=False,
+    trusts_exceptions=False,
 )
 PYTHON: Final = Semantics(
     has_separate_threads=True,
@@ -134,6 +138,7 @@ PYTHON: Final = Semantics(
     ends_reminders=True,
     can_be_retraced=True,
     supervises_attempts=True,
+    trusts_exceptions=True,
 )
 
 
@@ -184,6 +189,15 @@ class Plan:
         self.drops_history = bool(self.steps_kept) or self.restarts
         self.semantics = PYTHON if spec.module else LITTLEHORSE
         self.programs = Programs(spec) if version.TYPED_ANALYSES.is_in(active) else UntypedPrograms(spec)
+
+    @cached_property
+    def declarations(self) -> Mapping[str, DeclaredTask]:
+        """The tasks that another program serves, by name."""
+        return self.programs.typed.notes.declarations
+
+    def declares(self, call: TaskNode) -> bool:
+        """Earlier releases stored no declarations, but their calls of a Python function name its revision."""
+        return not call.task_def_revision or call.task_def_id.name in self.declarations
 
     @cached_property
     def batches(self) -> dict[str, dict[str, CollectCall]]:

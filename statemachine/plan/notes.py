@@ -17,6 +17,7 @@ def checked_notes(module: Json) -> Notes:
         notes = Notes.of(module)
         codec = Codec(link_classes(notes.classes | module.get("classes", {})))
         every = [*notes.values.values(), *notes.records.values()]
+        every += (each.note for each in notes.declarations.values())
         for note in every:
             every += note.parts.values()
             if note.content is not None:

@@ -18,6 +18,7 @@ from konik.statemachine.plan.batch_uses import BatchUses
 from konik.statemachine.plan.clauses import UNDO_STACK, Clauses
 from konik.statemachine.plan.conditions import Conditions
 from konik.statemachine.plan.dataflow import Dataflow
+from konik.statemachine.plan.declared_results import DeclaredResult
 from konik.statemachine.plan.fixed_values import FixedValues
 from konik.statemachine.plan.labels import Label, label
 from konik.statemachine.plan.node_code import CodeSearch
@@ -57,6 +58,7 @@ class Programs:
         self._dataflows: dict[str, Dataflow | None] = {}
         self._without_handover: dict[str, Program] = {}
         self._output_types: dict[tuple[str, str], tree.Json] = {}
+        self._declared_results: dict[str, DeclaredResult] = {}
 
     @cached_property
     def module(self) -> Module:
@@ -113,6 +115,13 @@ class Programs:
                 found.has_masks = self.has_masks
                 return found
         return None
+
+    def declared_result(self, task: str) -> DeclaredResult | None:
+        """Returns None unless the notes declare the task with a well-formed type."""
+        if task not in self._declared_results and (declared := self.notes.declarations.get(task)) is not None:
+            with suppress(InvalidProgram):
+                self._declared_results[task] = DeclaredResult(declared, self.module.definitions.codec, self.notes)
+        return self._declared_results.get(task)
 
     def output_type(self, thread: str, node: str) -> tree.Json:
         """Returns the type as which the code after a step reads its output, or `exchanges.UNKNOWN`."""

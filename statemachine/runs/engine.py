@@ -14,6 +14,7 @@ from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
 from konik.api.pb.node_run_pb2 import Failure, FailureHold
 from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, StepVariables
+from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
@@ -172,6 +173,13 @@ class Engine(ABC):
         self, context: Context, plan: Plan, name: str, content: VariableValue, sent: VariableValue
     ) -> dict[str, str]:
         """Like a strict `check_answer`. `sent` is the content as it was before `ingest`."""
+        return {}
+
+    def complete_result(self, context: Context, plan: Plan, task_run: TaskRun, sent: VariableValue) -> dict[str, str]:
+        """Completes the latest attempt's output for a declared task, and returns its wrong parts like `check_answer`.
+
+        `sent` is the output as it was before `ingest`.
+        """
         return {}
 
     def takes_result(self, run: Run, step: NodeRunId, result: VariableValue) -> bool:

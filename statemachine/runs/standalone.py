@@ -77,6 +77,8 @@ def _can_stay(reader: Reader, own: Plan, latest: Plan, *, has_same_defaults: boo
     if not version.JOB_DEPLOYS.is_active(reader.txn):
         return has_same_defaults and has_same_options(mine, theirs)
     lacks_mask = any(b.masked and not a.masked for a, b in zip(mine.variables, theirs.variables, strict=False))
+    if not lacks_mask and any(each.is_strict for each in own.declarations.values()):
+        return True  # Another version would not check the result.
     if lacks_mask or own.retention != latest.retention:
         return False
     # A released worker does not fill in its own defaults.

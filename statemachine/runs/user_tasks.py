@@ -231,7 +231,7 @@ def _remind(at: At, task: UserTaskRun, action: UTActionTrigger, epoch: int) -> N
 def _start_task(at: At, task: UserTaskRun, call: TaskNode, *, is_notification: bool = False) -> None:
     """Schedules a reminder task for the current assignee. Its outcome does not affect the WfRun."""
     reminder = fresh_task_run(call, at.node_run.wf_spec_id)
-    reminder.id.task_guid = f"ut-{task.id.user_task_guid}-{len(task.events)}"
+    reminder.id.task_guid = f"ut-{task.id.user_task_guid}-{len(task.events)}{at.run.guid_suffix(call)}"
     trigger = reminder.source.user_task_trigger
     trigger.node_run_id.CopyFrom(at.node_run.id)
     trigger.user_task_event_number = len(task.events)

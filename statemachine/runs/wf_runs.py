@@ -1,11 +1,12 @@
 """A WfRun as one transaction sees it, with its threads, NodeRuns and compiled WfSpec, and the messages that wake it."""
 
 from collections.abc import Callable
+from hashlib import blake2b
 from operator import attrgetter
 from typing import Any, Final
 
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, HALTED, RUNNING, LHStatus
-from konik.api.pb.expressions_pb2 import VariableAssignment
+from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
 from konik.api.pb.ids_pb2 import NodeRunId, TaskRunId, WfRunId, WfSpecId
 from konik.api.pb.internal_pb2 import ScheduledRunReport, Timer
 from konik.api.pb.node_run_pb2 import NodeRun
@@ -218,6 +219,10 @@ class Run:
         """
         return guid(self.wf_run, id.thread_run_number, id.position)
 
+    def guid_suffix(self, call: TaskNode) -> str:
+        """The keys of a Python function contain the run's id, and keep their released length."""
+        return guid_suffix(self.wf_run, self.prefix) if self.wf_run.machine_version and self.plan.declares(call) else ""
+
     def end(self, status: LHStatus) -> None:
         """Finishes the WfRun after its entrypoint thread, starts its retention timer, and wakes its parent."""
         self.set_status(status)
@@ -310,6 +315,17 @@ def guid(wf_run: WfRun, thread: int, position: int) -> str:
     if incarnation := wf_run.incarnation:
         return f"{thread}-{position}-{incarnation}"
     return f"{thread}-{position}-r{wf_run.generation}" if wf_run.generation else f"{thread}-{position}"
+
+
+def guid_suffix(wf_run: WfRun, prefix: bytes) -> str:
+    """Returns what makes the guid of a declared task's call differ from those of all other runs.
+
+    LittleHorse's Go and Python workers take the guid alone for the idempotency key. An incarnation is unique already.
+    Without one the id was generated and never repeats, so its hash serves, which a restored cluster computes alike.
+    """
+    if wf_run.incarnation or not version.UNIQUE_GUIDS.is_in(wf_run.machine_version):
+        return ""
+    return "-" + blake2b(prefix, digest_size=8).hexdigest()
 
 
 def _is_child(thread: ThreadRun, parent: int) -> bool:

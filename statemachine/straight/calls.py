@@ -128,6 +128,8 @@ class FirstAttempt:
             attempt.log_output.CopyFrom(ingest(report.log_output, None, "log_output", context))
         output = attempt.output
         output.CopyFrom(ingest_output(report.output, route.signature.result, context))
+        if route.declared_result is not None and route.declared_result.needs_check(output):
+            raise Declined("declared result")
         set_timestamp(attempt.end_time, reported_end_ms(context, report))
         task_run.status = attempt.status = TASK_SUCCESS
 

@@ -28,6 +28,7 @@ class CallRoute:
         if signatures is None:
             raise Declined("deleted definition")
         self.plan, self.task, self.queue, self.signature = plan, task, queue, signatures.of(revision)
+        self.declared_result = plan.programs.typed.declared_result(task)
         self.subject = tenant, TASK_METRIC, task
         self.supervised = presence.attempts_of(tenant, b"") if plan.semantics.supervises_attempts else None
         """The prefix of all workers' lists of attempts, if these calls are listed there."""

@@ -60,6 +60,7 @@ class TaskStep:
         self.node_run = step.fresh.SerializeToString()
         self._task_run, self._types = task_run.SerializeToString(), [declared for _, declared, _ in inputs]
         self._count = counts.node_runs(context.tenant, spec.name, spec.major_version, spec.revision)
+        self._is_declared = plan.semantics.has_incarnations and plan.declares(call)
         self._called = spec.SerializeToString(), signatures.id.name, task_run.task_def_revision
         self._default_route = linked(context, CallRoute, *self._called, "")
 
@@ -77,7 +78,10 @@ class TaskStep:
         id, source, inputs, run = task_run.id, task_run.source, task_run.input_variables, wf_run.id
         thread, position = step.thread_run_number, step.position
         id.wf_run_id.CopyFrom(run)
-        id.task_guid = guid = wf_runs.guid(wf_run, thread, position)
+        guid = wf_runs.guid(wf_run, thread, position)
+        if self._is_declared:
+            guid += wf_runs.guid_suffix(wf_run, prefix)
+        id.task_guid = guid
         source.task_node.node_run_id.CopyFrom(step)
         if trace_parent := wf_run.trace_parent:
             source.trace_parent = trace_parent

@@ -20,6 +20,20 @@ MUTANTS = (
         SCRIPT + "[deleted]",
     ),
     Mutant(
+        "the calls of a declared task share no guid",
+        "konik.statemachine.runs.wf_runs",
+        "blake2b(prefix, digest_size=8)",
+        "blake2b(digest_size=8)",
+        "workflows/schemas/test_declared_results.py::test_each_call_has_a_guid_of_its_own",
+    ),
+    Mutant(
+        "no default stands in for a misspelt field of a declared task's result",
+        "konik.statemachine.programs.codec.foreign",
+        "self.is_misread |= has_default or self._reads(of, None, dialect)",
+        "pass",
+        "workflows/schemas/test_declared_results.py::test_a_wrong_result_names_its_fields",
+    ),
+    Mutant(
         "a report reaches only the attempt that it answers",
         "konik.statemachine.commands.tasks",
         "if not task.is_running(request.attempt_number):",

@@ -406,6 +406,15 @@ def built_interruptible(wf, text):
     wf.execute("echo", wf.execute("echo", text))
 
 
+@task(strict=True)
+def declared(text: str) -> list[str]: ...
+
+
+@kept
+def declared_call(text: str) -> list[str]:
+    return declared(text)
+
+
 def _named(*programs):
     return {each.name: each for each in programs}
 
@@ -425,12 +434,13 @@ ORDINARY = {
 PROGRAMS = {
     **ORDINARY,
     "failing-job": refuse,
+    "declared-job": declared,
     "limited-job": echo.options(limit=lock),
     "delayed-job": echo.options(delay=SECOND),
     "expiring-job": echo.options(expires=HOUR),
     "job-unless-waiting": echo.options(unless_waiting="key"),
     **_named(masked_queue, computed_options, limited_call, locked_block, time_limits, elapsed_timeout, compensated),
-    **_named(abort_during_cleanup, ignored_abort, built_no_steps),
+    **_named(abort_during_cleanup, ignored_abort, built_no_steps, declared_call),
     **_named(failing_code, oversized_argument, race, race_won_at_once, failing_branch, parent),
     **_named(interruptible, condition, later_events, sending, restarting, dropped_history, long_computation),
     **_named(built_branches, built_condition, built_threads, built_dynamic_task, built_failure, built_interruptible),

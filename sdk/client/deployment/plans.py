@@ -21,7 +21,7 @@ from konik.sdk.client.deployment import child_rules, families, shared_types
 from konik.sdk.errors import DeployError, FailedPrecondition, PermissionDenied, abridged
 from konik.sdk.logs import logger
 from konik.sdk.names import TASK_PREFIX
-from konik.sdk.registration import declarations, limit_settings, meanings, schedule_inputs
+from konik.sdk.registration import declarations, declared_tasks, limit_settings, meanings, schedule_inputs
 from konik.sdk.registration.contracts import Contract
 from konik.sdk.registration.specs import (
     latest_version,
@@ -155,6 +155,8 @@ async def plan_deploy(client: ApiClient, workflows: Sequence[WorkflowFunction[..
     ]
     values = await shared_types.retyped_events(client, compiled)
     values = values or [each.text for each in await meanings.refusals(client, candidates, names)]
+    unrefused = ([task for task in each.tasks if task.name not in refused] for each in compiled)
+    values += await declared_tasks.refusals(client, zip(unrefused, (x.current for x in changes), strict=True), names)
     values += await limit_settings.refusals(client, limits_of(compiled), names)
     for fitting, planned in zip(compiled, changes, strict=True):
         if not planned.is_changed:

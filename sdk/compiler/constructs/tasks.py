@@ -151,6 +151,8 @@ def fill(step: ir.Step, node: TaskNode, call: TaskCall, at: ast.AST, to: Transla
     """Writes a call into the node of a task, a compensation or a reminder."""
     configured, task = call.configured, call.configured.task
     node.task_def_id.name = task.name
+    if task.is_strict:
+        to.describe(task.returns, at)  # The cluster needs its classes even if no code reads the result.
     try:
         write_options(task, node, to.module.exception_name, are_retries_computed=configured.retries is not None)
     except InvalidOption as error:

@@ -8,6 +8,7 @@ from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
 from konik.api.pb.node_run_pb2 import Failure, FailureHold
 from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, StepVariables
+from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
@@ -19,7 +20,7 @@ from konik.statemachine.engines.python.live import migration, timeouts
 from konik.statemachine.engines.python.live.control import abort, failure_holds, pause, termination
 from konik.statemachine.engines.python.live.repairs import rescue, unread_outputs
 from konik.statemachine.engines.python.live.scheduling import races
-from konik.statemachine.engines.python.live.sessions import checks, inputs, mirror, results
+from konik.statemachine.engines.python.live.sessions import checks, declared_results, inputs, mirror, results
 from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
 from konik.statemachine.engines.python.live.steps import answers, standalone
 from konik.statemachine.engines.python.live.steps.task import TASK
@@ -165,6 +166,9 @@ class PythonEngine(Engine):
         self, context: Context, plan: Plan, name: str, content: VariableValue, sent: VariableValue
     ) -> dict[str, str]:
         return checks.of_event(context, plan, name, content, sent)
+
+    def complete_result(self, context: Context, plan: Plan, task_run: TaskRun, sent: VariableValue) -> dict[str, str]:
+        return declared_results.complete(context, plan, task_run, sent)
 
     def takes_result(self, run: Run, step: NodeRunId, result: VariableValue) -> bool:
         return results.fits(run, step, result)

@@ -284,6 +284,12 @@ def pointer(path: str, key: object) -> str:
     return f"{path}/{str(key)[:_CHARACTERS_MAX].replace('~', '~0').replace('/', '~1')}"[:_CHARACTERS_MAX]
 
 
+def is_kept_by_float(number: str) -> bool:
+    with suppress(ArithmeticError):  # Its exponent is too large for a Decimal.
+        return Decimal(number) == Decimal(repr(float(number)))
+    return False
+
+
 def _lacks_envelope(of: WireType, document: Document) -> bool:
     """A run passes any object on as a `Stored` or `Sealed` value, and only the task that gets it would fail."""
     if not (isinstance(of, OpaqueType) and isinstance(of.carrier, TypedDictType)):

@@ -89,7 +89,7 @@ class RecordType(WireType):
         self.format, self.cls, self.name = format, format.cls, format.cls.name
         self.types = types
         """The types of fields that the arguments of a generic class change."""
-        self._subclasses = subclasses
+        self.subclasses = subclasses
         self._tags = {subclass.cls.id: tag for tag, subclass in subclasses.items()}
         self._own_dialect = _OWN_DIALECTS.get(self.cls.library)
 
@@ -147,8 +147,8 @@ class RecordType(WireType):
 
     def labelled_subclass(self, label: object, meter: Meter) -> "RecordType | None":
         """A sender that does not know the declared type names a subclass by a tag, instead of `CLASS_KEY`."""
-        meter.spend(len(self._subclasses))
-        return next((each for each in self._subclasses.values() if label == [each.name, 0] != [self.name, 0]), None)
+        meter.spend(len(self.subclasses))
+        return next((each for each in self.subclasses.values() if label == [each.name, 0] != [self.name, 0]), None)
 
     def _read_subclass(
         self, document: dict[str, Document], meter: Meter, dialect: Dialect, tolerance: Tolerance
@@ -156,12 +156,12 @@ class RecordType(WireType):
         meter.spend(len(document))
         rest = dict(document)
         tag = rest.pop(CLASS_KEY)
-        if type(tag) is not str or tag not in self._subclasses:
+        if type(tag) is not str or tag not in self.subclasses:
             raise value_error(
                 f"the value has a subclass of {self.name} that the workflow does not know; deploy it again"
             )
         meter.enter(2)
-        value = self._subclasses[tag].read(rest, meter, dialect, tolerance)
+        value = self.subclasses[tag].read(rest, meter, dialect, tolerance)
         meter.leave(2)
         return value
 
@@ -226,7 +226,7 @@ class RecordType(WireType):
             document = self._dump_fields(value, meter, dialect)
         else:
             tag = self._tags[value.cls.id]
-            document = self._subclasses[tag].dump(value, meter, dialect)
+            document = self.subclasses[tag].dump(value, meter, dialect)
             document = {CLASS_KEY: tag, **document} if type(document) is dict else document
         meter.leave()
         return document

@@ -32,6 +32,7 @@ from konik.api.pb.task_run_pb2 import Checkpoint, TaskRun
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.metrics import counters
+from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.tasks import block_claims, history, presence
@@ -123,6 +124,11 @@ class Task:
         return self.key[:part] + keys.PART_LOST_TASK + self.key[part + 1 :]
 
     @property
+    def plan(self) -> Plan | None:
+        """The version that has made the call, or to which it has moved."""
+        return self.context.plan(wf_spec_key(self.context.tenant, self.task_run.source.wf_spec_id))
+
+    @property
     def node_run_id(self) -> NodeRunId:
         """The NodeRun of its step, or of its form."""
         source = self.task_run.source
@@ -199,8 +205,7 @@ class Task:
 
     def supervise(self, worker: bytes) -> None:
         """Lists the latest attempt under its worker, if its WfSpec has supervised attempts."""
-        context, task_run = self.context, self.task_run
-        plan = context.plan(wf_spec_key(context.tenant, task_run.source.wf_spec_id))
+        context, task_run, plan = self.context, self.task_run, self.plan
         if plan is not None and plan.semantics.supervises_attempts:
             self.attempt.worker = worker
             key = presence.attempts_of(context.tenant, worker) + self.key

@@ -2,20 +2,21 @@
 
 import json
 from collections.abc import Iterable
-from contextlib import suppress
-from decimal import Decimal
+from typing import Final
 
 from konik.api.pb.values_pb2 import VariableValue
-from konik.api.programs.notes import BLANK, Note, Notes
+from konik.api.programs.notes import BLANK, DeclaredTask, Note, Notes
 from konik.api.programs.tree import Json
 from konik.statemachine import limits
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live.sessions.inputs import GivenInputs
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.programs.codec.checks import ValueCheck
+from konik.statemachine.programs.codec.checks import ValueCheck, is_kept_by_float
 from konik.statemachine.programs.meter import FUEL_MAX
 from konik.statemachine.programs.session import Session
 from konik.statemachine.values import work
+
+SMALLER_RESULT: Final = "a smaller result"
 
 
 def of_answer(
@@ -35,6 +36,12 @@ def of_event(context: Context, plan: Plan, name: str, content: VariableValue, se
         if not (wrong := _run(context, plan, described, content, note, rounded, fuel, True).wrong):
             break
     return wrong
+
+
+def of_result(context: Context, plan: Plan, task: DeclaredTask, result: VariableValue) -> dict[str, str]:
+    """Like `of_answer`, for a strict task's completed result."""
+    check = _run(context, plan, task.result, result, task.note, set(), FUEL_MAX, True)
+    return check.wrong or ({} if check.is_complete else {"": SMALLER_RESULT})
 
 
 def _run(
@@ -62,10 +69,4 @@ def _rounded(context: Context, values: Iterable[VariableValue]) -> set[float]:
     for text in filter(None, (each.json_obj or each.json_arr for each in values)):
         context.spend(work.PER_PART * work.json_elements(text))
         json.loads(text, parse_float=numbers.add, parse_int=numbers.add)
-    return {float(each) for each in numbers if not _is_kept(each)}
-
-
-def _is_kept(number: str) -> bool:
-    with suppress(ArithmeticError):  # Its exponent is too large for a Decimal.
-        return Decimal(number) == Decimal(repr(float(number)))
-    return False
+    return {float(each) for each in numbers if not is_kept_by_float(each)}

@@ -116,7 +116,7 @@ def _new_task_run(at: At) -> TaskRun:
     task_run = TaskRun()
     task_run.CopyFrom(at.plan.fresh_task)
     step = at.node_run.id
-    task_run.id.task_guid = at.run.guid(step)
+    task_run.id.task_guid = at.run.guid(step) + at.run.guid_suffix(at.plan.node.task)
     task_run.source.task_node.node_run_id.CopyFrom(step)
     return task_run
 

@@ -1,0 +1,105 @@
+"""Describes the tasks that another program serves, and checks the changes of their types.
+
+A worker in another language serves only a TaskDef's first revision. A declaration's signature is therefore stored in
+the notes of each version that calls it.
+"""
+
+import json
+from collections.abc import Collection, Iterable
+from contextlib import suppress
+from typing import Any
+
+from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.api.programs.notes import DeclaredTask, Notes
+from konik.api.programs.tree import Json
+from konik.sdk.language.tasks import Task
+from konik.sdk.logs import logger
+from konik.sdk.registration import compatibility, specs
+from konik.sdk.registration.contracts import called_signatures
+from konik.sdk.registration.descriptions import DetailedDescriber
+from konik.sdk.registration.signatures import Signature
+from konik.sdk.registration.tasks import is_stub, stored_revision
+from konik.sdk.transport.interfaces import ApiClient
+from konik.sdk.values.notes import NoteReader
+
+log = logger(__name__)
+
+
+def is_declared(task: Task[Any]) -> bool:
+    """The test kit gives a strict declaration the function of its stand-in."""
+    return task.is_strict or is_stub(task)
+
+
+def described(task: Task[Any], result: Json, reader: NoteReader) -> DeclaredTask:
+    made = DeclaredTask(result, _signature(task), task.is_strict)
+    if task.is_strict:
+        made.note = reader.read(task.returns)
+    return made
+
+
+def _signature(task: Task[Any]) -> str:
+    return Signature.by(task, DetailedDescriber(with_subclasses=False)).text()
+
+
+def in_module(module: str) -> dict[str, DeclaredTask]:
+    """Reads a workflow's module, or a job's types."""
+    with suppress(ValueError):
+        return Notes.of(json.loads(module or "{}")).declarations
+    return {}
+
+
+def problems(task: Task[Any], spec: WfSpec) -> list[str]:
+    """Returns why one worker cannot serve both this declaration and the calls of that version."""
+    found = list[compatibility.Problem]()
+    if (old := in_module(spec.job.types or spec.module).get(task.name)) is not None:
+        if old.signature != (new := _signature(task)):
+            found = compatibility.problems(Signature.parse(old.signature), Signature.parse(new))
+    elif (called := called_signatures(spec).get(task.name)) is not None:
+        found = compatibility.call_problems(called, Signature.by(task, DetailedDescriber(with_subclasses=True)))
+    return list(dict.fromkeys(each.text for each in found))
+
+
+def change_text(task: Task[Any], spec: WfSpec, reasons: Iterable[str]) -> str:
+    return (
+        f"the declared task {task.name} has changed incompatibly since {spec.id.name} {specs.version_text(spec.id)}, "
+        f"so its worker may misread a call: {'; '.join(reasons)}. Give it another name: @task(name='{task.name}-2')"
+    )
+
+
+async def refusals(
+    client: ApiClient, workflows: Iterable[tuple[Iterable[Task[Any]], WfSpec | None]], replaced: Collection[str]
+) -> list[str]:
+    """Takes each new version's tasks with the current version. For a task that is not strict, it only warns."""
+    found, in_use = dict[str, tuple[bool, str]](), None
+    for tasks, current in workflows:
+        before = in_module(current.module) if current else {}
+        for task in filter(is_declared, tasks):
+            if current and task.name not in before:
+                await _warn_of_keys(client, task, current)
+            # It was checked with the current version, or when a Python worker registered this signature.
+            is_same = task.name in before and before[task.name].signature == _signature(task)
+            if is_same or task.name in found or await stored_revision(client, task):
+                continue
+            versions = [current] if current else []
+            if task.is_strict:
+                if in_use is None:
+                    in_use = await specs.in_use(client, replaced, "changed declarations of tasks")
+                versions += (each.spec for each in in_use)
+            for spec in versions:
+                if reasons := problems(task, spec):
+                    found.setdefault(task.name, (task.is_strict, change_text(task, spec, reasons)))
+    for text in (text for is_strict, text in found.values() if not is_strict):
+        log.warning("%s. With @task(strict=True), a deploy refuses such a change", text)
+    return [f"{text}, or force the change" for is_strict, text in found.values() if is_strict]
+
+
+async def _warn_of_keys(client: ApiClient, task: Task[Any], current: WfSpec) -> None:
+    calls = (call for node in specs.nodes_of(current) for call in specs.task_calls(node))
+    if any(each.task_def_id.name == task.name and each.task_def_revision for each in calls):
+        with suppress(PermissionDenied):
+            if await specs.live_runs(client, current.id.name):
+                log.warning(
+                    "live runs of %s call the task %s as a Python function, so a Go worker would get the same "
+                    "idempotency key in each. If the task moves to Go, give it another name",
+                    *(current.id.name, task.name),
+                )

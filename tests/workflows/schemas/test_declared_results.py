@@ -1,0 +1,357 @@
+"""Declared tasks, with the results, errors and idempotency keys of LittleHorse's Java and Go workers."""
+
+from dataclasses import dataclass, field, make_dataclass
+from datetime import UTC, datetime, timedelta
+from decimal import Decimal
+from typing import Annotated, Literal, TypedDict
+
+import pytest
+from annotated_types import Gt
+from pydantic import BaseModel, Field
+
+from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_SUCCESS
+from konik.api.pb.task_run_pb2 import LHTaskException
+from konik.api.pb.values_pb2 import VariableValue
+from konik.sdk import (
+    Assignment,
+    DeployError,
+    Failure,
+    RunFailed,
+    TaskSignatureError,
+    Var,
+    WorkflowError,
+    ask,
+    sleep,
+    task,
+    undo,
+    workflow,
+)
+from konik.sdk.resources import machine_version
+from konik.statemachine import version
+from konik.statemachine.machine import Machine
+from konik.statemachine.storage import keys
+from konik.testing import Cluster
+
+slow = pytest.mark.slow
+CALLERS = pytest.mark.parametrize("is_job", [False, pytest.param(True, marks=slow)], ids=["call", "job"])
+
+
+@dataclass
+class Receipt:
+    note: str | None
+    is_declined: bool = False
+
+
+@dataclass
+class Basket:
+    receipts: list[Receipt]
+    fees: dict[str, Decimal] = field(default_factory=dict)
+    tags: set[str] | None = None
+
+
+@dataclass
+class Paid:
+    cents: Annotated[int, Gt(0)]
+
+
+@dataclass
+class Declined:
+    cents: int
+    reason_code: str
+    note: str | None
+
+
+@dataclass
+class Pending:
+    kind: Literal["pending"]
+    is_declined: bool = False
+
+
+class Contact(TypedDict):
+    name: str
+    phone: str | None
+
+
+class Model(BaseModel):
+    phone: str | None
+    is_declined: bool = Field(False, alias="isDeclined")
+
+
+class TooHeavy(Failure):
+    content: int
+
+
+def declared(result, strict=False, given=int, **options):
+    @task(strict=strict, **options)
+    def charge(order: given) -> result: ...
+
+    return charge
+
+
+def calling(charge, name="buy"):
+    given, result = charge.types
+
+    @workflow(name=name)
+    def buy(order: given) -> result:
+        return charge(order)
+
+    return buy
+
+
+class Shop:
+    """The test itself is the worker."""
+
+    def __init__(self, machine=version.KNOWN):
+        self.cluster = Cluster(retries=True)
+        self.engine, self.client = self.cluster.engine, self.cluster.sync_client()
+        self.activate(machine)
+
+    def activate(self, machine):
+        self.engine.view.put(version.KEY, keys.number(machine))
+        machine_version._ACTIVE.clear()
+
+    def start(self, started, is_job=False):
+        if not is_job:
+            self.client.deploy(started)
+        return self.client.start(started, 1)
+
+    def work(self, text="null", **report):
+        given = self.engine.poll("charge")
+        self.engine.deliveries.pop()  # The kit's own worker would take it too.
+        output = VariableValue(**{"json_arr" if text[0] == "[" else "json_obj": text})
+        self.engine.report(given, **report or {"status": TASK_SUCCESS, "output": output})
+        return given.task_run_id.task_guid
+
+
+def reported(result, strict, text, is_job=False):
+    shop, charge = Shop(), declared(result, strict)
+    run = shop.start(charge if is_job else calling(charge), is_job)
+    shop.work(text)
+    return run
+
+
+def first_quick(*cases):
+    return [cases[0], *(pytest.param(*each, marks=slow) for each in cases[1:])]
+
+
+@CALLERS
+@pytest.mark.parametrize(
+    ("result", "strict", "text", "expected"),
+    first_quick(
+        (Basket, False, '{"receipts":[{"other":1}]}', Basket([Receipt(None)])),
+        (Receipt, False, '{"is_declined":true,"isDeclined":false}', Receipt(None, True)),
+        (Contact, False, '{"name":"Ada"}', {"name": "Ada", "phone": None}),
+        (Model, False, '{"isDeclined":true}', Model(phone=None, isDeclined=True)),
+        (Paid | Declined, False, '{"cents":1,"reason_code":"x"}', Declined(1, "x", None)),
+        (Pending | Paid, False, '{"cents":1,"kind":"paid","isDeclined":false}', Paid(1)),
+        (list[Decimal], False, "[1.50,1234567890123456.78]", [Decimal("1.5"), Decimal("1234567890123456.78")]),
+        (tuple[Decimal, int, float], True, f"[19.90,{10**22 + 1},3]", (Decimal("19.90"), 10**22 + 1, 3.0)),
+        (list[datetime], True, '["2030-01-01T00:00:00.123456789Z"]', [datetime(2030, 1, 1, 0, 0, 0, 123456, UTC)]),
+        (Basket, True, '{"fees":null,"tags":null}', Basket([])),
+        (list[Receipt], True, "null", []),
+        (Receipt | None, True, "null", None),
+    ),
+)
+def test_a_result_is_read(result, strict, text, expected, is_job):
+    assert repr(reported(result, strict, text, is_job).result()) == repr(expected)
+
+
+@CALLERS
+@pytest.mark.parametrize(
+    ("result", "strict", "text", "error"),
+    first_quick(
+        (Basket, False, '{"receipts":[{"isDeclined":true}]}', "receipts/0/is_declined: .* is_declined, not isDeclined"),
+        (Receipt, False, '{"Note":"x"}', "the key note, not Note"),
+        (Paid | Declined, False, '{"cents":1,"reasonCode":"x"}', "reason_code, not reasonCode"),
+        (Declined, True, '{"cents":"1","reasonCode":"x"}', "not reasonCode; cents: expected an integer"),
+        (Receipt, True, '{"is_declined":null}', "is_declined: expected true or false"),
+        (Paid, True, '{"cents":0}', "cents: expected more than 0"),
+        (Contact, True, '{"phone":null}', "name: expected a string"),
+        (list[datetime], True, '["2030-01-01T00:00:00"]', "0: expected a date and time"),
+        (int, True, "null", "expected an integer"),
+    ),
+)
+def test_a_wrong_result_names_its_fields(result, strict, text, error, is_job):
+    with pytest.raises(RunFailed, match=error):
+        reported(result, strict, text, is_job).result()
+
+
+@slow
+def test_a_result_that_is_too_large_to_check_is_refused():
+    with pytest.raises(RunFailed, match="a smaller result"):
+        reported(list[Receipt], True, f"[{','.join(['{}'] * 20_000)}]").result()
+
+
+@slow
+@CALLERS
+def test_a_refusal_has_no_masked_key(is_job):
+    with pytest.raises(RunFailed) as failed:
+        reported(Annotated[dict[str, Receipt], Var(masked=True)], True, '{"hunter2":{"Note":1}}', is_job).result()
+    assert "hunter2" not in str(failed.value)
+
+
+@CALLERS
+def test_a_refused_result_is_rescued_with_its_key(is_job):
+    shop, charge = Shop(), declared(Receipt, strict=True)
+    run = shop.start(charge if is_job else calling(charge), is_job)
+    key = shop.work('{"is_declined":1}')
+    run.rescue()
+    assert shop.work("{}") == key and run.result() == Receipt(None)
+
+
+@slow
+def test_a_migrated_call_is_checked_by_its_new_version():
+    run = (shop := Shop()).start(calling(declared(Basket)))
+    shop.client.deploy(calling(declared(Basket, strict=True)), migrate=True)
+    shop.work('{"receipts":null}')
+    assert run.result() == Basket([])
+
+
+@slow
+@pytest.mark.parametrize(("strict", "expected"), [(False, "ignored"), (True, "caught")])
+def test_only_a_strict_task_fails_for_a_result_that_nothing_reads(strict, expected):
+    charge = declared(Receipt, strict)
+
+    @workflow
+    def ignores(order: int) -> str:
+        try:
+            charge(order)
+        except TypeError:
+            return "caught"
+        return "ignored"
+
+    run = (shop := Shop()).start(ignores)
+    shop.work('{"isDeclined":true}')
+    assert run.result() == expected
+
+
+@slow
+def test_a_job_is_checked_by_its_strict_declaration_or_else_by_the_latest():
+    shop, strict = Shop(), declared(Paid, strict=True, retention=timedelta(days=1))
+    for charge in (strict, declared(Model), declared(Receipt), declared(Model), strict):
+        run = shop.start(charge, is_job=True)
+        shop.work('{"cents":0,"isDeclined":true}')
+        if charge.returns is Model:
+            assert run.result().is_declined
+        else:
+            pytest.raises(RunFailed, run.result)
+
+
+@slow
+def test_the_test_kit_checks_a_stand_in():
+    cluster = Cluster(buy := calling(charge := declared(Paid, strict=True)))
+    cluster.replace(charge, Paid)
+    for started in (buy, charge):
+        assert [cluster.start(started, cents).status for cents in (1, 0)] == ["COMPLETED", "ERROR"]
+
+
+def test_strict_needs_a_declaration():
+    with pytest.raises(TaskSignatureError, match="another program serves"):
+        task(strict=True)(calling)
+
+
+@slow
+def test_version_5_keeps_its_results_and_keys():
+    shop = Shop(5)
+    for is_job in (False, True):
+        with pytest.raises(WorkflowError, match="strict=True .* needs Konik 0.6.0"):
+            shop.start(declared(Receipt, True) if is_job else calling(declared(Receipt, True)), is_job)
+    run = shop.start(calling(declared(Receipt)))
+    assert shop.work('{"note":null,"isDeclined":true}') == "0-1" and run.result() == Receipt(None)
+
+
+def test_a_business_error_from_go_is_caught():
+    charge = declared(int)
+
+    @workflow
+    def ship(grams: int) -> int:
+        try:
+            return charge(grams)
+        except TooHeavy as error:
+            return error.content
+
+    run = (shop := Shop()).start(ship)
+    shop.work(status=TASK_FAILED, exception=LHTaskException(name="too-heavy", content={"int": 30}))
+    assert run.result(timeout=1) == 30
+
+
+def test_each_call_has_a_guid_of_its_own():
+    child, shop = calling(charge := declared(None)), Shop()
+
+    @workflow
+    def saga(order: int) -> None:
+        undo(charge, order)
+        child(order)
+        raise TooHeavy(content=1)
+
+    for _ in range(2):
+        shop.start(saga), shop.start(charge, is_job=True)
+    assert len({shop.work() for _ in range(6)}) == 6
+
+
+@slow
+def test_a_restored_state_repeats_the_guid_of_a_later_childs_call():
+    child, shop, guids = calling(declared(None)), Shop(), set()
+
+    @workflow
+    def later(order: int) -> None:
+        sleep(timedelta(hours=1))
+        child(order)
+
+    shop.start(later)
+    backup = shop.engine.view.snapshot()
+    for _ in range(2):
+        shop.cluster.skip(timedelta(hours=2))
+        guids.add(shop.work())
+        shop.engine.view.restore(backup)
+        shop.engine.machine = Machine()
+    assert len(guids) == 1
+
+
+@slow
+def test_each_notification_has_a_guid_of_its_own():
+    shop, charge = Shop(), declared(None, given=Assignment)
+
+    @workflow
+    def asks(order: int) -> None:
+        ask(Paid, group="credit", notify=charge)
+
+    shop.start(asks), shop.start(asks)
+    assert shop.work() != shop.work()
+
+
+@slow
+def test_a_task_that_loses_its_body_gets_unique_guids_in_new_runs(caplog):
+    @task
+    def charge(order: int) -> None:
+        print(order)
+
+    (shop := Shop()).cluster._worker._work = lambda: True
+    shop.start(calling(charge)), shop.start(calling(declared(None)))
+    assert "live runs of buy call the task charge as a Python function" in caplog.text
+    assert [len(shop.work()) for _ in range(2)] == [3, 20]
+
+
+def billing(*fields, strict, name="buy"):
+    return calling(declared(int, strict, make_dataclass("Bill", fields)), name)
+
+
+def test_a_deploy_warns_of_a_renamed_field(caplog):
+    (client := Shop().client).deploy(billing(("cents", int), strict=False))
+    client.deploy(billing(("total", int), strict=False))
+    assert "Bill.cents was replaced by Bill.total" in caplog.text
+
+
+@slow
+def test_a_strict_task_changes_only_compatibly_or_by_force():
+    (client := Shop().client).deploy(billing(("cents", int), strict=True))
+    client.deploy(billing(("cents", int), ("tip", int, 0), strict=True))
+    renamed = billing(("total", int), strict=True)
+    for change, flow in [
+        (client.deploy, billing(("total", int), strict=True, name="other")),
+        (client.register, renamed),
+    ]:
+        with pytest.raises(DeployError, match="Bill.cents was replaced by Bill.total"):
+            change(flow)
+    client.deploy(renamed, force=True)
+    client.deploy(renamed)
