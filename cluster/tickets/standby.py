@@ -79,6 +79,11 @@ class PollingWorker:
         """Whether it must not even get a call that is already assigned to it."""
         return self.is_silent and not self.has_reported and (self.was_tried or self._has_one_address)
 
+    @property
+    def log_fields(self) -> dict[str, str | None]:
+        tenant, task, id = self.name
+        return {"tenant": tenant, "task": task, "worker": id, "peer": self.node}
+
     def allow_polls(self, may_poll: bool) -> None:
         if may_poll != self.may_poll:
             self.may_poll = may_poll
@@ -201,8 +206,10 @@ class Standby:
             is_stranded = worker.node is not None and worker.node not in self._live_nodes
             if worker in self._stranded and not is_stranded:
                 self._release(worker)
-            elif is_stranded and worker.streams:
+            elif is_stranded and worker.streams and worker not in self._stranded:
                 self._stranded.add(worker)
+                if not worker.has_reported:
+                    log.info("a worker is on standby, because its node is lost", **worker.log_fields)
 
     def _review(self) -> None:
         now, on_standby = self._clock.monotonic(), dict[QueueKey, list[PollingWorker]]()
@@ -213,7 +220,7 @@ class Standby:
                 was_silent, worker.is_silent = worker.is_silent, now - worker.heartbeat_at >= SILENT_SECONDS_MAX
                 if worker.is_silent and not was_silent:
                     message = "a worker has lost its node and reports nothing; give it the address of a load balancer"
-                    log.warning(message, worker=worker.name[2], task=worker.name[1], peer=worker.node)
+                    log.warning(message, **worker.log_fields)
                 on_standby.setdefault(worker.queue, []).append(worker)
         for queue in self._watched.keys() - on_standby.keys():
             self._watched.pop(queue).unwatch()

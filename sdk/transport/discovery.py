@@ -45,7 +45,7 @@ class Discovery:
         elif id != self.cluster:
             self.cluster, self._servers.spares = id, []
         if others and id == self.cluster:
-            self._servers.spares = others
+            self._servers.spares = [address, *others]
 
     async def route(self, step: Try) -> str | FailedTry:
         """Returns the address for a try, which is a spare if all listed servers have failed."""

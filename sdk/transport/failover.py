@@ -85,7 +85,7 @@ class Servers:
         self._down: set[str] = set()
         """The servers that have not answered since they failed."""
         self.spares: Sequence[str] = ()
-        """Other nodes that the cluster has named. They are not among `addresses`; see `last_resorts`."""
+        """The server that has answered last, and the nodes that it has named; see `last_resorts`."""
 
     @property
     def addresses(self) -> Sequence[str]:

@@ -901,4 +901,33 @@ _FORMATS = (
     ),
 )
 
-MUTANTS = (*_JOURNAL, *_DIRECTORY, *_START, *_SNAPSHOTS, *_APPLYING, *_REPLAY, *_WIRE, *_BACKUP, *_RECOVERY, *_FORMATS)
+_FAILOVER = (
+    Mutant(
+        "an advertised address is used only within the cluster",
+        "konik.sdk.transport.discovery",
+        "if has_answered and self._is_own(address):",
+        "if has_answered:",
+        "unit/sdk/transport/test_discovery.py::test_another_cluster_gets_neither_the_call_nor_the_token",
+    ),
+    Mutant(
+        "a silent worker gets no further call",
+        "konik.cluster.tickets.standby",
+        "worker.was_tried = worker in self._stranded",
+        "pass",
+        "unit/cluster/tickets/test_standby.py::test_a_silent_worker_is_cut_off_until_its_long_task_ends",
+    ),
+)
+
+MUTANTS = (
+    *_FAILOVER,
+    *_JOURNAL,
+    *_DIRECTORY,
+    *_START,
+    *_SNAPSHOTS,
+    *_APPLYING,
+    *_REPLAY,
+    *_WIRE,
+    *_BACKUP,
+    *_RECOVERY,
+    *_FORMATS,
+)

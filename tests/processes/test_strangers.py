@@ -59,6 +59,8 @@ def test_a_load_balancer_needs_no_token(without_token: grpc.Channel) -> None:
     check = HealthStub(without_token).Check
     eventually(lambda: check(HealthCheckRequest(), SECONDS_MAX).status == HealthCheckResponse.SERVING, "it is ready")
     assert status_without_a_request(without_token, HEALTH + "Check") is grpc.StatusCode.OK
+    _, call = check.with_call(HealthCheckRequest(), SECONDS_MAX)
+    assert dict(call.trailing_metadata())["konik-cluster"].isalnum()  # The id, without addresses.
 
 
 def test_nor_is_a_body_waited_for_by_http(ports: Ports) -> None:

@@ -45,6 +45,10 @@ async def test_a_worker_that_only_partition_0_knows_serves_all_partitions(cluste
     cluster.wait(30)
     assert not await incidents(cluster)
     assert (await view(cluster)).results[0].queues[0].workers == ["old"]
+    move = ResolveIncidentRequest(queues={"task": "work"}, action="MOVE", to_queue="other")
+    commands.finish(cluster, call(cluster, "ResolveIncident", move, BulkJob))
+    cluster.wait(30)
+    assert "only the default queue" in (await incidents(cluster))[0].pattern
 
 
 @in_simulated_time

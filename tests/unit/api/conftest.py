@@ -27,6 +27,7 @@ from konik.cluster.gateway.router import Router
 from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.operations import replica as operations
 from konik.cluster.operations.administration import Administration
+from konik.cluster.partitions.heartbeats import Heartbeats
 from konik.cluster.partitions.local import LocalPartition
 from konik.statemachine.entry import Delivery, Result, ok, refused
 from konik.statemachine.registry import METHODS
@@ -71,6 +72,9 @@ class FakeStream:
 
     def give_back(self, delivery: Delivery) -> None:
         self.given_back.append(delivery)
+
+    def withdraw(self) -> None:
+        del self.asked[len(self.was_written) :]
 
     def close_if_superseded(self) -> list[PollTaskRequest] | None:
         return self.asked[len(self.was_written) :] if self.is_superseded else None
@@ -130,6 +134,8 @@ class FakeServing:
         self.opened = asyncio.Event()
         self.state = MemoryView()
         self.machine, self.callers = SimpleNamespace(routing=SINGLE), self
+        self.heartbeat: tuple[str, float] | None = None
+        """The node and the age of every worker's latest heartbeat."""
         self.cancellations = Cancellations(self.state)
         self.transfers: list[str | None] = []
         self.backup: FakeBackup | None = None
@@ -160,6 +166,9 @@ class FakeServing:
         if request in self.forbidden:
             return refused(Code.PERMISSION_DENIED, "not this one")
         return self.refusals.popleft() if self.refusals else None
+
+    async def heartbeats(self, partitions, workers):
+        return Heartbeats(["n1"], [self.heartbeat] * len(workers))
 
     async def catch_up(self, tenant: str) -> Result | None:
         """From here on it has everything, or `late` says why not."""
@@ -222,7 +231,10 @@ def routed(serving: FakeServing) -> Router:
     )
     node: Any = SimpleNamespace(config=config, services=serving, store=serving.state)
     node.status, node.transfer_leadership = serving.status, serving.transfer_leadership
-    with patch("konik.cluster.partitions.local.Frontend", return_value=serving):
+    with (
+        patch("konik.cluster.partitions.local.Frontend", return_value=serving),
+        patch("konik.cluster.partitions.heartbeats.read", serving.heartbeats),
+    ):
         return Router(ClusterPartitions(config, LocalPartition(node)))
 
 

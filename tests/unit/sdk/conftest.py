@@ -41,6 +41,7 @@ class Node:
         self.calls: list[tuple[str, bytes, dict[str, str]]] = []
         self.address = ""
         self.leader: str | None = None
+        self.cluster: str | None = None
         self._server: Any = None
 
     def service(self, details: Any) -> Any:
@@ -51,7 +52,8 @@ class Node:
         async def answer(request: bytes, context: Any) -> bytes:
             self.calls.append((name, request, dict(context.invocation_metadata())))
             leader = () if self.leader is None else (("konik-leader", self.leader),)
-            context.set_trailing_metadata((("konik-time", NOW_MS), *leader))
+            cluster = () if self.cluster is None else (("konik-cluster", self.cluster),)
+            context.set_trailing_metadata((("konik-time", NOW_MS), *leader, *cluster))
             if name not in self.answers:
                 return b""
             return await self.answers[name](request, context)

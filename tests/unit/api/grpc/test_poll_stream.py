@@ -1,14 +1,17 @@
 """Streams of task workers: how tasks get onto them, and how they end."""
 
 import asyncio
+from types import SimpleNamespace
 
 import grpc
 import pytest
 
 from konik.api.pb.ids_pb2 import TaskDefId
-from konik.api.pb.task_requests_pb2 import PollTaskRequest
+from konik.api.pb.task_requests_pb2 import PollTaskRequest, PollTaskResponse, ReportTaskRun
+from konik.cluster.tickets import standby
 from konik.statemachine.entry import Delivery, refused
 from konik.statemachine.rejection import Code
+from tests.polling import until
 from tests.unit.api.conftest import task_in
 
 pytestmark = pytest.mark.asyncio
@@ -172,3 +175,24 @@ async def test_an_unexpected_error_ends_the_stream_and_shows_nothing_of_itself(s
     call = client.poll()
     assert await how_it_ends(call) is grpc.StatusCode.INTERNAL
     assert "secret" not in await call.details()
+
+
+async def test_a_silent_worker_gets_one_trial_and_its_other_polls_wait_for_the_report(serving, client, monkeypatch):
+    serving.heartbeat, watches = ("lost", 1_000), []
+    monkeypatch.setattr(standby, "CHECK_SECONDS", 0.01)
+    monkeypatch.setattr(standby, "TRIAL_WAIT_SECONDS", 0)
+    serving.backlogs = SimpleNamespace(watch=watches.append, forget=watches.remove)
+    call = client.poll()
+    for _ in range(2):
+        await call.write(REQUEST)
+    await until(lambda: watches and not serving.streams[0].asked)
+    stream = serving.streams[0]
+    watches[0].report(2)
+    await stream.until(lambda: len(stream.asked) == 2)
+    stream.bring("trial")
+    stream.bring("second")
+    trial = PollTaskResponse.FromString(await call.read()).result
+    await until(lambda: stream.given_back and not stream.outstanding)
+    await client.call("ReportTask", ReportTaskRun(task_run_id=trial.task_run_id).SerializeToString())
+    await stream.until(lambda: stream.outstanding == 1)
+    call.cancel()

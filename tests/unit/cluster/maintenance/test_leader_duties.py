@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from konik.api.pb.internal_pb2 import ConfigureCluster, ForgetNode, LoseNode, RaiseVersion, SetRandomSecret
+from konik.api.pb.internal_pb2 import ConfigureCluster, ForgetNode, Founding, LoseNode, RaiseVersion, SetRandomSecret
 from konik.cluster.callers.proposer import Done
 from konik.cluster.clock import LeaderClock
 from konik.cluster.consensus.network import Peer
@@ -59,7 +59,7 @@ class Proposer:
 
 
 class World:
-    def __init__(self, clock: HandClock) -> None:
+    def __init__(self, clock: HandClock, cluster_name: str = "") -> None:
         self.clock, self.view, self.applier, self.proposer = clock, View(), Applier(), Proposer(clock, Machine())
         self.view[version.KEY] = keys.number(KNOWN)
         self.view[meta.TIME_KEY] = keys.long(1)
@@ -82,6 +82,7 @@ class World:
                 node: nonce and Peer(nonce, self.versions.get(node, KNOWN)) for node, nonce in self.processes.items()
             },
             self,  # type: ignore[arg-type]  # for what it asks of the members
+            cluster_name=cluster_name,
         )
 
     def name_founders(self) -> None:
@@ -321,3 +322,18 @@ def test_members_are_looked_after_for_as_long_as_this_node_leads(world: World, c
     world.duties.follow()
     clock.advance(1.0)
     assert world.looks == world.names == looks
+
+
+@pytest.mark.parametrize(
+    ("time_ms", "offered", "stored", "origins"),
+    [(0, 6, "", [Founding.EMPTY]), (1, 6, "", [Founding.UPGRADED]), (1, 5, "", []), (1, 6, "shop", [])],
+)
+def test_a_founding_is_proposed_once_with_version_6(time_ms, offered, stored, origins):
+    world = World(HandClock(), "shop")
+    world.view.update({version.KEY: keys.number(5), meta.TIME_KEY: keys.long(time_ms)})
+    world.view[meta.FOUNDING_KEY] = Founding(name=stored).SerializeToString()
+    world.versions["a"] = offered
+    world.duties.lead()
+    world.clock.advance(1)
+    proposed = (Founding.FromString(raw) for method, raw in world.submitted if method == "konik.RecordFounding")
+    assert [each.origin for each in proposed] == origins
