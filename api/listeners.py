@@ -6,7 +6,7 @@ from functools import partial
 
 import structlog
 from starlette.applications import Starlette
-from starlette.routing import Route
+from starlette.routing import BaseRoute, Route
 
 from konik.api.auth import visitors
 from konik.api.auth.callers import Identify, Listener, as_anonymous, by_certificate
@@ -20,6 +20,8 @@ from konik.api.grpc.unary import Unary
 from konik.api.http import console
 from konik.api.http.connect import Connect, Follow
 from konik.api.http.event_source import EventSources
+from konik.api.http.origins import Origins
+from konik.api.http.plain.dispatch import PlainRoutes
 from konik.api.http.server import CALLERS_MAX, Http
 from konik.api.runtime import client_budget
 from konik.cluster.config import Config, ListenerConfig
@@ -61,13 +63,13 @@ class Server:
             self._ports.append(
                 self._port(settings, Listener(_identify(settings), _own_address(config, settings.listen)))
             )
-        self.local_routes: list[Route] = []
+        self.local_routes: list[BaseRoute] = []
         """The console and API routes of the HTTP port. Empty unless local callers also have plaintext gRPC."""
         # These routes authenticate nobody, so they must give local callers no more than plaintext gRPC already does.
         if config.http is not None and config.http.is_loopback and plain is not None:
-            connect = self._connect(Listener(unverified, _own_address(config, plain)), is_local_only=True)
+            api = self._api(Listener(unverified, _own_address(config, plain)), Origins(is_local_only=True))
             self.local_routes += [visitors.LOGIN] if visitors.are_allowed else []
-            self.local_routes += [*console.routes(), EventSources(router, CALLERS_MAX // 4).route, connect]
+            self.local_routes += [*console.routes(), EventSources(router, CALLERS_MAX // 4).route, *api]
 
     def _handlers(self, listener: Listener) -> Handlers:
         return handlers(self._serving, self._admin(listener), listener)
@@ -75,10 +77,10 @@ class Server:
     def _admin(self, listener: Listener) -> AdminService:
         return AdminService(self._administration, self._serving, listener)
 
-    def _connect(self, listener: Listener, *, is_local_only: bool = False) -> Route:
+    def _api(self, listener: Listener, origins: Origins) -> list[BaseRoute]:
         follows = followed(self._serving, self._admin(listener), listener)
-        served = self._handlers(listener)
-        return Connect(served, follows, listener.identify, is_local_only=is_local_only).route
+        connect = Connect(self._handlers(listener), follows, listener.identify, origins)
+        return origins.shared([PlainRoutes(self._serving, listener, origins), connect.route])
 
     def _port(self, settings: ListenerConfig, listener: Listener) -> "Port | Http":
         certificates = Certificates(settings)
@@ -90,7 +92,8 @@ class Server:
             credentials = certificates.credentials()
             return Port(settings.listen, credentials, served, self._connections_max, interceptors, self._announcement)
         sources = EventSources(self._serving, self._connections_max // 2)
-        application = Starlette(routes=[*console.routes(), *_login(settings), sources.route, self._connect(listener)])
+        api = self._api(listener, Origins(settings.allowed_origins))
+        application = Starlette(routes=[*console.routes(), *_login(settings), sources.route, *api])
         limits = self._connections_max, ANSWER_SECONDS_MAX
         return Http(settings.listen, application, CLIENTS, certificates.context(), *limits)
 

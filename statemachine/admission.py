@@ -151,7 +151,8 @@ _FIELDS_BY_LIMIT: Final = {
         BulkDeleteWfRun.wf_spec_name ResolveIncidentRequest.wf_spec_name
         UserTaskNode.user_task_def_name RunChildWfNode.wf_spec_name RunChildWfNode.inputs[] Restart.inputs[]
         RunChildWfNode.passed[] RunChildWfNode.defaulted[]
-        WfSpec.ParentWfSpecReference.wf_spec_name
+        WfSpec.ParentWfSpecReference.wf_spec_name ConvertInputsRequest.wf_spec_name ConvertAnswerRequest.name
+        GetOutcomeRequest.wf_spec_name GetOutcomeRequest.request_guid
         PutWorkflowMigrationPlanRequest.thread_migrations[] ThreadMigrationPlanRequest.new_thread_name
         ThreadMigrationPlanRequest.node_migrations[] NodeMigrationPlan.new_node_name
         ApplyWorkflowMigrationPlanRequest.migration_vars_by_thread[] MigrationVars.var_assignment_by_var_name[]
@@ -174,7 +175,10 @@ _FIELDS_BY_LIMIT: Final = {
         ListSchemasRequest.prefix
     """,
     START_BYTES_MAX: "RunWfsRequest.Start.request",
-    JSON_BYTES_MAX: "VariableValue.json_obj VariableValue.json_arr",
+    JSON_BYTES_MAX: """
+        VariableValue.json_obj VariableValue.json_arr
+        ConvertInputsRequest.json ConvertEventRequest.json ConvertAnswerRequest.json
+    """,
     FILTER_ITEMS_MAX: """
         SearchWfRunRequest.variable_filters SearchWfRunRequest.input_filters SearchWfRunRequest.statuses
         ListThreadRunsRequest.statuses RepairAction.Migrate.accept RepairAction.Assign.variables

@@ -15,7 +15,7 @@ from google.protobuf.empty_pb2 import Empty
 from xxhash import xxh3_64_digest
 
 from konik.api.pb.internal_pb2 import Timer
-from konik.statemachine import limits
+from konik.statemachine import idempotency, limits
 from konik.statemachine.context import Context
 from konik.statemachine.entry import DONE, ClientId, Command, CommandId, Process, Result, refused
 from konik.statemachine.partitions import surveys
@@ -27,6 +27,8 @@ from konik.statemachine.timing import batches, timers
 from konik.statemachine.topology import routing
 
 NONCE_BYTES = 16
+
+TOO_OLD = refused(Code.ABORTED, "the request id is too old: whether it was run is no longer known")
 
 _COMPUTED_KEYS_MAX = 10_000
 
@@ -89,6 +91,8 @@ def _is_forgotten(view: View, id: CommandId) -> bool:
 
 
 def _recall_client(view: View, command: Command, id: ClientId, now_ms: int) -> Result | None:
+    if not id.created_ms and (key := idempotency.key_of(view, command)):
+        return idempotency.recall(view, command, key)
     if id.created_ms > now_ms + limits.CLIENT_ID_AHEAD_MS_MAX:
         return refused(
             Code.INVALID_ARGUMENT,
@@ -98,7 +102,7 @@ def _recall_client(view: View, command: Command, id: ClientId, now_ms: int) -> R
     if known is not None:
         return _unpack(command, known)
     if id.created_ms < _client_floor(view, command.tenant, now_ms):
-        return refused(Code.ABORTED, "the request id is too old: whether it was run is no longer known")
+        return TOO_OLD
     return None
 
 
@@ -110,6 +114,9 @@ def remember(view: View, command: Command, result: Result, now_ms: int) -> None:
     packed = _pack(command, result)
     if command.client_id is None or routing.refused_slot(result) is not None:
         view.put(_result_key(command.id), packed)
+    elif not command.client_id.created_ms and (key := idempotency.key_of(view, command)):
+        view.put(_result_key(command.id), packed)
+        idempotency.remember(view, command, key, result, now_ms)
     else:
         _remember_client(view, command, command.client_id, packed, now_ms)
 

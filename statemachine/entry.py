@@ -105,6 +105,27 @@ class ClientId(NamedTuple):
     created_ms: int
 
 
+class IdempotencyKey(NamedTuple):
+    """A client id without a creation time. See `idempotency.py`. No header can have the NUL that marks it."""
+
+    name: str
+    """Stands for the caller's key and the request's target. It alone decides the partition of a new run."""
+    fingerprint: str
+    """Stands for the rest of the HTTP request. The command's bytes would not do, because a deploy can change them."""
+    only_recalls: bool = False
+    """The command never runs, and only asks for the result of an earlier one."""
+
+    @classmethod
+    def of(cls, id: ClientId) -> "IdempotencyKey | None":
+        if id.created_ms or len(parts := id.text.split("\0")) != len(cls._fields):
+            return None
+        return cls(parts[0], parts[1], bool(parts[2]))
+
+    @property
+    def client_id(self) -> ClientId:
+        return ClientId("\0".join((self.name, self.fingerprint, "?" if self.only_recalls else "")), 0)
+
+
 class Command(NamedTuple):
     """A request as it was received: the method's name, the caller, and the serialised request message."""
 

@@ -316,7 +316,7 @@ FUEL_PER_INPUT_CHECK = 30_000
 """For decoding the inputs of a start before it is accepted. The run checks those that need more."""
 
 FUEL_PER_EVENT_CHECK = 200_000
-"""For one CheckEvent, which accepts the parts that it does not reach."""
+"""For one CheckEvent or conversion of plain JSON, which accepts the parts that it does not reach."""
 
 EVENT_RECEIVERS_BYTES_MAX = 1_000_000
 """The WfSpecs that one CheckEvent links. It leaves out the oldest versions."""
@@ -511,6 +511,9 @@ CLIENT_ID_AGE_MS_MAX = 600_000
 
 CLIENT_ID_AHEAD_MS_MAX = 0
 """How far ahead of entry time the creation time of such an id may be."""
+
+IDEMPOTENCY_KEY_MS = 24 * 3_600_000
+"""How long the `Idempotency-Key` of an HTTP request is kept after its success."""
 
 CLIENT_IDS_PER_TENANT_MAX = 100_000
 CLIENT_IDS_EXPIRED_PER_COMMAND = 4

@@ -189,6 +189,7 @@ _ADDED_IN_5: Final = {
 }
 
 _ADDED_IN_6: Final = {
+    "RunWfRequest": "if_version",
     "Founding": "id name origin predecessor",
     "UserTaskNode": "title shown hidden initial excluded distinct escalations",
     "UserTaskEscalationDef": "delay_seconds user_id user_group",

@@ -425,6 +425,8 @@ FOUNDINGS: Final = Change(6)
 """A cluster stores a random id, and a restored cluster replaces it."""
 PLAIN_WORKERS: Final = Change(6)
 """A heartbeat records its node. A worker without extensions counts only for the default queue and first revision."""
+IDEMPOTENCY_KEYS: Final = Change(6)
+"""A client id can be the `Idempotency-Key` of an HTTP request."""
 
 
 class UnknownVersion(Exception):

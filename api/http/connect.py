@@ -8,15 +8,12 @@ are the same. See https://connectrpc.com/docs/protocol.
 
 import asyncio
 import base64
-import gzip
-import io
 import json
 import struct
-import zlib
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import aclosing
 from functools import partial
-from typing import Any, Final, NoReturn, cast
+from typing import Any, Final, cast
 
 import grpc
 from google.protobuf.message import Message
@@ -31,9 +28,21 @@ from konik.api.auth.callers import Identify, as_anonymous
 from konik.api.auth.token_gate import authentication_error
 from konik.api.grpc.methods import SERVICES
 from konik.api.grpc.reflection import ADDITIONS, OWN_PACKAGE, wire_path
+from konik.api.http.calls import (
+    GZIP,
+    HEADERS,
+    HTTP_STATUS,
+    IDENTITY,
+    HttpContext,
+    Refused,
+    Trailers,
+    content_type,
+    decompressed,
+    read_body,
+    until_disconnect,
+)
 from konik.api.http.json_messages import InvalidJson, from_json, to_json
-from konik.api.http.origins import is_address, is_cross_origin
-from konik.api.http.server import CERTIFICATE
+from konik.api.http.origins import SAME_ORIGIN, Origins
 from konik.api.responses import DETAILS, STATUS_CODES, RpcContext
 from konik.cluster.replica.frontend import DRAINING
 from konik.statemachine.entry import Result
@@ -42,14 +51,11 @@ from konik.statemachine.rejection import Code
 JSON, BINARY = "application/json", "application/proto"
 JSON_STREAM = "application/connect+json"
 STREAMED = JSON_STREAM, "application/connect+proto"
-IDENTITY, GZIP = "identity", "gzip"
 
 ENVELOPE: Final = struct.Struct(">BI")
 """The flags and the length that precede each message of a Connect stream."""
 COMPRESSED, END_OF_STREAM = 1, 2
 
-BODY_BYTES_MAX: Final = 2 << 20
-"""Parsing JSON of this size takes tens of milliseconds, during which the node does nothing else."""
 INLINE_BYTES_MAX: Final = 32 << 10
 """Larger messages are converted in a thread, so that the event loop keeps running."""
 
@@ -58,28 +64,8 @@ FOLLOWERS_MAX: Final = 50
 """The limit for live queries on one port. Its other connections stay free for calls and probes."""
 KEEPALIVE_SECONDS = 15.0
 
-TIMEOUT: Final = "connect-timeout-ms"
 PROTOCOL_VERSION: Final = "connect-protocol-version"
 """Connect clients send this header with every call."""
-
-HTTP_STATUS: Final[Mapping[grpc.StatusCode, int]] = {
-    grpc.StatusCode.CANCELLED: 499,
-    grpc.StatusCode.UNKNOWN: 500,
-    grpc.StatusCode.INVALID_ARGUMENT: 400,
-    grpc.StatusCode.DEADLINE_EXCEEDED: 504,
-    grpc.StatusCode.NOT_FOUND: 404,
-    grpc.StatusCode.ALREADY_EXISTS: 409,
-    grpc.StatusCode.PERMISSION_DENIED: 403,
-    grpc.StatusCode.RESOURCE_EXHAUSTED: 429,
-    grpc.StatusCode.FAILED_PRECONDITION: 400,
-    grpc.StatusCode.ABORTED: 409,
-    grpc.StatusCode.OUT_OF_RANGE: 400,
-    grpc.StatusCode.UNIMPLEMENTED: 501,
-    grpc.StatusCode.INTERNAL: 500,
-    grpc.StatusCode.UNAVAILABLE: 503,
-    grpc.StatusCode.DATA_LOSS: 500,
-    grpc.StatusCode.UNAUTHENTICATED: 401,
-}
 
 Serve = Callable[[bytes, RpcContext], Awaitable[bytes]]
 """Answers one method, from bytes to bytes."""
@@ -90,61 +76,11 @@ Stream = Callable[[bytes, RpcContext], Awaitable[None]]
 Follow = Callable[[bytes, RpcContext], AsyncGenerator[Result]]
 """Yields a query's result and every update of it, until the first refusal."""
 
-Trailers = tuple[tuple[str, str | bytes], ...]
-
 SERVED: Final = SERVICES | {
     each.full_name: each for file in ADDITIONS if file.package == OWN_PACKAGE for each in file.services_by_name.values()
 }
 """Every service that reflection lists, except gRPC's own."""
 _METHODS: Final = {f"/{name}/{each.name}": each for name, service in SERVED.items() for each in service.methods}
-
-
-class _Refused(Exception):
-    """The call has ended with a status."""
-
-    def __init__(self, code: grpc.StatusCode, message: str, trailers: Trailers = ()) -> None:
-        super().__init__(code, message)
-        self.code, self.message, self.trailers = code, message, trailers
-
-
-class _Context:
-    """The part of gRPC's ServicerContext that the handlers use, implemented for an HTTP request."""
-
-    def __init__(self, request: Request) -> None:
-        self._request = request
-        self._ends_at: float | None = None
-        self.written = asyncio.Queue[bytes](maxsize=1)
-        self.trailers: Trailers = ()
-        if TIMEOUT in request.headers:
-            given = request.headers[TIMEOUT]
-            if not given.isdecimal() or len(given) > 10:
-                raise _Refused(grpc.StatusCode.INVALID_ARGUMENT, f"{TIMEOUT} is a number of milliseconds")
-            self._ends_at = asyncio.get_running_loop().time() + int(given) / 1000
-
-    def invocation_metadata(self) -> list[tuple[str, str]]:
-        return self._request.headers.items()
-
-    def auth_context(self) -> dict[str, list[bytes]]:
-        """Describes the client's certificate as gRPC does."""
-        shown: dict[str, list[bytes]] = self._request.scope["state"].get(CERTIFICATE, {})
-        return shown
-
-    def peer(self) -> str:
-        client = self._request.client
-        return "" if client is None else f"{'ipv6:[%s]' if ':' in client.host else 'ipv4:%s'}:%d" % tuple(client)
-
-    def time_remaining(self) -> float | None:
-        return None if self._ends_at is None else max(0.0, self._ends_at - asyncio.get_running_loop().time())
-
-    async def write(self, answer: bytes) -> None:
-        """Returns once the caller has read the previous message."""
-        await self.written.put(answer)
-
-    def set_trailing_metadata(self, trailers: Trailers) -> None:
-        self.trailers = trailers
-
-    async def abort(self, code: grpc.StatusCode, details: str = "", trailing_metadata: Trailers = ()) -> NoReturn:
-        raise _Refused(code, details, trailing_metadata)
 
 
 class Connect:
@@ -155,13 +91,11 @@ class Connect:
         served: Mapping[str, Any],
         followed: Mapping[str, Follow],
         identify: Identify = as_anonymous,
-        *,
-        is_local_only: bool = False,
+        origins: Origins = SAME_ORIGIN,
     ) -> None:
         """`served` maps paths to gRPC handlers, and `followed` to live queries.
 
-        `identify` runs before the body is read. `is_local_only` marks a port that trusts every local caller. Such a
-        port refuses host names, so that a web page in a local browser cannot reach it through DNS rebinding.
+        `identify` runs before the body is read.
         """
         self._served: dict[str, Serve] = {
             path: handler.unary_unary for path, handler in served.items() if handler.unary_unary is not None
@@ -170,7 +104,7 @@ class Connect:
             path: handler.unary_stream for path, handler in served.items() if handler.unary_stream is not None
         }
         self._followed, self._followers = followed, 0
-        self._identify, self._is_for_this_machine = identify, is_local_only
+        self._identify, self._origins = identify, origins
 
     @property
     def route(self) -> Route:
@@ -179,37 +113,32 @@ class Connect:
 
     async def _answer(self, request: Request) -> Response:
         try:
-            self._refuse_other_sites(request)
+            if refusal := self._origins.refusal(request.headers):
+                raise Refused(grpc.StatusCode.PERMISSION_DENIED, refusal)
             return await self._call(request)
-        except _Refused as refused:
-            if (kind := _content_type(request)) in STREAMED:  # A Connect stream always has the HTTP status 200.
+        except Refused as refused:
+            if (kind := content_type(request)) in STREAMED:  # A Connect stream always has the HTTP status 200.
                 return Response(_end_of_stream(refused), headers=_headers(()), media_type=kind)
             return _refusal(refused)
         except ClientDisconnect:
             return Response(status_code=HTTP_STATUS[grpc.StatusCode.CANCELLED])  # the client never receives it
-
-    def _refuse_other_sites(self, request: Request) -> None:
-        if is_cross_origin(request.headers):
-            raise _Refused(grpc.StatusCode.PERMISSION_DENIED, "pages of other sites may not call this API")
-        if self._is_for_this_machine and not is_address(request.headers.get("host", "")):
-            raise _Refused(grpc.StatusCode.PERMISSION_DENIED, "call this port by its address, or as localhost")
 
     async def _call(self, request: Request) -> Response:
         path = wire_path(request.scope["path"])
         method, serve, stream = _METHODS.get(path), self._served.get(path), self._streams.get(path)
         if method is None or (serve is None and stream is None):
             why = "no such method" if method is None else "a stream of requests, for which gRPC is needed"
-            raise _Refused(grpc.StatusCode.UNIMPLEMENTED, f"{path} is {why}")
-        kind, wants_events = _content_type(request), EVENTS in request.headers.get("accept", "")
+            raise Refused(grpc.StatusCode.UNIMPLEMENTED, f"{path} is {why}")
+        kind, wants_events = content_type(request), EVENTS in request.headers.get("accept", "")
         is_enveloped = stream is not None and kind in STREAMED
         if stream is not None and not wants_events and not is_enveloped:
             advice = f"send Accept: {EVENTS}, or use a Connect client"
-            raise _Refused(grpc.StatusCode.UNIMPLEMENTED, f"{path} answers with a stream; {advice}")
+            raise Refused(grpc.StatusCode.UNIMPLEMENTED, f"{path} answers with a stream; {advice}")
         if kind not in (JSON, BINARY) and not is_enveloped:
             return _unsupported_media_type(kind)
-        context = _Context(request)
+        context = HttpContext(request)
         if refusal := await authentication_error(self._identify, path, cast(RpcContext, context)):
-            raise _Refused(STATUS_CODES[int(refusal.code)], refusal.message)
+            raise Refused(STATUS_CODES[int(refusal.code)], refusal.message)
         body = await _message(request, GetMessageClass(method.input_type))
         output = GetMessageClass(method.output_type)
         if is_enveloped:
@@ -217,12 +146,14 @@ class Connect:
         if wants_events:
             return await (self._follow if stream is None else self._stream)(path, body, context, output)
         assert serve is not None
-        answer = await _until_disconnect(request, serve(body, cast(RpcContext, context)), context.time_remaining())
+        answer = await until_disconnect(request, serve(body, cast(RpcContext, context)), context.time_remaining())
         if kind == JSON:
             answer = await _convert(answer, to_json, output)
         return Response(answer, headers=_headers(context.trailers), media_type=kind)
 
-    def _envelopes(self, path: str, body: bytes, context: _Context, media_type: str, kind: type[Message]) -> Response:
+    def _envelopes(
+        self, path: str, body: bytes, context: HttpContext, media_type: str, kind: type[Message]
+    ) -> Response:
         """A Connect stream: one envelope for each message, and a last one with the error if there is one."""
 
         async def envelopes() -> AsyncIterator[bytes]:
@@ -231,14 +162,14 @@ class Connect:
                 async with aclosing(answers):
                     async for answer in answers:
                         yield _envelope(await _convert(answer, to_json, kind) if media_type == JSON_STREAM else answer)
-            except _Refused as refused:
+            except Refused as refused:
                 yield _end_of_stream(refused)
             else:
                 yield _end_of_stream(None)
 
         return StreamingResponse(envelopes(), headers=_headers(()), media_type=media_type)
 
-    async def _stream(self, path: str, body: bytes, context: _Context, kind: type[Message]) -> Response:
+    async def _stream(self, path: str, body: bytes, context: HttpContext, kind: type[Message]) -> Response:
         """Sends each message as an event. A refusal before the first message becomes the HTTP response."""
         answers = _written(self._streams[path](body, cast(RpcContext, context)), context.written)
         first = await anext(answers, None)
@@ -251,25 +182,25 @@ class Connect:
                 try:
                     async for answer in answers:
                         yield _event(await _convert(answer, to_json, kind))
-                except _Refused as refused:
+                except Refused as refused:
                     yield _event(_refusal(refused).body, "error")
 
         return StreamingResponse(events(), headers=_headers(()), media_type=EVENTS)
 
-    async def _follow(self, path: str, body: bytes, context: _Context, kind: type[Message]) -> Response:
+    async def _follow(self, path: str, body: bytes, context: HttpContext, kind: type[Message]) -> Response:
         """Sends the current result and each change as events. An initial refusal becomes the HTTP response."""
         follow = self._followed.get(path)
         if follow is None:
-            raise _Refused(grpc.StatusCode.UNIMPLEMENTED, f"{path} cannot be followed: only queries can")
+            raise Refused(grpc.StatusCode.UNIMPLEMENTED, f"{path} cannot be followed: only queries can")
         if self._followers >= FOLLOWERS_MAX:
-            raise _Refused(grpc.StatusCode.RESOURCE_EXHAUSTED, f"this port already has {FOLLOWERS_MAX} live queries")
+            raise Refused(grpc.StatusCode.RESOURCE_EXHAUSTED, f"this port already has {FOLLOWERS_MAX} live queries")
         results = follow(body, cast(RpcContext, context))
         first = await anext(results, None)
         if first is None:
-            raise _Refused(grpc.StatusCode.UNAVAILABLE, DRAINING.message)
+            raise Refused(grpc.StatusCode.UNAVAILABLE, DRAINING.message)
         if first.code is not Code.OK:
             await results.aclose()
-            raise _Refused(STATUS_CODES[int(first.code)], first.message)
+            raise Refused(STATUS_CODES[int(first.code)], first.message)
 
         async def events() -> AsyncIterator[bytes]:
             self._followers += 1
@@ -315,7 +246,7 @@ async def _events(first: Result, results: AsyncIterator[Result], kind: type[Mess
             if result is None:
                 return
             if result.code is not Code.OK:
-                yield _event(_refusal(_Refused(STATUS_CODES[int(result.code)], result.message)).body, "error")
+                yield _event(_refusal(Refused(STATUS_CODES[int(result.code)], result.message)).body, "error")
                 return
             following = asyncio.ensure_future(anext(results, None))
             if result.body != last:
@@ -330,63 +261,36 @@ def _event(data: bytes | memoryview, name: str = "") -> bytes:
     return (f"event: {name}\n".encode() if name else b"") + b"data: " + bytes(data) + b"\n\n"
 
 
-def _content_type(request: Request) -> str:
-    return request.headers.get("content-type", "").partition(";")[0].strip().lower()
-
-
 async def _message(request: Request, kind: type[Message]) -> bytes:
-    """The request's message, serialised. Raises _Refused."""
-    content_type = _content_type(request)
-    header = "connect-content-encoding" if content_type in STREAMED else "content-encoding"
+    """The request's message, serialised. Raises Refused."""
+    media_type = content_type(request)
+    header = "connect-content-encoding" if media_type in STREAMED else "content-encoding"
     encoding = request.headers.get(header, IDENTITY).strip().lower()
     if encoding not in (IDENTITY, GZIP):
-        raise _Refused(grpc.StatusCode.UNIMPLEMENTED, f"{header} {encoding} is not supported; use {GZIP} or {IDENTITY}")
-    body, is_compressed = await _body(request), encoding == GZIP
-    if content_type in STREAMED:
+        raise Refused(grpc.StatusCode.UNIMPLEMENTED, f"{header} {encoding} is not supported; use {GZIP} or {IDENTITY}")
+    body, is_compressed = await read_body(request), encoding == GZIP
+    if media_type in STREAMED:
         flags, size = ENVELOPE.unpack_from(body) if len(body) >= ENVELOPE.size else (0, -1)
         if size != len(body) - ENVELOPE.size or flags not in (0, COMPRESSED if is_compressed else 0):
-            raise _Refused(grpc.StatusCode.INVALID_ARGUMENT, "the request is not exactly one Connect envelope")
+            raise Refused(grpc.StatusCode.INVALID_ARGUMENT, "the request is not exactly one Connect envelope")
         body, is_compressed = body[ENVELOPE.size :], flags == COMPRESSED
     if is_compressed:
-        body = await asyncio.to_thread(_decompressed, body)
-    if content_type not in (JSON, JSON_STREAM):
+        body = await asyncio.to_thread(decompressed, body)
+    if media_type not in (JSON, JSON_STREAM):
         return body
     # A generated client may be newer than this node. In a handwritten request, an unknown field is more likely a typo.
     convert = partial(from_json, ignore_unknown=PROTOCOL_VERSION in request.headers)
     try:
         return await _convert(body, convert, kind)
     except InvalidJson as error:
-        raise _Refused(grpc.StatusCode.INVALID_ARGUMENT, str(error)) from None
-
-
-async def _body(request: Request) -> bytes:
-    body = bytearray()
-    async for part in request.stream():
-        body += part
-        _check_size(body)
-    return bytes(body)
-
-
-def _decompressed(body: bytes) -> bytes:
-    """Decompresses no more than the limit for a request allows. Raises _Refused."""
-    try:
-        plain = gzip.GzipFile(fileobj=io.BytesIO(body)).read(BODY_BYTES_MAX + 1)
-    except (OSError, EOFError, zlib.error):
-        raise _Refused(grpc.StatusCode.INVALID_ARGUMENT, "the request is not valid gzip data") from None
-    _check_size(plain)
-    return plain
-
-
-def _check_size(body: bytes | bytearray) -> None:
-    if len(body) > BODY_BYTES_MAX:
-        raise _Refused(grpc.StatusCode.RESOURCE_EXHAUSTED, f"a request has {BODY_BYTES_MAX} bytes at most")
+        raise Refused(grpc.StatusCode.INVALID_ARGUMENT, str(error)) from None
 
 
 def _envelope(message: bytes, flags: int = 0) -> bytes:
     return ENVELOPE.pack(flags, len(message)) + message
 
 
-def _end_of_stream(refused: _Refused | None) -> bytes:
+def _end_of_stream(refused: Refused | None) -> bytes:
     return _envelope(json.dumps({} if refused is None else {"error": _error(refused)}).encode(), END_OF_STREAM)
 
 
@@ -396,43 +300,22 @@ async def _convert(given: bytes, convert: Callable[[bytes, type[Message]], bytes
     return await asyncio.to_thread(convert, given, kind)
 
 
-async def _until_disconnect(request: Request, work: Awaitable[bytes], seconds: float | None) -> bytes:
-    """Returns the result of `work`. Cancels it if the caller disconnects or the timeout expires."""
-    working = asyncio.ensure_future(work)
-    leaving = asyncio.ensure_future(_wait_for_disconnect(request))
-    try:
-        await asyncio.wait((working, leaving), timeout=seconds, return_when=asyncio.FIRST_COMPLETED)
-        if working.done():
-            return working.result()
-        if leaving.done():
-            raise ClientDisconnect
-        raise _Refused(grpc.StatusCode.DEADLINE_EXCEEDED, f"the call did not finish within its {TIMEOUT}")
-    finally:
-        working.cancel()
-        leaving.cancel()
-
-
-async def _wait_for_disconnect(request: Request) -> None:
-    while (await request.receive())["type"] != "http.disconnect":
-        pass
-
-
 def _headers(trailers: Trailers) -> dict[str, str]:
     kept = {f"trailer-{key}": value for key, value in trailers if isinstance(value, str)}
-    return kept | {"cache-control": "no-store", "x-content-type-options": "nosniff"}
+    return kept | HEADERS
 
 
-def _refusal(refused: _Refused) -> Response:
+def _refusal(refused: Refused) -> Response:
     return JSONResponse(_error(refused), HTTP_STATUS[refused.code], _headers(refused.trailers))
 
 
 def _unsupported_media_type(kind: str) -> Response:
     problem = f"the content type {kind} is not supported here" if kind else "the request has no content type"
-    refused = _Refused(grpc.StatusCode.INVALID_ARGUMENT, f"{problem}; send Content-Type: {JSON} or {BINARY}")
+    refused = Refused(grpc.StatusCode.INVALID_ARGUMENT, f"{problem}; send Content-Type: {JSON} or {BINARY}")
     return JSONResponse(_error(refused), 415, _headers(()) | {"accept-post": f"{JSON}, {BINARY}"})
 
 
-def _error(refused: _Refused) -> dict[str, object]:
+def _error(refused: Refused) -> dict[str, object]:
     name = "canceled" if refused.code is grpc.StatusCode.CANCELLED else refused.code.name.lower()
     content: dict[str, object] = {"code": name, "message": refused.message}
     for key, value in refused.trailers:

@@ -12,7 +12,7 @@ from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, generate_l
 from starlette.applications import Starlette
 from starlette.requests import Request
 from starlette.responses import JSONResponse, PlainTextResponse, Response
-from starlette.routing import Route
+from starlette.routing import BaseRoute, Route
 
 from konik.api.pb.cluster_pb2 import HealthReport, Problem
 from konik.api.telemetry.metrics import NodeCollector, Scrape, registry
@@ -26,7 +26,7 @@ Pages = Mapping[str, Callable[[Request], Awaitable[Response]]]
 """The handler of each path."""
 
 
-def application(pages: Pages, others: Sequence[Route] = ()) -> Starlette:
+def application(pages: Pages, others: Sequence[BaseRoute] = ()) -> Starlette:
     """Builds an application from the pages and further routes."""
 
     async def missing(_: Request, __: Exception) -> Response:

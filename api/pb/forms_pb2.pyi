@@ -55,25 +55,29 @@ class FormList(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[_user_task_pb2.UserTaskRun, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., count: _Optional[int] = ..., is_count_capped: bool = ...) -> None: ...
 
 class GetFormRequest(_message.Message):
-    __slots__ = ("user_task_run_id", "scheduled_time", "user_id")
+    __slots__ = ("user_task_run_id", "scheduled_time", "user_id", "with_json")
     USER_TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     SCHEDULED_TIME_FIELD_NUMBER: _ClassVar[int]
     USER_ID_FIELD_NUMBER: _ClassVar[int]
+    WITH_JSON_FIELD_NUMBER: _ClassVar[int]
     user_task_run_id: _ids_pb2.UserTaskRunId
     scheduled_time: _timestamp_pb2.Timestamp
     user_id: str
-    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., user_id: _Optional[str] = ...) -> None: ...
+    with_json: bool
+    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., user_id: _Optional[str] = ..., with_json: bool = ...) -> None: ...
 
 class Form(_message.Message):
-    __slots__ = ("user_task_run", "fields", "schema", "shown_schema", "refusal")
+    __slots__ = ("user_task_run", "fields", "schema", "shown_schema", "refusal", "json")
     USER_TASK_RUN_FIELD_NUMBER: _ClassVar[int]
     FIELDS_FIELD_NUMBER: _ClassVar[int]
     SCHEMA_FIELD_NUMBER: _ClassVar[int]
     SHOWN_SCHEMA_FIELD_NUMBER: _ClassVar[int]
     REFUSAL_FIELD_NUMBER: _ClassVar[int]
+    JSON_FIELD_NUMBER: _ClassVar[int]
     user_task_run: _user_task_pb2.UserTaskRun
     fields: _containers.RepeatedCompositeFieldContainer[_user_task_pb2.UserTaskField]
     schema: str
     shown_schema: str
     refusal: str
-    def __init__(self, user_task_run: _Optional[_Union[_user_task_pb2.UserTaskRun, _Mapping]] = ..., fields: _Optional[_Iterable[_Union[_user_task_pb2.UserTaskField, _Mapping]]] = ..., schema: _Optional[str] = ..., shown_schema: _Optional[str] = ..., refusal: _Optional[str] = ...) -> None: ...
+    json: str
+    def __init__(self, user_task_run: _Optional[_Union[_user_task_pb2.UserTaskRun, _Mapping]] = ..., fields: _Optional[_Iterable[_Union[_user_task_pb2.UserTaskField, _Mapping]]] = ..., schema: _Optional[str] = ..., shown_schema: _Optional[str] = ..., refusal: _Optional[str] = ..., json: _Optional[str] = ...) -> None: ...

@@ -7,10 +7,13 @@ from konik.api.pb import enums_pb2 as _enums_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import incidents_pb2 as _incidents_pb2
 from konik.api.pb import queries_pb2 as _queries_pb2
+from konik.api.pb import run_requests_pb2 as _run_requests_pb2
 from konik.api.pb import scheduled_wf_run_pb2 as _scheduled_wf_run_pb2
 from konik.api.pb import schemas_pb2 as _schemas_pb2
 from konik.api.pb import security_pb2 as _security_pb2
 from konik.api.pb import task_requests_pb2 as _task_requests_pb2
+from konik.api.pb import user_task_pb2 as _user_task_pb2
+from konik.api.pb import values_pb2 as _values_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message

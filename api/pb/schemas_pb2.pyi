@@ -1,3 +1,7 @@
+import datetime
+
+from google.protobuf import timestamp_pb2 as _timestamp_pb2
+from konik.api.pb import enums_pb2 as _enums_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import values_pb2 as _values_pb2
 from google.protobuf.internal import containers as _containers
@@ -102,3 +106,63 @@ class ListedSchema(_message.Message):
     may_send: bool
     may_read: bool
     def __init__(self, kind: _Optional[_Union[ListedSchema.Kind, str]] = ..., name: _Optional[str] = ..., schema: _Optional[str] = ..., may_send: bool = ..., may_read: bool = ...) -> None: ...
+
+class ConvertInputsRequest(_message.Message):
+    __slots__ = ("wf_spec_name", "json", "will_wait")
+    WF_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
+    JSON_FIELD_NUMBER: _ClassVar[int]
+    WILL_WAIT_FIELD_NUMBER: _ClassVar[int]
+    wf_spec_name: str
+    json: str
+    will_wait: bool
+    def __init__(self, wf_spec_name: _Optional[str] = ..., json: _Optional[str] = ..., will_wait: bool = ...) -> None: ...
+
+class ConvertEventRequest(_message.Message):
+    __slots__ = ("external_event_def_id", "json", "wf_run_id")
+    EXTERNAL_EVENT_DEF_ID_FIELD_NUMBER: _ClassVar[int]
+    JSON_FIELD_NUMBER: _ClassVar[int]
+    WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    external_event_def_id: _ids_pb2.ExternalEventDefId
+    json: str
+    wf_run_id: _ids_pb2.WfRunId
+    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., json: _Optional[str] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ...) -> None: ...
+
+class ConvertAnswerRequest(_message.Message):
+    __slots__ = ("user_task_run_id", "scheduled_time", "name", "json")
+    USER_TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    SCHEDULED_TIME_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    JSON_FIELD_NUMBER: _ClassVar[int]
+    user_task_run_id: _ids_pb2.UserTaskRunId
+    scheduled_time: _timestamp_pb2.Timestamp
+    name: str
+    json: str
+    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., name: _Optional[str] = ..., json: _Optional[str] = ...) -> None: ...
+
+class GetOutcomeRequest(_message.Message):
+    __slots__ = ("wf_run_id", "wf_spec_name", "request", "request_guid", "wait")
+    WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    WF_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_GUID_FIELD_NUMBER: _ClassVar[int]
+    WAIT_FIELD_NUMBER: _ClassVar[int]
+    wf_run_id: _ids_pb2.WfRunId
+    wf_spec_name: str
+    request: _ids_pb2.ExternalEventDefId
+    request_guid: str
+    wait: bool
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_name: _Optional[str] = ..., request: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., request_guid: _Optional[str] = ..., wait: bool = ...) -> None: ...
+
+class Outcome(_message.Message):
+    __slots__ = ("status", "is_held", "json", "failure_name", "failure_message")
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    IS_HELD_FIELD_NUMBER: _ClassVar[int]
+    JSON_FIELD_NUMBER: _ClassVar[int]
+    FAILURE_NAME_FIELD_NUMBER: _ClassVar[int]
+    FAILURE_MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    status: _enums_pb2.LHStatus
+    is_held: bool
+    json: str
+    failure_name: str
+    failure_message: str
+    def __init__(self, status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., is_held: bool = ..., json: _Optional[str] = ..., failure_name: _Optional[str] = ..., failure_message: _Optional[str] = ...) -> None: ...

@@ -43,6 +43,7 @@ from konik.cluster.config.types import (
     HeldVersion,
     HostPort,
     Number,
+    Origins,
     Seconds,
 )
 from konik.statemachine import version
@@ -180,6 +181,15 @@ class ListenerConfig(BaseModel):
     key: ExistingFile = Field(description="the certificate's private key")
     client_ca: ExistingFile | None = Field(None, description="clients must present a certificate signed by this CA")
     oauth: OAuth | None = Field(None, description="clients must present a token from this provider")
+    allowed_origins: Origins = Field(
+        (), description="other sites whose pages may call this HTTP listener, such as https://shop.example.com"
+    )
+
+    @model_validator(mode="after")
+    def _origins_need_http(self) -> "ListenerConfig":
+        if self.allowed_origins and self.protocol != "http":
+            raise ValueError('allowed_origins is for browsers, so it needs protocol = "http"')
+        return self
 
     @property
     def knows_callers(self) -> bool:

@@ -1,6 +1,7 @@
 """The types of settings. Each accepts the spellings of `konik.api.inputs`, from the file and from variables alike."""
 
 import os
+import re
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -56,6 +57,20 @@ def _holdable(given: object) -> int:
 
 
 HeldVersion = Annotated[int, BeforeValidator(_holdable)]
+
+
+_ORIGIN = re.compile(r"([a-z][-+.a-z0-9]*)://(?:[-.\w]+|\[[0-9a-f:]+\])(?::[0-9]{1,5})?", re.ASCII)
+
+
+def _origin(given: str) -> str:
+    """Returns it as a browser writes it in the header `Origin`."""
+    if (found := _ORIGIN.fullmatch(given.strip().lower().removesuffix("/"))) is None:
+        raise ValueError(f"{given!r} is not an origin; write one such as https://shop.example.com, without * or a path")
+    return found[0].removesuffix({"http": ":80", "https": ":443"}.get(found[1], ""))
+
+
+Origins = Annotated[tuple[Annotated[str, AfterValidator(_origin)], ...], _parsed(lambda text: text.split(","))]
+"""A list, or a string with commas, as in an environment variable."""
 
 
 def _expanded(path: Path) -> Path:

@@ -21,14 +21,14 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, RUN, WRITE_METADATA
 from konik.api.pb.values_pb2 import Header
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.statemachine import limits, version
+from konik.statemachine import idempotency, limits, version
 from konik.statemachine.commands import events, repetitions
 from konik.statemachine.context import Context
 from konik.statemachine.definitions import latest_key
 from konik.statemachine.names import is_name, is_task_name
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.registry import StoredAnswer, Traits, command
-from konik.statemachine.rejection import Rejection, already_exists, failed_precondition, invalid, not_found
+from konik.statemachine.rejection import Code, Rejection, already_exists, failed_precondition, invalid, not_found
 from konik.statemachine.runs import (
     delays,
     deletion,
@@ -49,7 +49,9 @@ from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
 from konik.statemachine.topology import routing, slots
 from konik.statemachine.values.value import ancestors
 
-_TRACE_PARENT: Final = re.compile(r"00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}")
+OTHER_VERSION: Final = "another version has become the current one, so nothing was started; try again"
+
+TRACE_PARENT: Final = re.compile(r"00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}")
 
 
 @command("RunWf", RunWfRequest, (ACL_WORKFLOW, RUN), "wf_spec_name", traits=Traits(adds_work=True, derives_id=True))
@@ -63,6 +65,7 @@ def start_or_use(
 ) -> StoredAnswer | WfRun:
     check_request(request)
     plan, request = resolved(context, request)
+    require_version(request, plan)
     wf_run = _new_run(request)
     id = wf_run.id
     id.id = request.id if request.HasField("id") else generated_id(context, request)
@@ -92,8 +95,13 @@ def check_request(request: RunWfRequest) -> None:
     if not request.wf_spec_name:
         raise invalid("wf_spec_name is missing")
     _check_id(request)
-    if request.trace_parent and _TRACE_PARENT.fullmatch(request.trace_parent) is None:
+    if request.trace_parent and TRACE_PARENT.fullmatch(request.trace_parent) is None:
         raise invalid("trace_parent is not a W3C traceparent of the form 00-TRACE_ID-SPAN_ID-FLAGS")
+
+
+def require_version(request: RunWfRequest, plan: Plan) -> None:
+    if request.HasField("if_version") and request.if_version != plan.spec.id:
+        raise Rejection(Code.ABORTED, OTHER_VERSION)
 
 
 def converted_inputs(context: Context, plan: Plan, request: RunWfRequest) -> list[str]:
@@ -110,7 +118,9 @@ def generated_id(context: Context, request: RunWfRequest) -> str:
         routing.require_slot(context.txn, slots.of_wf_run(context.tenant, WfRunId(id=routed)))
     if not version.SORTED_IDS.is_active(context.txn):
         return routed
-    return ids.in_this_partition(context, routed)
+    # An Idempotency-Key can be used again once it has expired, but a generated id must never repeat.
+    is_reusable = context.command is not None and idempotency.key_of(context.txn, context.command)
+    return ids.in_this_partition(context, ids.generate(context) if is_reusable else routed)
 
 
 def _new_run(request: RunWfRequest, id: WfRunId | None = None) -> WfRun:

@@ -144,6 +144,14 @@ class Programs:
         return found
 
     @cached_property
+    def sent_types(self) -> dict[exchanges.Key, tree.Json]:
+        """The types of the result, the replies and the failures. A job has only the first, if any."""
+        if "inputs" not in self.document:
+            return {("result", ""): self.typed.document["result"]} if self._of_job_types else {}
+        exchanged = exchanges.exchanged(self._spec, self.document)
+        return {key: each for key, each in exchanged if key[0] in ("result", "reply", "failure")}
+
+    @cached_property
     def restart_arguments(self) -> Callable[[frozenset[str] | None, bool], RestartArguments]:
         """A cached function that analyses the restarts, given the events that a run handled before its last one."""
         return lru_cache(_SETS_OF_HANDLERS_KEPT)(partial(RestartArguments, self._spec, self.document, self.search))

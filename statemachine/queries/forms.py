@@ -1,5 +1,6 @@
 """The queries of an inbox: its lists of forms, the most urgent first, and one form with all that describes it."""
 
+import json
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby, islice
 from operator import itemgetter
@@ -7,6 +8,7 @@ from typing import Final, NamedTuple
 
 from konik.api.pb.forms_pb2 import Form, FormList, GetFormRequest, ListFormsRequest
 from konik.api.pb.ids_pb2 import UserTaskRunId
+from konik.api.pb.schemas_pb2 import ConvertAnswerRequest
 from konik.api.pb.security_pb2 import ACL_USER_TASK, ANSWER, READ
 from konik.api.pb.user_task_pb2 import ASSIGNED, DONE, UNASSIGNED, UserTaskRun, UserTaskRunStatus
 from konik.statemachine import index_backfill, limits
@@ -14,6 +16,8 @@ from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.queries import schemas
 from konik.statemachine.queries.calls import union
+from konik.statemachine.queries.plain_json.outgoing import plain
+from konik.statemachine.queries.plain_json.places import Place
 from konik.statemachine.queries.shared.lookups import get
 from konik.statemachine.queries.shared.pagination import Pair, Scan, between, fill
 from konik.statemachine.registry import Traits, query
@@ -42,9 +46,7 @@ class _Selection(NamedTuple):
 @query("GetForm", GetFormRequest, _READ, "user_task_run_id", traits=Traits(alternatives=(ANSWER,)))
 def get_form(reader: Reader, request: GetFormRequest) -> Form:
     """Raises NOT_FOUND or PERMISSION_DENIED."""
-    task = reader.load(USER_TASK_RUNS, user_task_run_key(reader.tenant, request.user_task_run_id))
-    if task is None or (request.HasField("scheduled_time") and request.scheduled_time != task.scheduled_time):
-        raise not_found("the form no longer exists, because its run or its step was deleted. List the forms again")
+    task = require_form(reader, request)
     people.require_visible(reader, task)
     if (user := request.user_id or reader.principal) != reader.principal:
         reader.require(_READ, task.user_task_def_id.name)
@@ -53,7 +55,26 @@ def get_form(reader: Reader, request: GetFormRequest) -> Form:
     form.schema, form.shown_schema = schemas.of_form(reader, task, definition)
     if task.status in _OPEN:
         form.refusal = four_eyes.refusal(reader, task, people.bound_names(reader, user))
+    if request.with_json:
+        form.json = _as_json(reader, task)
     return form
+
+
+def require_form(reader: Reader, request: GetFormRequest | ConvertAnswerRequest) -> UserTaskRun:
+    task = reader.load(USER_TASK_RUNS, user_task_run_key(reader.tenant, request.user_task_run_id))
+    if task is None or (request.HasField("scheduled_time") and request.scheduled_time != task.scheduled_time):
+        raise not_found("the form no longer exists, because its run or its step was deleted. List the forms again")
+    return task
+
+
+def _as_json(reader: Reader, task: UserTaskRun) -> str:
+    plan, answer, shown = schemas.types_of_form(reader, task)
+    document = {"shown": plain(task.shown, Place.of_value(reader, plan, shown))}
+    values = task.results if task.status == DONE else {**task.initial, **task.results}
+    record = Place.of_value(reader, plan, answer)
+    for key, fields in (("initial", task.initial), ("values", values)):
+        document[key] = {name: plain(fields[name], record.inner(name)) for name in sorted(fields)}
+    return json.dumps(document)
 
 
 @query("ListForms", ListFormsRequest, _READ, traits=Traits(alternatives=(ANSWER,), filters_names=True))

@@ -25,7 +25,7 @@ from konik.statemachine.storage.tables import (
 def await_wf_run(reader: Reader, request: WfRunId) -> WfRun:
     """Returns the WfRun once it has finished. Raises NOT_FOUND, also if it is deleted meanwhile."""
     prefix = keys.wf_run(reader.tenant, request)
-    if _require_run(reader, prefix, request).status not in TERMINAL:
+    if require_run(reader, request).status not in TERMINAL:
         raise not_yet(prefix, f"WfRun {keys.wf_run_text(request)} has not finished")
     return get_wf_run(reader, request)
 
@@ -37,7 +37,7 @@ def await_reply(reader: Reader, request: ExternalEventId) -> ThreadRun:
     Raises NOT_FOUND, or FAILED_PRECONDITION if no handler will start.
     """
     prefix, name = keys.wf_run(reader.tenant, request.wf_run_id), request.external_event_def_id.name
-    wf_run = _require_run(reader, prefix, request.wf_run_id)
+    wf_run = require_run(reader, request.wf_run_id)
     event = get(reader, EXTERNAL_EVENTS, external_event_key(reader.tenant, request))
     if event.HasField("handler_thread_number"):
         key = prefix + inactive_thread_run_part(event.handler_thread_number)
@@ -56,9 +56,9 @@ def _may_be_handled(wf_run: WfRun, event: ExternalEvent) -> bool:
     return wf_run.status not in TERMINAL and (is_queued or not event.claimed)
 
 
-def _require_run(reader: Reader, prefix: bytes, id: WfRunId) -> WfRun:
+def require_run(reader: Reader, id: WfRunId) -> WfRun:
     """A WfRun that is being deleted has no threads, and counts as missing."""
-    wf_run = reader.load(WF_RUNS, prefix + keys.PART_WF_RUN)
+    wf_run = reader.load(WF_RUNS, keys.wf_run(reader.tenant, id) + keys.PART_WF_RUN)
     if wf_run is None or not wf_run.thread_runs:
         raise not_found(f"Couldn't find WfRun {keys.wf_run_text(id)}")
     return wf_run

@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from itertools import groupby, islice, zip_longest
 from operator import attrgetter
+from typing import NamedTuple
 
 from google.protobuf.empty_pb2 import Empty
 
@@ -38,7 +39,7 @@ from konik.statemachine.values.ingest import ingest
 @query("GetWorkflowSchema", WfSpecId, (ACL_WORKFLOW, READ))
 def get_workflow_schema(reader: Reader, request: WfSpecId) -> WorkflowSchema:
     """Describes exactly this version. Raises NOT_FOUND, or FAILED_PRECONDITION if its schemas are too large."""
-    plan = _plan(reader, request)
+    plan = require_plan(reader, request)
     with _within_limit(f"the workflow {plan.name}"):
         return types_of(reader, plan.spec, plan.programs).schema()
 
@@ -63,22 +64,40 @@ def types_of(reader: Reader, spec: WfSpec, programs: Programs) -> workflow_schem
     return workflow_schemas.WorkflowTypes(spec, programs.typed.document, programs.typed.notes, definitions)
 
 
-def of_form(reader: Reader, form: UserTaskRun, definition: UserTaskDef | None) -> tuple[str, str]:
-    """Returns `Form.schema` and `Form.shown_schema`, by the types of the version whose step has asked."""
-    step = reader.load(tables.NODE_RUNS, tables.node_run_key(reader.tenant, form.node_run_id))
-    plan = None if step is None else reader.plan(tables.wf_spec_key(reader.tenant, step.wf_spec_id))
-    schemas, answer = Schemas({}, Notes()), UNKNOWN
+class FormTypes(NamedTuple):
+    """The Python types of a form, in the version whose step has asked."""
+
+    plan: Plan | None = None
+    answer: Json = UNKNOWN
     shown: Json = UNKNOWN
-    if step is not None and plan is not None:
-        schemas = Schemas(plan.programs.document, plan.programs.notes)
-        answer = plan.programs.form_type(step.thread_spec_name, step.node_name)
-        shown = encoded_type(plan.threads[step.thread_spec_name].nodes[step.node_name].node.user_task.shown)
+
+    @property
+    def fields(self) -> dict[str, Json]:
+        match self.answer:
+            case ["record", id, *_] if self.plan is not None:
+                fields = self.plan.programs.document["classes"][id].get("fields", ())
+                return {each.get("key", each["name"]): each.get("type", "any") for each in fields}
+        return {}
+
+
+def types_of_form(reader: Reader, form: UserTaskRun) -> FormTypes:
+    step = reader.load(tables.NODE_RUNS, tables.node_run_key(reader.tenant, form.node_run_id))
+    if step is None or (plan := reader.plan(tables.wf_spec_key(reader.tenant, step.wf_spec_id))) is None:
+        return FormTypes()
+    answer = plan.programs.form_type(step.thread_spec_name, step.node_name)
+    match encoded_type(plan.threads[step.thread_spec_name].nodes[step.node_name].node.user_task.shown):
+        case ["tuple", shown] if shown != "any":
+            return FormTypes(plan, answer, shown)
+    return FormTypes(plan, answer)
+
+
+def of_form(reader: Reader, form: UserTaskRun, definition: UserTaskDef | None) -> tuple[str, str]:
+    """Returns `Form.schema` and `Form.shown_schema`."""
+    plan, answer, shown = types_of_form(reader, form)
+    schemas = Schemas({}, Notes()) if plan is None else Schemas(plan.programs.document, plan.programs.notes)
     with _within_limit(f"the form {form.user_task_def_id.name}"):
         schema = json.dumps(workflow_schemas.of_form(schemas, answer, (definition or UserTaskDef()).fields))
-        match shown:
-            case ["tuple", described] if described != "any":
-                return schema, json.dumps(schemas.of_value(described, is_json=True))
-    return schema, ""
+        return schema, "" if shown == UNKNOWN else json.dumps(schemas.of_value(shown, is_json=True))
 
 
 @contextmanager
@@ -93,9 +112,7 @@ def _within_limit(subject: str) -> Iterator[None]:
 def check_event(reader: Reader, request: CheckEventRequest) -> Empty:
     """Raises NOT_FOUND, or INVALID_ARGUMENT if the content fits none of the types that the receivers give it."""
     name = request.external_event_def_id.name
-    if (definition := _event_def(reader, name)) is None:
-        raise not_found(f"there is no event {name}. Deploy a workflow that waits for it")
-    declared = definition.type_information
+    declared = require_event_def(reader, name).type_information
     try:
         content = ingest(
             request.content, declared.return_type if declared.HasField("return_type") else None, name, reader
@@ -103,8 +120,9 @@ def check_event(reader: Reader, request: CheckEventRequest) -> Empty:
     except InvalidValue as error:
         raise invalid(str(error)) from None
     first: dict[str, str] = {}
+    plans = [require_plan(reader, request.wf_spec_id)] if request.HasField("wf_spec_id") else receivers(reader, name)
     with reader.as_context() as context:
-        for plan in [_plan(reader, request.wf_spec_id)] if request.HasField("wf_spec_id") else _receivers(reader, name):
+        for plan in plans:
             if name in plan.programs.event_types:
                 if not (wrong := engine_of(plan).check_event(context, plan, name, content, request.content)):
                     return Empty()
@@ -114,7 +132,7 @@ def check_event(reader: Reader, request: CheckEventRequest) -> Empty:
     return Empty()
 
 
-def _receivers(reader: Reader, event: str) -> Iterator[Plan]:
+def receivers(reader: Reader, event: str) -> Iterator[Plan]:
     """Yields the versions with a module that may take the event: each workflow's latest, then those before them."""
     prefix = indexes.wf_specs_with_module(reader.tenant, is_deleted=False)
     rows = islice(reader.scan(prefix, keys.after(prefix)), limits.CHECKED_WF_SPECS_MAX)
@@ -124,17 +142,23 @@ def _receivers(reader: Reader, event: str) -> Iterator[Plan]:
     for id in (each for generation in generations for each in generation if each is not None):
         stored = reader.txn.get(tables.wf_spec_key(reader.tenant, id)) or b""
         if is_named := event.encode() in stored:  # This spares the other versions their parsing.
-            yield _plan(reader, id)
+            yield require_plan(reader, id)
         if (left := left - (len(stored) if is_named else len(stored) // 100)) < 0:
             return
 
 
-def _plan(reader: Reader, id: WfSpecId) -> Plan:
+def require_plan(reader: Reader, id: WfSpecId) -> Plan:
     missing = f"there is no workflow {id.name} with the version {id.major_version}.{id.revision}"
     require_natural(id.major_version, id.revision, missing=missing)
     if (plan := reader.plan(tables.wf_spec_key(reader.tenant, id))) is None:
         raise not_found(missing)
     return plan
+
+
+def require_event_def(reader: Reader, name: str) -> ExternalEventDef:
+    if (definition := _event_def(reader, name)) is None:
+        raise not_found(f"there is no event {name}. Deploy a workflow that waits for it")
+    return definition
 
 
 def _event_def(reader: Reader, name: str) -> ExternalEventDef | None:

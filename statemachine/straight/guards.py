@@ -71,7 +71,8 @@ _POLICY: Final = "timeout_seconds exponential_backoff unlimited_retries non_retr
 
 START: Final = Shape(
     RunWfRequest,
-    "wf_spec_name major_version revision task_signature variables id if_exists trace_parent headers answer_with_id",
+    "wf_spec_name major_version revision task_signature variables id if_exists trace_parent headers answer_with_id "
+    "if_version",
 )
 OPTIONS: Final = Shape(TaskOptions, "fields masked defaulted", task=f"queue retries {_POLICY}")
 REPORT: Final = Shape(ReportTaskRun, "task_run_id time status output log_output total_checkpoints")

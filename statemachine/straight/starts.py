@@ -111,6 +111,7 @@ class RunTemplate:
     def store(self, context: Context, request: RunWfRequest) -> tuple[bytes, WfRun]:
         """Returns the run's key prefix and the run. A job then has its call, and a workflow is at its ENTRYPOINT."""
         plan, runs, now, is_named = self.plan, self._runs, timestamp(context.now_ms), request.HasField("id")
+        wf_runs.require_version(request, plan)
         name = request.id if is_named else wf_runs.generated_id(context, request)
         prefix = keys.wf_run_by_text(context.tenant, name)
         if context.txn.get(prefix + keys.PART_WF_RUN) is not None:

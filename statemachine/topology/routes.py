@@ -21,7 +21,8 @@ from konik.api.pb.limits_pb2 import OverrideLimitRequest
 from konik.api.pb.permits_pb2 import LimitId
 from konik.api.pb.queries_pb2 import SearchWfRunRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest, ScheduleWfRequest
-from konik.statemachine.entry import ClientId
+from konik.api.pb.schemas_pb2 import ConvertEventRequest
+from konik.statemachine.entry import ClientId, IdempotencyKey
 from konik.statemachine.storage import keys
 from konik.statemachine.topology import slots
 
@@ -106,6 +107,12 @@ def _preview_migration(tenant: str, request: PreviewMigrationRequest) -> Route:
     return Route(Reach.SLOT, slots.of_wf_run(tenant, request.wf_run_id)) if request.HasField("wf_run_id") else ALL
 
 
+def _convert_event(tenant: str, request: ConvertEventRequest) -> Route:
+    if request.HasField("wf_run_id"):
+        return Route(Reach.SLOT, slots.of_wf_run(tenant, request.wf_run_id))
+    return DEFINITIONS
+
+
 def _override_limit(tenant: str, request: OverrideLimitRequest) -> Route:
     if request.HasField("key"):
         return Route(Reach.SLOT, slots.of_limit(tenant, LimitId(name=request.name, key=request.key)))
@@ -126,6 +133,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
     _run_wf: "RunWf",
     _search_wf_run: "SearchWfRun ListRuns",
     _preview_migration: "PreviewMigration",
+    _convert_event: "ConvertEvent",
     _by(slots.of_wf_run): "GetWfRun AwaitWfRun",
     _by(slots.of_wf_run, "id"): "DeleteWfRun",
     _by(slots.of_wf_run, "wfRun_id"): "ApplyWorkflowMigrationPlan",
@@ -136,14 +144,14 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
     _by(slots.of_wf_run, "wf_run_id"): """
         StopWfRun ResumeWfRun AbortWfRun TerminateWfRun RescueThreadRun GetInactiveThreadRun ListThreadRuns
         GetNodeRun ListNodeRuns GetTaskRun ListTaskRuns GetUserTaskRun ListUserTaskRuns GetVariable ListVariables
-        PutExternalEvent GetExternalEvent ListExternalEvents PutRequest AwaitReply
+        PutExternalEvent GetExternalEvent ListExternalEvents PutRequest AwaitReply GetOutcome
         RepairWfRun GetVariablesAtStep
         GetWorkflowEvent ListWorkflowEvents AwaitWorkflowEvent AwaitWorkflowEvents
         FailWfRun RetryCompensations ListClaims ReadStream GetStreamAddress
     """,
     _by(slots.of_wf_run, "user_task_run_id.wf_run_id"): """
         AssignUserTaskRun CompleteUserTaskRun CancelUserTaskRun SaveUserTaskRunProgress
-        PutUserTaskRunComment EditUserTaskRunComment DeleteUserTaskRunComment GetForm
+        PutUserTaskRunComment EditUserTaskRunComment DeleteUserTaskRunComment GetForm ConvertAnswer
     """,
     # The keys of limits and of correlations, schedules and bulk jobs.
     _override_limit: "OverrideLimit",
@@ -175,7 +183,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
     _always(ANY): """
         GetWfSpec GetLatestWfSpec GetWorkflowMigrationPlan GetTaskDef GetUserTaskDef GetLatestUserTaskDef
         GetStructDef ValidateStructDefEvolution GetExternalEventDef GetWorkflowEventDef GetWorkflowSchema
-        GetTenant GetPrincipal GetQuota Whoami GetCaller GetServerVersion
+        GetTenant GetPrincipal GetQuota Whoami GetCaller GetServerVersion ConvertInputs
     """,
     # Indexes, counts, metric windows and task queues, which each partition keeps for its own objects.
     _always(ALL): """
@@ -202,7 +210,8 @@ _TIME_BYTES: Final = 6
 
 def derived_id(tenant: str, principal: str, client_id: ClientId) -> str:
     """Returns the id whose slot decides the partition of a request that names none."""
-    return id_from(b"".join(map(keys.rare_text, (tenant, principal, client_id.text, str(client_id.created_ms)))))
+    text = key.name if (key := IdempotencyKey.of(client_id)) else client_id.text
+    return id_from(b"".join(map(keys.rare_text, (tenant, principal, text, str(client_id.created_ms)))))
 
 
 def id_from(unique: bytes) -> str:

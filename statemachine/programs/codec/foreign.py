@@ -135,9 +135,8 @@ class Completion:
         return made
 
     def _folded(self, key: str) -> bytes:
-        """Only ASCII letters count, because Unicode's tables depend on Python's version."""
         self.meter.spend(2 + len(key) // TEXT_PER_UNIT)
-        return key.encode(errors="replace").replace(b"_", b"").lower()
+        return folded(key)
 
     def _reads(self, of: WireType, document: Document, dialect: Dialect) -> bool:
         return not isinstance(attempt(self.meter, of.read, document, self.meter, dialect, LAX), Raised)
@@ -160,3 +159,8 @@ class Completion:
         self.misspelt |= best.misspelt
         self.is_misread |= bool(best.misspelt)
         return made
+
+
+def folded(key: str) -> bytes:
+    """Only ASCII letters count, because Unicode's tables depend on Python's version."""
+    return key.encode(errors="replace").replace(b"_", b"").lower()

@@ -331,7 +331,7 @@ def test_a_decision_exists_for_every_table_and_index() -> None:
     """A new table or index must be divided, removed from the child, or listed here as one that both halves keep."""
     kept = {keys.META, keys.TASK_WORKER_GROUP, keys.TASK_WORKER, keys.DEFERRED, keys.DEFECT, keys.RESTING}
     kept |= {keys.SESSION, keys.ENDED_SESSION, keys.SESSION_RESULT, keys.CLIENT_RESULT, keys.CLIENT_RESULT_BY_AGE}
-    kept |= {keys.OUTBOX, keys.WATERMARK, keys.DEFINITION_UPDATE, keys.FEED, keys.DELIVERY}
+    kept |= {keys.OUTBOX, keys.WATERMARK, keys.DEFINITION_UPDATE, keys.FEED, keys.DELIVERY, keys.IDEMPOTENCY_KEY}
     kept |= {keys.WORKER, keys.TASK_SET, keys.SERVED_QUEUE}
     assert keys.OF_EACH_LOG - kept - {keys.COUNT} <= {*belonging.DIVIDED, *fork.PARENT_ONLY}
     of_definitions = ("_WF_SPEC_", "_USER_TASK_DEF", "_STRUCT_DEF", "_MIGRATION_PLAN", "_PRINCIPAL", "_METRIC_WINDOW")

@@ -13,7 +13,7 @@ READERS = {
     "GetInactiveThreadRun ListThreadRuns AwaitWorkflowEvent GetScheduledWfRun SearchScheduledWfRun "
     "GetWorkflowMigrationPlan SearchWorkflowMigrationPlan "
     "SearchWfRun SearchNodeRun SearchVariable SearchWfSpec SearchTaskDef RegisterTaskWorker "
-    "GetRetention ListRetentionChanges GetWorkflowSchema "
+    "GetRetention ListRetentionChanges GetWorkflowSchema GetOutcome "
     "AwaitWfRun AwaitReply AwaitWorkflowEvents CountSteps CountRecentRuns ListIncidents ListIncidentRuns "
     "CountNodeRun GetBulkJob "
     "CancelBulkJob SearchBulkJob ListWfMetrics ListTaskMetrics GetMetricWindow SearchWfMetricWindow "
@@ -32,12 +32,13 @@ READERS = {
 }
 RUNNERS = {
     "ACL_USER_TASK": "CompleteUserTaskRun CancelUserTaskRun SaveUserTaskRunProgress PutUserTaskRunComment "
-    "EditUserTaskRunComment DeleteUserTaskRunComment",
+    "EditUserTaskRunComment DeleteUserTaskRunComment ConvertAnswer",
     "ACL_WORKFLOW": "RunWf StopWfRun ResumeWfRun RescueThreadRun ScheduleWf DeleteScheduledWfRun "
     "PauseSchedule ResumeSchedule TriggerSchedule BackfillSchedule CancelBackfill RefreshTimeZone "
-    "ResolveIncident ApplyWorkflowMigrationPlan AbortWfRun TerminateWfRun",
+    "ResolveIncident ApplyWorkflowMigrationPlan AbortWfRun TerminateWfRun ConvertInputs",
     "ACL_TASK": "ReportTask PutCheckpoint CompleteTask AcquireTaskPermit AwaitTaskPermit ReleaseTaskPermit",
-    "ACL_EXTERNAL_EVENT": "PutExternalEvent PutRequest PutCorrelatedEvent DeleteCorrelatedEvent CheckEvent",
+    "ACL_EXTERNAL_EVENT": "PutExternalEvent PutRequest PutCorrelatedEvent DeleteCorrelatedEvent CheckEvent "
+    "ConvertEvent",
 }
 WRITERS = {
     "ACL_USER_TASK": "PutUserTaskDef DeleteUserTaskDef AssignUserTaskRun",

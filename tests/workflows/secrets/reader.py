@@ -64,7 +64,10 @@ def _requests(kind: type[Message], seen: dict[str, dict[bytes, Message]]) -> Ite
     if name == "ListIncidentRunsRequest":
         yield from (kind(wf_spec_name=each.wf_spec_name, id=each.id) for each in seen["Incident"].values())
     if name == "GetFormRequest":
-        yield from (kind(user_task_run_id=each) for each in seen["UserTaskRunId"].values())
+        yield from (kind(user_task_run_id=each, with_json=True) for each in seen["UserTaskRunId"].values())
+    if name == "GetOutcomeRequest":
+        for each in seen["ExternalEventId"].values():
+            yield kind(wf_run_id=each.wf_run_id, request=each.external_event_def_id, request_guid=each.guid)
     if name == "ListCallsRequest":
         yield from (kind(state=each.number) for each in fields["state"].enum_type.values)
     if name == "ListLimitKeysRequest":

@@ -32,10 +32,16 @@ def of_event(context: Context, plan: Plan, name: str, content: VariableValue, se
     wrong: dict[str, str] = {}
     note, rounded = plan.programs.notes.on_value("event", name), _rounded(context, [sent])
     for described in plan.programs.event_types[name]:
-        fuel = limits.FUEL_PER_EVENT_CHECK - context.fuel
-        if not (wrong := _run(context, plan, described, content, note, rounded, fuel, True).wrong):
+        if not (wrong := of_value(context, plan, described, content, note, rounded)):
             break
     return wrong
+
+
+def of_value(
+    context: Context, plan: Plan, described: Json, value: VariableValue, note: Note, rounded: set[float]
+) -> dict[str, str]:
+    """Like `of_answer`, for a query. All its checks share their fuel."""
+    return _run(context, plan, described, value, note, rounded, limits.FUEL_PER_EVENT_CHECK - context.fuel, True).wrong
 
 
 def of_result(context: Context, plan: Plan, task: DeclaredTask, result: VariableValue) -> dict[str, str]:

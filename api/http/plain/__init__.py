@@ -1,0 +1,1 @@
+"""The plain JSON routes, which translate to the same commands and queries as gRPC."""

@@ -1,0 +1,66 @@
+"""Builds responses. Every error is a problem details object of RFC 9457."""
+
+import json
+import math
+from collections.abc import Mapping
+from http import HTTPStatus
+from typing import Final
+
+from starlette.responses import Response
+
+from konik.api.http.calls import HEADERS, HTTP_STATUS
+from konik.api.programs.http_routes import JSON, PROBLEM_JSON
+from konik.api.responses import STATUS_CODES
+from konik.statemachine import idempotency
+from konik.statemachine.entry import Result, refused
+from konik.statemachine.execution.transactions import TOO_MUCH_WORK
+from konik.statemachine.rejection import Code, fields_of
+
+_BY_CODE: Final = {Code.FAILED_PRECONDITION: HTTPStatus.CONFLICT, Code.ABORTED: HTTPStatus.SERVICE_UNAVAILABLE}
+"""Where the status differs from Connect's. ABORTED includes an unknown outcome, which is no mistake of the caller."""
+_BY_MESSAGE: Final = {
+    idempotency.REUSED.message: HTTPStatus.UNPROCESSABLE_ENTITY,
+    TOO_MUCH_WORK: HTTPStatus.REQUEST_ENTITY_TOO_LARGE,
+}
+
+
+class Problem(Exception):
+    """The request is refused. Without a `status`, the result decides it."""
+
+    def __init__(self, result: Result, status: HTTPStatus | None = None, **headers: str) -> None:
+        super().__init__(result.message)
+        self.result, self._headers = result, headers
+        own = status or _BY_MESSAGE.get(result.message) or _BY_CODE.get(result.code)
+        self.status = own or HTTPStatus(HTTP_STATUS[STATUS_CODES[int(result.code)]])
+
+    @classmethod
+    def of(cls, code: Code, message: str, status: HTTPStatus | None = None, **headers: str) -> "Problem":
+        return cls(refused(code, message), status, **headers)
+
+    @property
+    def is_transient(self) -> bool:
+        return self.status is HTTPStatus.TOO_MANY_REQUESTS or self.status >= HTTPStatus.SERVICE_UNAVAILABLE
+
+    def response(self) -> Response:
+        result, headers = self.result, {**HEADERS, **self._headers}
+        content = {
+            "title": self.status.phrase,
+            "status": self.status.value,
+            "detail": result.message,
+            "code": result.code.name.lower(),
+        }
+        if fields := fields_of(result.code, result.body):
+            content["errors"] = [{"pointer": path, "detail": f"expected {what}"} for path, what in fields.items()]
+        if self.is_transient:
+            headers["retry-after"] = str(math.ceil(result.retry_ms / 1000) or 1)
+        if result.code is Code.UNAUTHENTICATED:
+            headers["www-authenticate"] = "Bearer"
+        return Response(json.dumps(content), self.status, headers, PROBLEM_JSON)
+
+
+def success(content: Mapping[str, object], status: HTTPStatus = HTTPStatus.OK, **headers: str) -> Response:
+    return Response(json.dumps(content, ensure_ascii=False), status, {**HEADERS, **headers}, JSON)
+
+
+def no_content() -> Response:
+    return Response(status_code=HTTPStatus.NO_CONTENT, headers=HEADERS)

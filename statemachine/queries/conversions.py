@@ -1,0 +1,183 @@
+"""The queries behind the plain JSON routes.
+
+A conversion has the permission of the command that it prepares, so a caller that may only start needs no more. It runs
+before the log: a refused value is never stored, and its rules can change without a new version.
+"""
+
+import json
+from collections.abc import Iterable, Iterator
+
+from konik.api.pb.enums_pb2 import COMPLETED
+from konik.api.pb.ids_pb2 import ExternalEventId, NodeRunId
+from konik.api.pb.node_run_pb2 import Failure, NodeRun
+from konik.api.pb.run_requests_pb2 import RunWfRequest
+from konik.api.pb.schemas_pb2 import (
+    ConvertAnswerRequest,
+    ConvertEventRequest,
+    ConvertInputsRequest,
+    GetOutcomeRequest,
+    Outcome,
+)
+from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, ACL_USER_TASK, ACL_WORKFLOW, ANSWER, READ, RUN
+from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest
+from konik.api.pb.values_pb2 import TypeDefinition, VariableValue
+from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
+from konik.api.programs.exchanges import UNKNOWN, Key
+from konik.api.programs.notes import BLANK
+from konik.api.programs.tree import Json
+from konik.statemachine.context import Reader
+from konik.statemachine.definitions import latest_key
+from konik.statemachine.names import TASK_OPTIONS, is_task_name
+from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.programs.codec.checks import pointer
+from konik.statemachine.queries import forms, outcomes, schemas
+from konik.statemachine.queries.plain_json import incoming, outgoing
+from konik.statemachine.queries.plain_json.incoming import Conversion
+from konik.statemachine.queries.plain_json.places import Place
+from konik.statemachine.queries.shared.masks import visible
+from konik.statemachine.registry import Traits, query
+from konik.statemachine.rejection import Rejection, failed_precondition, not_found
+from konik.statemachine.runs import people, standalone, user_tasks, wf_runs
+from konik.statemachine.runs.engine import engine_of
+from konik.statemachine.storage import keys, tables
+from konik.statemachine.values.value import is_null
+
+
+@query("ConvertInputs", ConvertInputsRequest, (ACL_WORKFLOW, RUN), "wf_spec_name")
+def convert_inputs(reader: Reader, request: ConvertInputsRequest) -> RunWfRequest:
+    """Raises NOT_FOUND, or INVALID_ARGUMENT with the wrong fields."""
+    name, given = request.wf_spec_name, incoming.parse_object(reader, request.json)
+    if request.will_wait:
+        reader.require((ACL_WORKFLOW, READ), name)
+    plan, started = _versions(reader, name, list(given))
+    typed, variables = plan.programs.typed, plan.entrypoint.variables
+    inputs = (variables.keys() - {TASK_OPTIONS}).intersection(typed.document.get("inputs", variables))
+    start = RunWfRequest(wf_spec_name=name, if_version=started.spec.id)
+    with reader.as_context() as context:
+        conversion = Conversion(context, plan)
+        conversion.check_names(given, inputs, [x for x, each in variables.items() if each.required], "")
+        for each in filter(inputs.__contains__, given):
+            declared, note = variables[each].var_def.type_def, typed.notes.on_value("input", each)
+            described = typed.document.get("variables", {}).get(each, UNKNOWN)
+            start.variables[each].CopyFrom(conversion.value(given[each], declared, described, pointer("", each), note))
+    if conversion.wrong:
+        raise conversion.refusal(f"the inputs do not fit {name}")
+    return start
+
+
+def _versions(reader: Reader, name: str, inputs: list[str]) -> tuple[Plan, Plan]:
+    """Returns the version that takes the inputs, and the one that RunWf will start. A job's can differ."""
+    if is_task_name(name):
+        blank = RunWfRequest(wf_spec_name=name, variables=dict.fromkeys(inputs, VariableValue()))
+        return standalone.callers_version(reader, name, inputs, ""), standalone.start_of(reader, blank)[0]
+    if (key := latest_key(reader, name)) is None or (plan := reader.plan(key)) is None:
+        raise not_found(f"there is no workflow {name}. Deploy it first")
+    return plan, plan
+
+
+@query("ConvertEvent", ConvertEventRequest, (ACL_EXTERNAL_EVENT, RUN), "external_event_def_id")
+def convert_event(reader: Reader, request: ConvertEventRequest) -> VariableValue:
+    """Raises NOT_FOUND, or INVALID_ARGUMENT if the content fits none of the types that the receivers give it."""
+    name = request.external_event_def_id.name
+    declared = schemas.require_event_def(reader, name).type_information.return_type
+    if request.HasField("wf_run_id"):
+        wf_run = outcomes.require_run(reader, request.wf_run_id)
+        plans = iter([schemas.require_plan(reader, wf_run.wf_spec_id)])
+    else:
+        plans = schemas.receivers(reader, name)
+    first = None
+    with reader.as_context() as context:
+        for plan, described in _readers(plans, name):
+            conversion, note = Conversion(context, plan), plan.programs.notes.on_value("event", name) if plan else BLANK
+            value = conversion.value(incoming.parse(reader, request.json), declared, described, "", note)
+            if not conversion.wrong:
+                return value
+            first = first or conversion
+    assert first is not None
+    raise first.refusal(f"the content does not fit the event {name}")
+
+
+def _readers(plans: Iterable[Plan], event: str) -> Iterator[tuple[Plan | None, Json]]:
+    """Yields each version and type that reads the event. If there is none, only its ExternalEventDef decides."""
+    readers = ((plan, each) for plan in plans for each in plan.programs.event_types.get(event, ()))
+    yield next(readers, (None, UNKNOWN))
+    yield from readers
+
+
+@query(
+    "ConvertAnswer",
+    ConvertAnswerRequest,
+    (ACL_USER_TASK, RUN),
+    "user_task_run_id",
+    traits=Traits(alternatives=(ANSWER,)),
+)
+def convert_answer(reader: Reader, request: ConvertAnswerRequest) -> CompleteUserTaskRunRequest:
+    """Raises NOT_FOUND, PERMISSION_DENIED, FAILED_PRECONDITION, or INVALID_ARGUMENT with the wrong fields."""
+    form = forms.require_form(reader, request)
+    people.acting_name(reader, form, "")
+    if (name := form.user_task_def_id.name) != request.name:
+        raise not_found(f"this is the id of a form {name}, and not of a form {request.name}")
+    key = tables.user_task_def_key(reader.tenant, form.user_task_def_id)
+    if (definition := reader.definition(tables.USER_TASK_DEFS, key)) is None:
+        raise failed_precondition(f"the definition of the form {name} was deleted, so nobody can answer it")
+    given, fields = incoming.parse_object(reader, request.json), {each.name: each for each in definition.fields}
+    answer = CompleteUserTaskRunRequest(user_task_run_id=form.id, scheduled_time=form.scheduled_time)
+    answer.check_constraints = True
+    types = schemas.types_of_form(reader, form)
+    with reader.as_context() as context:
+        conversion, described = Conversion(context, types.plan), types.fields
+        conversion.check_names(given, fields, [x for x, each in fields.items() if each.required], "")
+        for each in filter(fields.__contains__, given):
+            declared = TypeDefinition(primitive_type=fields[each].type)
+            value = conversion.value(given[each], declared, described.get(each, UNKNOWN), pointer("", each))
+            answer.results[each].CopyFrom(value)
+        if form.status in user_tasks.OPEN and (run := wf_runs.find(context, form.id.wf_run_id)) is not None:
+            whole = engine_of(run.plan).check_answer(run, form, answer.results, is_strict=True)
+            conversion.wrong = whole | conversion.wrong
+    if conversion.wrong:
+        raise conversion.refusal(f"the answer does not fit the form {name}")
+    return answer
+
+
+@query("GetOutcome", GetOutcomeRequest, (ACL_WORKFLOW, READ), "wf_run_id")
+def get_outcome(reader: Reader, request: GetOutcomeRequest) -> Outcome:
+    """Raises like AwaitWfRun or AwaitReply."""
+    wf_run = outcomes.require_run(reader, request.wf_run_id)
+    if request.wf_spec_name not in ("", wf_run.wf_spec_id.name):
+        id = keys.wf_run_text(wf_run.id)
+        raise not_found(f"{id} is a run of {wf_run.wf_spec_id.name}, and not of {request.wf_spec_name}")
+    try:
+        if not request.HasField("request"):
+            return _finished(reader, wf_run, outcomes.await_wf_run(reader, wf_run.id).thread_runs[0], ("result", ""))
+        event = ExternalEventId(wf_run_id=wf_run.id, external_event_def_id=request.request, guid=request.request_guid)
+        return _finished(reader, wf_run, outcomes.await_reply(reader, event), ("reply", request.request.name))
+    except Rejection as rejection:
+        if request.wait or not rejection.awaits:
+            raise
+    return Outcome(status=wf_run.status, is_held=wf_run.threads_held > 0)
+
+
+def _finished(reader: Reader, wf_run: WfRun, thread: ThreadRun, output: Key) -> Outcome:
+    plan, outcome = reader.plan(tables.wf_spec_key(reader.tenant, thread.wf_spec_id)), Outcome(status=thread.status)
+
+    def as_json(value: VariableValue, key: Key) -> str:
+        described = UNKNOWN if plan is None else plan.programs.sent_types.get(key) or UNKNOWN
+        return json.dumps(outgoing.plain(value, Place.of_value(reader, plan, described)), ensure_ascii=False)
+
+    if thread.status == COMPLETED:
+        outcome.json = "" if thread.output_masked else as_json(thread.output, output)
+        return outcome
+    failure = visible(_failure(reader, wf_run, thread))
+    outcome.failure_name, outcome.failure_message = failure.failure_name, failure.message
+    if not is_null(failure.content) and not failure.masked:
+        outcome.json = as_json(failure.content, ("failure", next(iter(failure.classes), "")))
+    return outcome
+
+
+def _failure(reader: Reader, wf_run: WfRun, thread: ThreadRun) -> Failure:
+    """In a WfSpec without a module, only the failed step has it."""
+    if (holder := thread if thread.number else wf_run).HasField("failure"):
+        return holder.failure
+    id = NodeRunId(wf_run_id=wf_run.id, thread_run_number=thread.number, position=thread.current_node_position)
+    step = reader.load(tables.NODE_RUNS, tables.node_run_key(reader.tenant, id)) or NodeRun()
+    return step.failures[-1] if step.failures else Failure(failure_name="CHILD_FAILURE", message=thread.error_message)

@@ -1,0 +1,219 @@
+"""Reads plain JSON as the VariableValues of a command, and lets the codec that will read them check them."""
+
+import json
+from base64 import b64decode
+from collections.abc import Collection
+from contextlib import suppress
+from itertools import islice
+from typing import Final, Self
+
+from konik.api.pb.enums_pb2 import BOOL, BYTES, DOUBLE, INT, JSON_ARR, JSON_OBJ, STR, TIMESTAMP, WF_RUN_ID
+from konik.api.pb.values_pb2 import InlineMapDef, TypeDefinition, VariableValue
+from konik.api.programs.exchanges import UNKNOWN
+from konik.api.programs.notes import BLANK, Note
+from konik.api.programs.tree import Json
+from konik.statemachine import limits
+from konik.statemachine.context import Context
+from konik.statemachine.engines.python.live.sessions import checks
+from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.programs.codec import times
+from konik.statemachine.programs.codec.checks import is_kept_by_float, pointer
+from konik.statemachine.programs.codec.foreign import folded
+from konik.statemachine.programs.codec.messages import SCALAR_CASES, RunIdDocument, message_of
+from konik.statemachine.programs.codec.scalars import BytesType, DecimalType, StrType
+from konik.statemachine.programs.errors import Raised
+from konik.statemachine.programs.meter import LimitExceeded, Meter
+from konik.statemachine.queries.plain_json.places import Place
+from konik.statemachine.rejection import Rejection, invalid, wrong_fields
+from konik.statemachine.values import struct_defs, work
+from konik.statemachine.values.numbers import INT_MAX, INT_MIN
+from konik.statemachine.values.text import json_text
+from konik.statemachine.values.work import WorkMeter
+
+ANY_TYPE: Final = TypeDefinition()
+
+_PRIMITIVES: Final[dict[int, tuple[type, str]]] = {
+    BOOL: (bool, "true or false"),
+    BYTES: (str, "bytes in Base64"),
+    DOUBLE: (float, "a number"),
+    INT: (int, "an integer of at most 64 bits"),
+    JSON_ARR: (list, "a list"),
+    JSON_OBJ: (dict, "an object"),
+    STR: (str, "a string"),
+    TIMESTAMP: (str, "a date and time, such as 2030-12-31T18:00:00Z"),
+    WF_RUN_ID: (str, "a run's id"),
+}
+"""The class of each type's JSON, and what a refusal expects."""
+
+
+class _Fraction(float):
+    """A JSON number that remembers its digits, because it may be an amount."""
+
+    text: str
+
+    def __new__(cls, text: str) -> Self:
+        number = super().__new__(cls, text)
+        number.text = text
+        return number
+
+
+_DECODER: Final = json.JSONDecoder(parse_float=_Fraction)
+_ENCODER: Final = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False)
+
+
+def parse(meter: WorkMeter, text: str) -> Json:
+    """An empty string is null. Raises INVALID_ARGUMENT."""
+    meter.spend(work.PER_PART * work.json_elements(text))
+    try:
+        return None if json_text.parse(text) is None else _DECODER.decode(text)
+    except ValueError as error:
+        cause = error.__cause__ if isinstance(error.__cause__, json.JSONDecodeError) else error
+        raise invalid(f"the body is not valid JSON: {cause}") from None
+
+
+def parse_object(meter: WorkMeter, text: str) -> dict[str, Json]:
+    """An empty string is an empty object. Raises INVALID_ARGUMENT."""
+    if not isinstance(document := parse(meter, text or "{}"), dict):
+        raise wrong_fields("the body does not fit", {"": "an object"})
+    return document
+
+
+class Conversion:
+    """Converts the values of one request for the version that will read them, and collects the wrong parts."""
+
+    def __init__(self, context: Context, plan: Plan | None) -> None:
+        self._context, self._plan = context, plan
+        self._rounded = set[float]()
+        self.wrong: dict[str, str] = {}
+        """What is expected, by JSON Pointer."""
+
+    def refusal(self, problem: str) -> Rejection:
+        return wrong_fields(problem, dict(islice(self.wrong.items(), limits.WRONG_FIELDS_MAX)))
+
+    def check_names(self, given: Collection[str], known: Collection[str], required: Collection[str], path: str) -> None:
+        self.wrong |= {pointer(path, name): "no such field" for name in given if name not in known}
+        self.wrong |= {pointer(path, name): "a value, because it is required" for name in required if name not in given}
+
+    def value(
+        self, document: Json, declared: TypeDefinition, described: Json, path: str, note: Note = BLANK
+    ) -> VariableValue:
+        """`described` is its Python type, or UNKNOWN."""
+        value = self._convert(document, declared, Place.of_value(self._context, self._plan, described), path)
+        if value.ByteSize() > limits.VALUE_BYTES_MAX:
+            self.wrong[path] = f"a value of at most {limits.VALUE_BYTES_MAX:,} bytes"
+        elif self._plan is not None and described not in (UNKNOWN, "any"):
+            wrong = checks.of_value(self._context, self._plan, described, value, note, self._rounded)
+            self.wrong |= {path + inner: expected for inner, expected in wrong.items()}
+        return value
+
+    def _convert(self, document: Json, declared: TypeDefinition, place: Place, path: str) -> VariableValue:
+        match declared.WhichOneof("defined_type"), document:
+            case _, None:
+                return VariableValue()
+            case "primitive_type", _:
+                return self._primitive(document, declared.primitive_type, place, path)
+            case None, str() if place.has(BytesType) and not place.has(StrType):
+                return self._primitive(document, BYTES, place, path)
+            case "struct_def_id", dict():
+                return self._struct(document, declared, place, path)
+            case "inline_map_def", dict():
+                return self._map(document, declared.inline_map_def, place, path)
+            case "inline_array_def", list():
+                of = declared.inline_array_def.array_type
+                items = [self._convert(each, of, place.inner(x), f"{path}/{x}") for x, each in enumerate(document)]
+                return VariableValue(array={"items": items})
+            case str(kind), _:
+                self.wrong[path] = "a list" if kind == "inline_array_def" else "an object"
+        return _by_class(self._respelt(document, place, path))
+
+    def _primitive(self, document: Json, kind: int, place: Place, path: str) -> VariableValue:
+        if kind == DOUBLE and type(document) is int:
+            return VariableValue(double=float(document))
+        document, (cls, expected) = self._respelt(document, place, path), _PRIMITIVES[kind]
+        if kind == JSON_OBJ and place.types:  # A Python type such as a root model can be any JSON.
+            return VariableValue(json_obj=_ENCODER.encode(document))
+        if type(document) is cls:
+            with suppress(ValueError, OverflowError, Raised, LimitExceeded):
+                return _from_text(str(document), kind) if cls is str else _by_class(document)
+        self.wrong[path] = expected
+        return _by_class(document)
+
+    def _struct(self, document: dict[str, Json], declared: TypeDefinition, place: Place, path: str) -> VariableValue:
+        value = VariableValue(struct={"struct_def_id": declared.struct_def_id})
+        if (definition := self._context.struct_def(declared.struct_def_id)) is None:
+            raise invalid(f"the StructDef {struct_defs.name_of(declared.struct_def_id)} was deleted")
+        fields = definition.struct_def.fields
+        self._context.spend(work.PER_PART * len(fields))
+        self.check_names(document, document, struct_defs.required(definition.struct_def), path)
+        self._check_spelling(document, fields, path)
+        for name, each in document.items():
+            of, inner = fields[name].field_type if name in fields else ANY_TYPE, pointer(path, name)
+            if each is None and name in fields and not fields[name].is_nullable:
+                self.wrong[inner] = "a value other than null"
+            value.struct.struct.fields[name].value.CopyFrom(self._convert(each, of, place.inner(name), inner))
+        return value
+
+    def _map(self, document: dict[str, Json], declared: InlineMapDef, place: Place, path: str) -> VariableValue:
+        """A key may be masked, so a path has `*` in its place."""
+        value, inner = VariableValue(map={}), pointer(path, "*")
+        for name, each in document.items():
+            key: Json = name
+            if declared.key_type.primitive_type in (BOOL, DOUBLE, INT):
+                with suppress(ValueError):
+                    key = json_text.parse(name)
+            value.map.entries.add(
+                key=self._convert(key, declared.key_type, Place(self._context), inner),
+                value=self._convert(each, declared.value_type, place.inner(name), inner),
+            )
+        return value
+
+    def _respelt(self, document: Json, place: Place, path: str) -> Json:
+        """Gives amounts and large integers the spellings in which stored JSON keeps their digits, in place."""
+        kind = type(document)
+        if kind is list:
+            for index, each in enumerate(document):
+                if type(each) is not str:
+                    document[index] = self._respelt(each, place.inner(index), f"{path}/{index}")
+        elif kind is dict:
+            self._check_spelling(document, fields := place.fields(), path)
+            for key, each in document.items():
+                if type(each) is not str:  # The key of a dict may be masked.
+                    document[key] = self._respelt(each, place.inner(key), pointer(path, key if key in fields else "*"))
+        elif kind in (int, _Fraction) and place.has_only(DecimalType):
+            return str(document) if kind is int else document.text
+        elif kind is _Fraction:
+            if place.has(DecimalType) and not is_kept_by_float(document.text):
+                self._rounded.add(document)
+            return float(document)
+        elif kind is int and not INT_MIN <= document <= INT_MAX:
+            if not place.types:
+                self.wrong[path] = _PRIMITIVES[INT][1]
+            return {"$int": str(document)}
+        return document
+
+    def _check_spelling(self, given: Collection[str], fields: Collection[str], path: str) -> None:
+        """A record ignores an unknown key, so a default would silently stand in for `totalCents`."""
+        if missing := [each for each in fields if each not in given]:
+            unknown = {folded(key): key for key in given if key not in fields}
+            for key in sorted(missing) if unknown else ():
+                if (other := unknown.get(folded(key))) is not None:
+                    self.wrong[pointer(path, key)] = f"the key {key}, not {other[:100]}"
+
+
+def _by_class(document: Json) -> VariableValue:
+    if type(document) in SCALAR_CASES:
+        return VariableValue(**{SCALAR_CASES[type(document)]: document})
+    text = _ENCODER.encode(document)
+    return VariableValue(json_arr=text) if type(document) is list else VariableValue(json_obj=text)
+
+
+def _from_text(text: str, kind: int) -> VariableValue:
+    if kind == STR:
+        return VariableValue(str=text)
+    if kind == BYTES:
+        return VariableValue(bytes=b64decode(text, validate=True))
+    if kind == WF_RUN_ID:
+        return message_of(RunIdDocument(text), Meter())
+    if (time := times.parse_datetime(text)).tzinfo is None:
+        raise ValueError
+    return message_of(time, Meter())

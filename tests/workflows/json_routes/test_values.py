@@ -1,0 +1,104 @@
+"""Plain JSON arrives exactly or is refused with its wrong fields, and results leave as their schemas describe them."""
+
+import gzip
+from datetime import timedelta
+
+from konik.api.pb.enums_pb2 import INT, JSON_OBJ
+from konik.sdk import Workflow
+from konik.testing import Cluster
+from tests.workflows.json_routes.harness import Gateway
+from tests.workflows.json_routes.shop import echo, price, scalars, sealed, secret, stored_card
+
+ZONED = "2030-01-01T12:00:00+01:00[Europe/Berlin]"
+AMOUNT = "12345678901234567890.10"
+
+
+def test_amounts_and_large_integers_stay_exact_and_times_are_rfc_3339(kit, http):
+    kit.deploy(echo)
+    line = f'{{"unit_price": {AMOUNT}, "item_count": {2**70 + 1}}}'
+    order = f'{{"lines": [{line}], "due": "{ZONED}", "note": "{ZONED}", "extra": {{"a": [{2**64 + 1}, 0.5]}}}}'
+    answer = http.post("/v1/workflows/echo?wait=1", f'{{"order": {order}}}'.encode())
+    assert (answer.status, answer.json["status"]) == (200, "completed")
+    assert answer.json["result"] == {
+        "lines": [{"unit_price": AMOUNT, "item_count": 2**70 + 1}],
+        "due": "2030-01-01T12:00:00+01:00",
+        "note": ZONED,
+        "extra": {"a": [2**64 + 1, 0.5]},
+    }
+
+
+def test_each_input_gets_its_variable_type(kit, http):
+    kit.deploy(scalars)
+    body = b'{"amount": 1.50, "count": 9007199254740993, "at": "2030-01-01T12:00:00-03:00", "data": "aGk=", "pause": 9}'
+    result = http.post("/v1/workflows/scalars?wait=1", gzip.compress(body), content_encoding="gzip").json["result"]
+    assert result == ["1.50", "9007199254740993", "2030-01-01T12:00:00-03:00", "hi", "0:00:09"]
+    for wrong in (
+        {"amount": "1,5", "count": 2**63, "at": "2030-01-01T12:00:00", "data": "é", "pause": "long"},
+        {"amount": "NaN", "count": True, "at": "0001-01-01T00:00:00+05:00", "data": [], "pause": 1e300},
+        dict.fromkeys(("amount", "count", "at", "data", "pause")),
+    ):
+        assert list(http.post("/v1/workflows/scalars", wrong).wrong) == [f"/{name}" for name in wrong]
+
+
+def test_a_refusal_has_every_wrong_field_and_nothing_reaches_the_log(kit, http):
+    kit.deploy(echo)
+    lines = [{"unit_price": "1", "item_count": 0}, {"unit_price": "1", "itemCount": 5}, {}]
+    assert http.post("/v1/workflows/echo", {"order": {"lines": lines, "note": None}, "rush": 1}).wrong == {
+        "/rush": "expected no such field",
+        "/order/lines/0/item_count": "expected at least 1",
+        "/order/lines/1/item_count": "expected the key item_count, not itemCount",
+        "/order/lines/2/unit_price": "expected a decimal number, such as 1234.50",
+        "/order/note": "expected a string",
+    }
+    for body in (b"", {"order": 5}, {"order": {"lines": [], "note": "x" * 1_500_000}}):
+        assert list(http.post("/v1/workflows/echo", body).wrong) == ["/order"]
+    for body in (b"{", b"[]", b'{"a": 1, "a": 2}', b'{"a": NaN}', b'{"\\ud800": 1}', b"\xff", b"[" * 9999, b"1e999"):
+        assert http.post("/v1/workflows/echo", body).status == 400
+    assert not http.logged
+
+
+def test_a_business_error_is_an_outcome_with_its_content(kit, http):
+    kit.deploy(echo)
+    line = {"unit_price": "2.50", "item_count": 2**70}
+    answer = http.post("/v1/workflows/echo?wait=1", {"order": {"lines": [line], "note": "fail"}})
+    assert (answer.status, answer.json["status"], "result" in answer.json) == (200, "failed", False)
+    assert (answer.json["error"]["name"], answer.json["error"]["content"]) == ("out-of-stock", line)
+
+
+def test_masks_hold(kit, http):
+    kit.deploy(secret, stored_card)
+    assert http.post("/v1/workflows/secret?wait=1&id=a", {"pin": 1234}).json == {"id": "a", "status": "completed"}
+    assert "1234" not in str(http.post("/v1/workflows/secret", {"pin": "1234"}).json)
+    card = {"holderName": "Ann", "number": "4242", "limits": {"7": ["1.10"]}}
+    assert http.post("/v1/workflows/stored-card?wait=1", {"card": card}).json["result"] == card | {"number": "*****"}
+
+
+def test_plain_text_for_a_sealed_input_is_not_logged(kit, http):
+    kit.deploy(sealed)
+    for card in ("4242", {"number": "4242"}):
+        assert list(http.post("/v1/workflows/sealed", {"card": card}, key="a").wrong) == ["/card"]
+    assert b"4242" not in b"".join(http.logged)
+
+
+def test_a_job_is_checked_by_its_types():
+    http = Gateway((kit := Cluster(price)).engine)
+    wrong = http.post("/v1/jobs/price", {"line": {"unit_price": "x"}, "%options": ""}).wrong
+    assert list(wrong) == ["/%options", "/line/unit_price"]
+    started = http.post("/v1/jobs/price?id=a", {"line": {"unit_price": "0.10", "item_count": 3}})
+    assert (started.status, started.headers["location"]) == (202, "/v1/jobs/price/a")
+    kit.skip(timedelta(seconds=1))
+    assert http.get("/v1/jobs/price/a").json["result"] == "0.30"
+    assert http.post("/v1/jobs/other").status == http.post("/v1/workflows/task:price").status == 404
+
+
+def test_a_wf_spec_without_a_module_has_its_variable_types():
+    def build(thread):
+        count, data = thread.add_variable("count", INT).required(), thread.add_variable("data", JSON_OBJ)
+        thread.do_if(count.is_equal_to(0), lambda branch: branch.fail("empty", "nothing is left"))
+        thread.complete(data)
+
+    http = Gateway(Cluster(Workflow("built", build)).engine)
+    data = {"a": [1.5, {"$int": "1"}]}
+    assert http.post("/v1/workflows/built?wait=1", {"count": 1, "data": data}).json["result"] == data
+    assert http.post("/v1/workflows/built?wait=1", {"count": 0}).json["error"]["name"] == "empty"
+    assert list(http.post("/v1/workflows/built", {"count": "1", "data": {"a": 2**64}}).wrong) == ["/count", "/data/*"]
