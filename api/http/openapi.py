@@ -22,7 +22,7 @@ async def document(serving: Router, by: Caller, prefix: str = "") -> Result:
     """Returns the JSON that describes what the caller may use. Other calls run between the pages that it reads."""
     try:
         async with asyncio.timeout(SECONDS_MAX), _turn(serving):
-            return await _built(serving, Call("ListSchemas", by.tenant, by.principal, by.client_id, by.stale), prefix)
+            return await _built(serving, Call("ListSchemas", by.tenant, by.principal, stale=by.stale), prefix)
     except TimeoutError:
         return refused(Code.UNAVAILABLE, "the node could not build the OpenAPI document in time. Try again")
 

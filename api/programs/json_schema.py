@@ -335,7 +335,15 @@ class NamedSchemas(Schemas):
         if described == "time":  # The format `time` requires an offset.
             return {"type": "string", "pattern": _TIME}
         schema = super()._plain(described, note, place)
-        return schema | ({"format": "byte"} if "contentEncoding" in schema else {})
+        if schema.get("format") == "seconds":
+            schema["description"] = "In seconds."
+        if described == "decimal":  # OpenAPI Generator makes a float in Go of the format `decimal`.
+            schema["format"] = "decimal-string"
+        elif schema.get("type") == "number":  # Without a format, it has 32 bits in Go.
+            schema["format"] = "double"
+        elif "contentEncoding" in schema:
+            schema["format"] = "byte"
+        return schema
 
     def _enum(self, id: str, place: _Place, only: set[str] | None = None) -> Schema:
         schema = super()._enum(id, place, only)

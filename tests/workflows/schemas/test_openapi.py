@@ -81,6 +81,12 @@ def test_workflows_jobs_and_requests_share_a_class(cluster):
     assert found["Line"]["required"] == ["unit_price", "size"]
 
 
+def test_no_format_makes_a_generator_round_a_number(cluster):
+    found = classes(document_of(cluster))
+    assert found["Line"]["properties"]["unit_price"]["format"] == "decimal-string"
+    assert found["Order"]["properties"]["fees"]["additionalProperties"]["format"] == "double"
+
+
 def test_namesakes_and_the_classes_around_them_get_the_names_of_their_workflows():
     boxes = [make_dataclass("Box", [("item", make_dataclass("Item", [("id", each)]))]) for each in (int, str)]
     found = classes(document_of(Cluster(taking("buy", boxes[0]), taking("sell", boxes[1]))))
