@@ -12,6 +12,7 @@ from typing import Any
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs.notes import DeclaredTask, Notes
 from konik.api.programs.tree import Json
+from konik.sdk.errors import PermissionDenied
 from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
 from konik.sdk.registration import compatibility, specs

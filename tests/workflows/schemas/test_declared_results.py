@@ -304,7 +304,7 @@ def test_a_restored_state_repeats_the_guid_of_a_later_childs_call():
         shop.cluster.skip(timedelta(hours=2))
         guids.add(shop.work())
         shop.engine.view.restore(backup)
-        shop.engine.machine = Machine()
+        shop.engine.machine = Machine(shop.engine.view, lambda *error: pytest.fail(str(error)))
     assert len(guids) == 1
 
 
