@@ -53,7 +53,7 @@ def test_java_registers_runs_and_works(ports: Ports, tmp_path: Path) -> None:
 def test_javascript_registers_and_runs(ports: Ports, tmp_path: Path) -> None:
     """Its client has neither workers nor client certificates, and takes a token that somebody else has got."""
     directory = tmp_path / "javascript"
-    installed(PROGRAMS / "javascript", directory, "npm", "install", "--ignore-scripts", "--no-audit", "--no-fund")
+    installed(PROGRAMS / "javascript", directory, "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund")
     with PublishedClient(ports.addresses[PLAIN]) as client:
         client.deploy("nothing", lambda wf: None)
     host, _, port = ports.addresses[TOKENS].partition(":")
