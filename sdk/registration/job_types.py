@@ -19,7 +19,7 @@ _CHARACTERS_MAX: Final = 200_000
 
 def types_of(task: Task[Any]) -> str:
     """Returns the empty string for types that are too large. Such a job has only the types of its TaskDef."""
-    table, inputs = _ClassTable(), {each.name: each.annotation for each in task.parameters if not each.is_context}
+    table, inputs = ClassTable(), {each.name: each.annotation for each in task.parameters if not each.is_context}
     variables, result = {name: table.describe(each) for name, each in inputs.items()}, table.describe(task.returns)
     reader = NoteReader(table.class_id)
     values = {
@@ -36,7 +36,7 @@ def types_of(task: Task[Any]) -> str:
     return text if len(text) <= _CHARACTERS_MAX else ""
 
 
-class _ClassTable:
+class ClassTable:
     def __init__(self) -> None:
         self.ids: dict[type, str] = {}
         self.entries: dict[str, Json] = {}

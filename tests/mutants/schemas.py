@@ -8,6 +8,13 @@ OPENAPI = "workflows/schemas/test_openapi.py::"
 
 MUTANTS = (
     Mutant(
+        "a generated Go field can be nil if it allows None",
+        "konik.sdk.cli.record_schemas",
+        'if _NULL not in fields[key].get("anyOf", ())',
+        "if True",
+        "unit/sdk/cli/test_record_schemas.py::test_a_field_has_one_type_or_any",
+    ),
+    Mutant(
         "an answer is checked with its saved fields",
         f"{LIVE}.steps.answers",
         "{*form.results, *sent}",

@@ -11,7 +11,7 @@ from konik.api.pb.schemas_pb2 import WorkflowSchema
 from konik.api.pb.values_pb2 import TypeDefinition
 from konik.api.programs.json_schema import DIALECT, Schema, SchemaTooLarge
 from konik.api.programs.openapi import document
-from konik.sdk.cli import local_schemas
+from konik.sdk.cli import local_schemas, record_schemas
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.loader import load
@@ -35,6 +35,9 @@ def schema(
     openapi: Annotated[
         bool, typer.Option("--openapi", help="Print the OpenAPI document of a module's or folder's workflows and jobs.")
     ] = False,
+    records: Annotated[
+        bool, typer.Option("--records", help="Print the types of the declared tasks, for a generator of Java or Go.")
+    ] = False,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
@@ -43,6 +46,11 @@ def schema(
     A worker must keep the order and the names of a task's parameters. `x-variable-type` is the type in the TaskDef.
     A workflow has a separate schema for its inputs, its result, and each of its events and forms.
     """
+    if records and (openapi or deployed):
+        raise UsageError("--records reads the tasks of a file; use it without --openapi and --deployed")
+    if records:
+        typer.echo(json.dumps(record_schemas.records_in(where), indent=2))
+        return
     if openapi and deployed:
         raise UsageError("--openapi reads a file. An HTTP listener serves the cluster's document at /openapi.json")
     if openapi:
