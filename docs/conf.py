@@ -11,7 +11,7 @@ root_doc = "docs/index"
 include_patterns = ["*.md", "tests/README.md"] + [
     f"{folder}/**.md" for folder in ("docs", "deploy", "examples", "cluster", "statemachine", "sdk")
 ]
-exclude_patterns = ["**/.*"]
+exclude_patterns = ["**/.*", "**/node_modules"]
 source_suffix = {".md": "markdown"}
 extensions = ["myst_parser"]
 myst_heading_anchors = 4

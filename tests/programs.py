@@ -40,6 +40,7 @@ SOURCES = {
         elsewhere=("/usr/bin/google-chrome", "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome"),
     ),
     "curl": Source("curl", "curl"),
+    "go": Source(conda="go", elsewhere=("/usr/local/go/bin/go",)),  # Debian's is too old for gRPC.
     "helm": Source(conda="kubernetes-helm"),
     "initdb": Source("postgresql", "postgresql", ("/usr/lib/postgresql/*/bin/initdb",)),
     "ip": Source("iproute2"),
@@ -47,6 +48,7 @@ SOURCES = {
     "keycloak": Source(elsewhere=(f"{KEYCLOAK}/bin/kc.sh",)),
     "mariadbd": Source("mariadb-server-core", elsewhere=("/usr/sbin/mariadbd",)),
     "mvn": Source("maven", "maven"),
+    "nginx": Source("nginx libnginx-mod-stream", elsewhere=("/usr/sbin/nginx",)),
     "node": Source("nodejs", "nodejs"),
     "npm": Source("npm", "nodejs"),
     "prometheus": Source("prometheus", "prometheus"),

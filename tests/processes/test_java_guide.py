@@ -1,24 +1,24 @@
 """The guide to other languages works as it is written, with LittleHorse's Java client and a real node."""
 
-import json
 import os
 import runpy
 import shlex
+import shutil
 import subprocess
 import sys
-from dataclasses import asdict
+from decimal import Decimal
+from textwrap import indent
 
 import pytest
-from jsonschema import Draft202012Validator
 
 from konik.sdk import SyncClient, from_environment
 from tests import programs
-from tests.processes.test_other_languages import PROGRAMS, QUICK_JIT, RUN_SECONDS_MAX, installed
+from tests.processes.test_other_languages import QUICK_JIT, RUN_SECONDS_MAX, installed
 from tests.processes.test_readme import blocks
+from tests.processes.test_services_example import EXAMPLE
 
 GUIDE = "docs/guides/other-languages.md"
-
-pytestmark = pytest.mark.slow
+POM = EXAMPLE / "payments" / "pom.xml"
 
 
 def typed(line, directory):
@@ -29,32 +29,41 @@ def typed(line, directory):
     return done.stdout
 
 
+def test_the_guide_runs_the_generators_as_the_example_does():
+    (plugin,), (install, generate) = blocks(GUIDE, "xml"), blocks(GUIDE, "sh")[-1].splitlines()
+    assert indent(plugin, " " * 6) in POM.read_text()
+    assert install.split()[-1].replace("@", " ") in (EXAMPLE / "shipping" / "go.mod").read_text()
+    assert generate.removeprefix("go tool ") in (EXAMPLE / "Makefile").read_text()
+
+
+@pytest.mark.slow
 def test_a_java_worker_serves_the_task_of_a_python_workflow(shared_cluster, tmp_path):
-    directory = tmp_path / "project"
-    maven = ("mvn", "-q", "-B", "dependency:build-classpath", "-Dmdep.outputFile=classpath")
-    installed(PROGRAMS / "java", directory, *maven)
-    (directory / "shipping.py").write_text(*blocks(GUIDE, "python"))
-    (directory / "Quotes.java").write_text(*blocks(GUIDE, "java"))
-    deploy, schema, run = "".join(blocks(GUIDE, "sh")).splitlines()
-    guide = runpy.run_path(str(directory / "shipping.py"))
+    source, directory = tmp_path / "source", tmp_path / "project"
+    (source / "src/main/java").mkdir(parents=True)
+    (source / "src/main/java/Quotes.java").write_text(*blocks(GUIDE, "java"))
+    (source / "shipping.py").write_text(*blocks(GUIDE, "python"))
+    shutil.copy(POM, source)
+    deploy, schema, run = "".join(blocks(GUIDE, "sh")[:-1]).splitlines()
+    guide = runpy.run_path(str(source / "shipping.py"))
     ship, parcel = guide["ship"], guide["Parcel"]
 
-    typed(deploy, directory)
-    call = {"parameters": {"parcel": asdict(parcel("Bonn", 1))}, "result": asdict(guide["Quote"]("post", 1))}
-    Draft202012Validator(json.loads(typed(schema, directory))).validate(call)
+    typed(deploy, source)
+    command, file = schema.split(" > ")
+    (source / file).write_text(typed(command, source))
+    installed(source, directory, "mvn", "-q", "-B", "compile", "dependency:build-classpath", "-Dmdep.outputFile=jars")
 
     host, _, port = shared_cluster.addresses[0].partition(":")
-    java = (programs.require("java"), QUICK_JIT, "-cp", (directory / "classpath").read_text(), "Quotes.java")
+    java = (programs.require("java"), QUICK_JIT, "-cp", f"target/classes:{(directory / 'jars').read_text()}", "Quotes")
     worker = subprocess.Popen(java, cwd=directory, env=os.environ | {"LHC_API_HOST": host, "LHC_API_PORT": port})
     try:
-        assert "post to Bonn for 500 cents" in typed(run, directory)
+        assert "post to Bonn for 5.00" in typed(run, directory)
         with SyncClient(**from_environment()) as client:
 
             def shipped(*fields):
                 return client.start(ship, parcel(*fields)).result(timeout=RUN_SECONDS_MAX)
 
-            assert shipped("Köln <😀>", 0) == "post to Köln <😀> for 400 cents"
-            assert shipped("Bonn", -(2**60) - 8) == f"post to Bonn for {399 - 2**57} cents"
+            assert shipped("Köln <😀>", 0) == "post to Köln <😀> for 4.00"
+            assert shipped("Bonn", -(2**60) - 8) == f"post to Bonn for {Decimal(399 - 2**57).scaleb(-2)}"
             assert shipped("Bonn", 30_001) == "the limit is 30000 g"
     finally:
         worker.kill()
