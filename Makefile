@@ -237,6 +237,9 @@ benchmark-state: setup ## Measure backups, snapshots and splits of a state large
 benchmark-inbox: setup ## Compare a page of an inbox among 100 and among 100,000 open forms; OPTIONS=--help
 	$(V)/python -m scripts.benchmark_inbox $(OPTIONS)
 
+benchmark-json: setup ## Compare the CPU time of a start as plain JSON with RunWf over HTTP; OPTIONS=--help
+	$(V)/python -m scripts.benchmark_json $(OPTIONS)
+
 benchmark-dbos: comparison-setup ## Compare workflows with DBOS; POSTGRES is the folder with initdb; WRITE=--write updates docs/performance.md
 	.venv-comparison/bin/python -m scripts.benchmark_dbos "$(or $(POSTGRES),$(shell pg_config --bindir))" $(OPTIONS) $(WRITE)
 

@@ -28,6 +28,7 @@ from konik.statemachine.plan.structure import WorkflowStructure
 from konik.statemachine.plan.usages import Usages
 from konik.statemachine.plan.value_flows import ValueFlows
 from konik.statemachine.programs.class_names import ClassNames
+from konik.statemachine.programs.codec.screens import InputScreens
 from konik.statemachine.programs.documents import ELEMENTS_MAX, elements
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.programs.module import Expression, Module, Program, link_module
@@ -142,6 +143,11 @@ class Programs:
             if kind == "event" and each != exchanges.UNKNOWN and each not in found.setdefault(name, []):
                 found[name].append(each)
         return found
+
+    @cached_property
+    def input_screens(self) -> InputScreens:
+        definitions = self.module.definitions
+        return InputScreens(definitions.variables, self.notes, definitions.language)
 
     @cached_property
     def sent_types(self) -> dict[exchanges.Key, tree.Json]:

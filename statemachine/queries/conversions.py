@@ -53,10 +53,16 @@ def convert_inputs(reader: Reader, request: ConvertInputsRequest) -> RunWfReques
     typed, variables = plan.programs.typed, plan.entrypoint.variables
     inputs = (variables.keys() - {TASK_OPTIONS}).intersection(typed.document.get("inputs", variables))
     start = RunWfRequest(wf_spec_name=name, if_version=started.spec.id)
+    for each in inputs & typed.input_screens.passing(given) if plan.spec.module else ():
+        if (value := incoming.unchecked(given[each], variables[each].var_def.type_def)) is not None:
+            start.variables[each].CopyFrom(value)
+    missing = [x for x, each in variables.items() if each.required and x not in given]
+    if not (rest := [each for each in given if each not in start.variables]) and not missing:
+        return start
     with reader.as_context() as context:
         conversion = Conversion(context, plan)
-        conversion.check_names(given, inputs, [x for x, each in variables.items() if each.required], "")
-        for each in filter(inputs.__contains__, given):
+        conversion.check_names(rest, inputs, missing, "")
+        for each in filter(inputs.__contains__, rest):
             declared, note = variables[each].var_def.type_def, typed.notes.on_value("input", each)
             described = typed.document.get("variables", {}).get(each, UNKNOWN)
             start.variables[each].CopyFrom(conversion.value(given[each], declared, described, pointer("", each), note))

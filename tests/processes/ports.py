@@ -15,6 +15,9 @@ PLAIN, TLS, MUTUAL, TOKENS, FOREIGN = "plain", "tls", "mutual", "tokens", "forei
 WEB = {MUTUAL: "web-mutual", TOKENS: "web-tokens"}
 """Those where the same callers come by HTTP."""
 
+ORIGIN = "https://shop.example"
+"""Its pages may call those."""
+
 HOST = "127.0.0.1"
 
 
@@ -48,7 +51,8 @@ class Ports:
             more[kind] = f'[listeners.{kind}.oauth]\nissuer = "{self.provider.issuer}"\naudience = "{audience}"\n'
             more[kind] += f'login_client = "{CONSOLE}"\n'
         for kind, web in WEB.items():
-            more[web] = 'protocol = "http"\n' + more[kind].replace(f"listeners.{kind}.", f"listeners.{web}.")
+            more[web] = f'protocol = "http"\nallowed_origins = ["{ORIGIN}"]\n'
+            more[web] += more[kind].replace(f"listeners.{kind}.", f"listeners.{web}.")
         return "".join(f'[listeners.{kind}]\nlisten = "{self.addresses[kind]}"\n{files}{more[kind]}' for kind in more)
 
     def settings(self, kind: str) -> dict[str, object]:

@@ -28,7 +28,7 @@ from konik.cluster.config import ListenerConfig
 from konik.sdk import Client, ThreadBuilder, Workflow
 from tests.processes.authority import Authority
 from tests.processes.client_clusters import client_cluster
-from tests.processes.ports import MUTUAL, TOKENS, WEB, Ports
+from tests.processes.ports import MUTUAL, ORIGIN, TOKENS, WEB, Ports
 from tests.processes.server_processes import Cluster
 from tests.workflows.gallery import load
 
@@ -65,7 +65,7 @@ def post(
     else:
         made = http.client.HTTPSConnection(address, timeout=SECONDS_MAX, context=tls)
     try:
-        made.request("POST", SERVICE + method, body, JSON | (headers or {}))
+        made.request("POST", method if method.startswith("/") else SERVICE + method, body, JSON | (headers or {}))
         answer = made.getresponse()
         return Answer(answer.status, {name.lower(): value for name, value in answer.getheaders()}, answer.read())
     finally:
@@ -338,6 +338,14 @@ def test_a_listener_lets_nobody_in_who_does_not_prove_who_it_is(ports: Ports) ->
     assert (answer.status, answer.json) == (401, {"code": "unauthenticated", "message": "Token is empty"})
     with pytest.raises((ssl.SSLError, ConnectionError, http.client.RemoteDisconnected)):
         post(ports.addresses[WEB[MUTUAL]], "Whoami", {}, tls=tls)
+
+
+@pytest.mark.parametrize("path", ["Whoami", "/v1/workflows/any"])
+def test_a_listener_answers_its_named_origins_which_still_need_a_token(ports: Ports, path: str) -> None:
+    tls = ssl.create_default_context(cafile=str(ports.authority.root))
+    for origin, expected in ((ORIGIN, (401, ORIGIN)), ("https://other.example", (403, None))):
+        answer = post(ports.addresses[WEB[TOKENS]], path, {}, {"Origin": origin}, tls)
+        assert (answer.status, answer.headers.get("access-control-allow-origin")) == expected
 
 
 def test_a_listener_shows_a_new_certificate_without_a_restart(ports: Ports, tmp_path: Path) -> None:

@@ -105,6 +105,11 @@ class ValueCheck:
             if not self.wrong and isinstance(self._tried(of.decode, value, self.meter), Raised):
                 self._refuse("", self._expected(of))
 
+    def accepts(self, of: WireType, document: Document, dialect: Dialect, note: Note) -> bool:
+        """Checks one part of a value. Raises LimitExceeded."""
+        self._visit(_Part("", of, document, dialect, note))
+        return not self.wrong
+
     def _tried(self, work: Callable[..., Value], *arguments: object) -> Value:
         """Returns the result, or the `Raised` with which a run would fail. Raises LimitExceeded only for the fuel."""
         stack = self.meter.stack
@@ -154,7 +159,7 @@ class ValueCheck:
         if (
             isinstance(value, Raised)
             or _lacks_envelope(of, document)
-            or (self.is_strict and _is_unusable(value, dialect))
+            or (self.is_strict and is_unusable(value, dialect))
         ):
             self._refuse(path, self._expected(of))
         elif type(value) is Decimal and type(document) is float and document in self.rounded:
@@ -297,7 +302,7 @@ def _lacks_envelope(of: WireType, document: Document) -> bool:
     return tuple(bare(document)) != of.carrier.required
 
 
-def _is_unusable(value: Value, dialect: Dialect) -> bool:
+def is_unusable(value: Value, dialect: Dialect) -> bool:
     """A run can read these, but fails when it compares the number or sends the datetime."""
     if type(value) is datetime:
         return value.tzinfo is None and dialect not in LIBRARY

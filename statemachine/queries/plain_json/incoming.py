@@ -21,11 +21,12 @@ from konik.statemachine.programs.codec.checks import is_kept_by_float, pointer
 from konik.statemachine.programs.codec.foreign import folded
 from konik.statemachine.programs.codec.messages import SCALAR_CASES, RunIdDocument, message_of
 from konik.statemachine.programs.codec.scalars import BytesType, DecimalType, StrType
+from konik.statemachine.programs.codec.untyped import AnyType
 from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.meter import LimitExceeded, Meter
 from konik.statemachine.queries.plain_json.places import Place
 from konik.statemachine.rejection import Rejection, invalid, wrong_fields
-from konik.statemachine.values import struct_defs, work
+from konik.statemachine.values import struct_defs, types, work
 from konik.statemachine.values.numbers import INT_MAX, INT_MIN
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.work import WorkMeter
@@ -76,6 +77,15 @@ def parse_object(meter: WorkMeter, text: str) -> dict[str, Json]:
     if not isinstance(document := parse(meter, text or "{}"), dict):
         raise wrong_fields("the body does not fit", {"": "an object"})
     return document
+
+
+def unchecked(document: Json, declared: TypeDefinition) -> VariableValue | None:
+    """Converts a document that has passed its screen. Returns None if it needs a `Conversion` after all."""
+    if document is None:
+        return VariableValue()
+    value = _by_class(float(document) if type(document) is _Fraction else document)
+    fits = types.belongs(value, declared) or types.is_open(declared)
+    return value if fits and value.ByteSize() <= limits.VALUE_BYTES_MAX else None
 
 
 class Conversion:
@@ -130,7 +140,7 @@ class Conversion:
         if kind == DOUBLE and type(document) is int:
             return VariableValue(double=float(document))
         document, (cls, expected) = self._respelt(document, place, path), _PRIMITIVES[kind]
-        if kind == JSON_OBJ and place.types:  # A Python type such as a root model can be any JSON.
+        if kind == JSON_OBJ and place.types and not place.has(AnyType):  # A root model can be any JSON.
             return VariableValue(json_obj=_ENCODER.encode(document))
         if type(document) is cls:
             with suppress(ValueError, OverflowError, Raised, LimitExceeded):

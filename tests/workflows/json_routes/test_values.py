@@ -1,13 +1,19 @@
 """Plain JSON arrives exactly or is refused with its wrong fields, and results leave as their schemas describe them."""
 
 import gzip
+import json
 from datetime import timedelta
 
+import pytest
+
 from konik.api.pb.enums_pb2 import INT, JSON_OBJ
-from konik.sdk import Workflow
+from konik.api.pb.schemas_pb2 import ConvertInputsRequest
+from konik.sdk import Workflow, workflow
+from konik.statemachine.programs.codec.screens import InputScreens
 from konik.testing import Cluster
 from tests.workflows.json_routes.harness import Gateway
-from tests.workflows.json_routes.shop import echo, price, scalars, sealed, secret, stored_card
+from tests.workflows.json_routes.shop import Order, echo, price, scalars, sealed, secret, stored_card
+from tests.workflows.schemas.loans import GOOD, Review
 
 ZONED = "2030-01-01T12:00:00+01:00[Europe/Berlin]"
 AMOUNT = "12345678901234567890.10"
@@ -102,3 +108,39 @@ def test_a_wf_spec_without_a_module_has_its_variable_types():
     assert http.post("/v1/workflows/built?wait=1", {"count": 1, "data": data}).json["result"] == data
     assert http.post("/v1/workflows/built?wait=1", {"count": 0}).json["error"]["name"] == "empty"
     assert list(http.post("/v1/workflows/built", {"count": "1", "data": {"a": 2**64}}).wrong) == ["/count", "/data/*"]
+
+
+@workflow
+def screened(review: Review | None = None, order: Order | None = None, share: float = 0.5) -> bool:
+    return bool(review and order and share)
+
+
+def variants(document):
+    """Yields the document with one part replaced, removed or misspelt."""
+    yield from (None, True, 0, 2, 2.5, 2**64, "", "NaN", "0.001", "2020-01-01", "2030-01-01T00:00", [], {})
+    if isinstance(document, list):
+        yield from ([each] for each in variants(document[0]))
+    for key in document if isinstance(document, dict) else ():
+        yield from (document | {key: each} for each in variants(document[key]))
+        yield (others := {x: each for x, each in document.items() if x != key})
+        yield others | {key.upper(): document[key]}
+
+
+@pytest.mark.slow
+def test_a_screen_changes_no_conversion(kit, monkeypatch):
+    def converted():
+        requests = (ConvertInputsRequest(wf_spec_name="screened", json=json.dumps(each)) for each in bodies)
+        query = kit.engine.machine.query
+        return [query("ConvertInputs", "default", "anonymous", each.SerializeToString()) for each in requests]
+
+    kit.deploy(screened)
+    order = {"lines": [{"unit_price": "1", "item_count": 2}], "due": ZONED, "note": "", "extra": {"a": [1]}}
+    review = GOOD | {"first_payment": "2030-01-01", "grade": 1, "grace": 60, "months": [1]}
+    usual = bodies = [{"order": order}, {"review": review}, {"share": 0.25}]
+    with monkeypatch.context() as patch:
+        patch.delattr("konik.statemachine.queries.conversions.Conversion")
+        assert not any(each.message for each in converted())
+    bodies = [each for body in usual for each in variants(body)] + [{"review": GOOD | {"address": {}}}]
+    quick = converted()
+    monkeypatch.setattr(InputScreens, "passing", lambda self, given: set())
+    assert quick == converted()
