@@ -4,7 +4,6 @@ import json
 import math
 from collections.abc import Mapping
 from http import HTTPStatus
-from typing import Final
 
 from starlette.responses import Response
 
@@ -14,14 +13,22 @@ from konik.api.responses import STATUS_CODES
 from konik.statemachine import idempotency
 from konik.statemachine.entry import Result, refused
 from konik.statemachine.execution.transactions import TOO_MUCH_WORK
+from konik.statemachine.limits import USE_STORED
 from konik.statemachine.rejection import Code, fields_of
 
-_BY_CODE: Final = {Code.FAILED_PRECONDITION: HTTPStatus.CONFLICT, Code.ABORTED: HTTPStatus.SERVICE_UNAVAILABLE}
-"""Where the status differs from Connect's. ABORTED includes an unknown outcome, which is no mistake of the caller."""
-_BY_MESSAGE: Final = {
-    idempotency.REUSED.message: HTTPStatus.UNPROCESSABLE_ENTITY,
-    TOO_MUCH_WORK: HTTPStatus.REQUEST_ENTITY_TOO_LARGE,
-}
+
+def _status_of(result: Result) -> HTTPStatus:
+    """Unlike Connect's statuses, these must tell a client without generated code whether to retry."""
+    match result.code:
+        case Code.INVALID_ARGUMENT if result == idempotency.REUSED:
+            return HTTPStatus.UNPROCESSABLE_ENTITY
+        case Code.RESOURCE_EXHAUSTED if result.message.endswith((TOO_MUCH_WORK, USE_STORED)):
+            return HTTPStatus.REQUEST_ENTITY_TOO_LARGE
+        case Code.FAILED_PRECONDITION:
+            return HTTPStatus.CONFLICT
+        case Code.ABORTED:  # This includes an unknown outcome.
+            return HTTPStatus.SERVICE_UNAVAILABLE
+    return HTTPStatus(HTTP_STATUS[STATUS_CODES[int(result.code)]])
 
 
 class Problem(Exception):
@@ -29,9 +36,7 @@ class Problem(Exception):
 
     def __init__(self, result: Result, status: HTTPStatus | None = None, **headers: str) -> None:
         super().__init__(result.message)
-        self.result, self._headers = result, headers
-        own = status or _BY_MESSAGE.get(result.message) or _BY_CODE.get(result.code)
-        self.status = own or HTTPStatus(HTTP_STATUS[STATUS_CODES[int(result.code)]])
+        self.result, self.status, self._headers = result, status or _status_of(result), headers
 
     @classmethod
     def of(cls, code: Code, message: str, status: HTTPStatus | None = None, **headers: str) -> "Problem":
