@@ -41,7 +41,7 @@ HTTP_STATUS: Final[Mapping[grpc.StatusCode, int]] = {
 Trailers = tuple[tuple[str, str | bytes], ...]
 
 
-class Refused(Exception):
+class CallRefused(Exception):
     """The call has ended with a status."""
 
     def __init__(self, code: grpc.StatusCode, message: str, trailers: Trailers = ()) -> None:
@@ -60,7 +60,7 @@ class HttpContext:
         if TIMEOUT in request.headers:
             given = request.headers[TIMEOUT]
             if not given.isdecimal() or len(given) > 10:
-                raise Refused(grpc.StatusCode.INVALID_ARGUMENT, f"{TIMEOUT} is a number of milliseconds")
+                raise CallRefused(grpc.StatusCode.INVALID_ARGUMENT, f"{TIMEOUT} is a number of milliseconds")
             self._ends_at = asyncio.get_running_loop().time() + int(given) / 1000
 
     def invocation_metadata(self) -> list[tuple[str, str]]:
@@ -86,7 +86,7 @@ class HttpContext:
         self.trailers = trailers
 
     async def abort(self, code: grpc.StatusCode, details: str = "", trailing_metadata: Trailers = ()) -> NoReturn:
-        raise Refused(code, details, trailing_metadata)
+        raise CallRefused(code, details, trailing_metadata)
 
 
 def content_type(request: Request) -> str:
@@ -102,18 +102,18 @@ async def read_body(request: Request) -> bytes:
 
 
 def decompressed(body: bytes) -> bytes:
-    """Decompresses no more than the limit for a request allows. Raises Refused."""
+    """Decompresses no more than the limit for a request allows. Raises CallRefused."""
     try:
         plain = gzip.GzipFile(fileobj=io.BytesIO(body)).read(BODY_BYTES_MAX + 1)
     except (OSError, EOFError, zlib.error):
-        raise Refused(grpc.StatusCode.INVALID_ARGUMENT, "the request is not valid gzip data") from None
+        raise CallRefused(grpc.StatusCode.INVALID_ARGUMENT, "the request is not valid gzip data") from None
     _check_size(plain)
     return plain
 
 
 def _check_size(body: bytes | bytearray) -> None:
     if len(body) > BODY_BYTES_MAX:
-        raise Refused(grpc.StatusCode.RESOURCE_EXHAUSTED, f"a request has {BODY_BYTES_MAX} bytes at most")
+        raise CallRefused(grpc.StatusCode.RESOURCE_EXHAUSTED, f"a request has {BODY_BYTES_MAX} bytes at most")
 
 
 async def until_disconnect(request: Request, work: Awaitable[bytes], seconds: float | None) -> bytes:
@@ -126,7 +126,7 @@ async def until_disconnect(request: Request, work: Awaitable[bytes], seconds: fl
             return working.result()
         if leaving.done():
             raise ClientDisconnect
-        raise Refused(grpc.StatusCode.DEADLINE_EXCEEDED, f"the call did not finish within its {TIMEOUT}")
+        raise CallRefused(grpc.StatusCode.DEADLINE_EXCEEDED, f"the call did not finish within its {TIMEOUT}")
     finally:
         working.cancel()
         leaving.cancel()

@@ -33,8 +33,8 @@ from konik.api.http.calls import (
     HEADERS,
     HTTP_STATUS,
     IDENTITY,
+    CallRefused,
     HttpContext,
-    Refused,
     Trailers,
     content_type,
     decompressed,
@@ -114,9 +114,9 @@ class Connect:
     async def _answer(self, request: Request) -> Response:
         try:
             if refusal := self._origins.refusal(request.headers):
-                raise Refused(grpc.StatusCode.PERMISSION_DENIED, refusal)
+                raise CallRefused(grpc.StatusCode.PERMISSION_DENIED, refusal)
             return await self._call(request)
-        except Refused as refused:
+        except CallRefused as refused:
             if (kind := content_type(request)) in STREAMED:  # A Connect stream always has the HTTP status 200.
                 return Response(_end_of_stream(refused), headers=_headers(()), media_type=kind)
             return _refusal(refused)
@@ -128,17 +128,17 @@ class Connect:
         method, serve, stream = _METHODS.get(path), self._served.get(path), self._streams.get(path)
         if method is None or (serve is None and stream is None):
             why = "no such method" if method is None else "a stream of requests, for which gRPC is needed"
-            raise Refused(grpc.StatusCode.UNIMPLEMENTED, f"{path} is {why}")
+            raise CallRefused(grpc.StatusCode.UNIMPLEMENTED, f"{path} is {why}")
         kind, wants_events = content_type(request), EVENTS in request.headers.get("accept", "")
         is_enveloped = stream is not None and kind in STREAMED
         if stream is not None and not wants_events and not is_enveloped:
             advice = f"send Accept: {EVENTS}, or use a Connect client"
-            raise Refused(grpc.StatusCode.UNIMPLEMENTED, f"{path} answers with a stream; {advice}")
+            raise CallRefused(grpc.StatusCode.UNIMPLEMENTED, f"{path} answers with a stream; {advice}")
         if kind not in (JSON, BINARY) and not is_enveloped:
             return _unsupported_media_type(kind)
         context = HttpContext(request)
         if refusal := await authentication_error(self._identify, path, cast(RpcContext, context)):
-            raise Refused(STATUS_CODES[int(refusal.code)], refusal.message)
+            raise CallRefused(STATUS_CODES[int(refusal.code)], refusal.message)
         body = await _message(request, GetMessageClass(method.input_type))
         output = GetMessageClass(method.output_type)
         if is_enveloped:
@@ -162,7 +162,7 @@ class Connect:
                 async with aclosing(answers):
                     async for answer in answers:
                         yield _envelope(await _convert(answer, to_json, kind) if media_type == JSON_STREAM else answer)
-            except Refused as refused:
+            except CallRefused as refused:
                 yield _end_of_stream(refused)
             else:
                 yield _end_of_stream(None)
@@ -182,7 +182,7 @@ class Connect:
                 try:
                     async for answer in answers:
                         yield _event(await _convert(answer, to_json, kind))
-                except Refused as refused:
+                except CallRefused as refused:
                     yield _event(_refusal(refused).body, "error")
 
         return StreamingResponse(events(), headers=_headers(()), media_type=EVENTS)
@@ -191,16 +191,16 @@ class Connect:
         """Sends the current result and each change as events. An initial refusal becomes the HTTP response."""
         follow = self._followed.get(path)
         if follow is None:
-            raise Refused(grpc.StatusCode.UNIMPLEMENTED, f"{path} cannot be followed: only queries can")
+            raise CallRefused(grpc.StatusCode.UNIMPLEMENTED, f"{path} cannot be followed: only queries can")
         if self._followers >= FOLLOWERS_MAX:
-            raise Refused(grpc.StatusCode.RESOURCE_EXHAUSTED, f"this port already has {FOLLOWERS_MAX} live queries")
+            raise CallRefused(grpc.StatusCode.RESOURCE_EXHAUSTED, f"this port already has {FOLLOWERS_MAX} live queries")
         results = follow(body, cast(RpcContext, context))
         first = await anext(results, None)
         if first is None:
-            raise Refused(grpc.StatusCode.UNAVAILABLE, DRAINING.message)
+            raise CallRefused(grpc.StatusCode.UNAVAILABLE, DRAINING.message)
         if first.code is not Code.OK:
             await results.aclose()
-            raise Refused(STATUS_CODES[int(first.code)], first.message)
+            raise CallRefused(STATUS_CODES[int(first.code)], first.message)
 
         async def events() -> AsyncIterator[bytes]:
             self._followers += 1
@@ -246,7 +246,7 @@ async def _events(first: Result, results: AsyncIterator[Result], kind: type[Mess
             if result is None:
                 return
             if result.code is not Code.OK:
-                yield _event(_refusal(Refused(STATUS_CODES[int(result.code)], result.message)).body, "error")
+                yield _event(_refusal(CallRefused(STATUS_CODES[int(result.code)], result.message)).body, "error")
                 return
             following = asyncio.ensure_future(anext(results, None))
             if result.body != last:
@@ -262,17 +262,19 @@ def _event(data: bytes | memoryview, name: str = "") -> bytes:
 
 
 async def _message(request: Request, kind: type[Message]) -> bytes:
-    """The request's message, serialised. Raises Refused."""
+    """The request's message, serialised. Raises CallRefused."""
     media_type = content_type(request)
     header = "connect-content-encoding" if media_type in STREAMED else "content-encoding"
     encoding = request.headers.get(header, IDENTITY).strip().lower()
     if encoding not in (IDENTITY, GZIP):
-        raise Refused(grpc.StatusCode.UNIMPLEMENTED, f"{header} {encoding} is not supported; use {GZIP} or {IDENTITY}")
+        raise CallRefused(
+            grpc.StatusCode.UNIMPLEMENTED, f"{header} {encoding} is not supported; use {GZIP} or {IDENTITY}"
+        )
     body, is_compressed = await read_body(request), encoding == GZIP
     if media_type in STREAMED:
         flags, size = ENVELOPE.unpack_from(body) if len(body) >= ENVELOPE.size else (0, -1)
         if size != len(body) - ENVELOPE.size or flags not in (0, COMPRESSED if is_compressed else 0):
-            raise Refused(grpc.StatusCode.INVALID_ARGUMENT, "the request is not exactly one Connect envelope")
+            raise CallRefused(grpc.StatusCode.INVALID_ARGUMENT, "the request is not exactly one Connect envelope")
         body, is_compressed = body[ENVELOPE.size :], flags == COMPRESSED
     if is_compressed:
         body = await asyncio.to_thread(decompressed, body)
@@ -283,14 +285,14 @@ async def _message(request: Request, kind: type[Message]) -> bytes:
     try:
         return await _convert(body, convert, kind)
     except InvalidJson as error:
-        raise Refused(grpc.StatusCode.INVALID_ARGUMENT, str(error)) from None
+        raise CallRefused(grpc.StatusCode.INVALID_ARGUMENT, str(error)) from None
 
 
 def _envelope(message: bytes, flags: int = 0) -> bytes:
     return ENVELOPE.pack(flags, len(message)) + message
 
 
-def _end_of_stream(refused: Refused | None) -> bytes:
+def _end_of_stream(refused: CallRefused | None) -> bytes:
     return _envelope(json.dumps({} if refused is None else {"error": _error(refused)}).encode(), END_OF_STREAM)
 
 
@@ -305,17 +307,17 @@ def _headers(trailers: Trailers) -> dict[str, str]:
     return kept | HEADERS
 
 
-def _refusal(refused: Refused) -> Response:
+def _refusal(refused: CallRefused) -> Response:
     return JSONResponse(_error(refused), HTTP_STATUS[refused.code], _headers(refused.trailers))
 
 
 def _unsupported_media_type(kind: str) -> Response:
     problem = f"the content type {kind} is not supported here" if kind else "the request has no content type"
-    refused = Refused(grpc.StatusCode.INVALID_ARGUMENT, f"{problem}; send Content-Type: {JSON} or {BINARY}")
+    refused = CallRefused(grpc.StatusCode.INVALID_ARGUMENT, f"{problem}; send Content-Type: {JSON} or {BINARY}")
     return JSONResponse(_error(refused), 415, _headers(()) | {"accept-post": f"{JSON}, {BINARY}"})
 
 
-def _error(refused: Refused) -> dict[str, object]:
+def _error(refused: CallRefused) -> dict[str, object]:
     name = "canceled" if refused.code is grpc.StatusCode.CANCELLED else refused.code.name.lower()
     content: dict[str, object] = {"code": name, "message": refused.message}
     for key, value in refused.trailers:

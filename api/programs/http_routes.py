@@ -38,7 +38,7 @@ _LISTING: Final[Mapping[str, Schema]] = {
 _ANSWERING: Final = {"user": _text("The user for whom a backend answers.")}
 
 
-class Route(NamedTuple):
+class JsonRoute(NamedTuple):
     method: str
     path: str
     statuses: tuple[int, ...]
@@ -47,19 +47,19 @@ class Route(NamedTuple):
     """Each parameter is optional."""
 
 
-START_WORKFLOW: Final = Route("POST", "/v1/workflows/{name}", (200, 202), _STARTING)
-START_JOB: Final = Route("POST", "/v1/jobs/{name}", (200, 202), _STARTING)
-GET_WORKFLOW_RUN: Final = Route("GET", "/v1/workflows/{name}/{id}", (200, 202), _WAITING)
-GET_JOB: Final = Route("GET", "/v1/jobs/{name}/{id}", (200, 202), _WAITING)
-GET_RUN: Final = Route("GET", "/v1/runs/{id}", (200, 202), _WAITING)
-ABORT_RUN: Final = Route("POST", "/v1/runs/{id}/abort", (204,))
-SEND_EVENT: Final = Route("POST", "/v1/runs/{id}/events/{name}", (204,))
-SEND_KEYED_EVENT: Final = Route("POST", "/v1/events/{name}/{key}", (204,))
-SEND_REQUEST: Final = Route("POST", "/v1/runs/{id}/requests/{name}", (200, 202), _WAITING)
-GET_REPLY: Final = Route("GET", "/v1/runs/{id}/requests/{name}/{request}", (200, 202), _WAITING)
-LIST_FORMS: Final = Route("GET", "/v1/forms", (200,), _LISTING)
-GET_FORM: Final = Route("GET", "/v1/forms/{name}/{id}", (200,))
-ANSWER_FORM: Final = Route("POST", "/v1/forms/{name}/{id}", (204,), _ANSWERING)
+START_WORKFLOW: Final = JsonRoute("POST", "/v1/workflows/{name}", (200, 202), _STARTING)
+START_JOB: Final = JsonRoute("POST", "/v1/jobs/{name}", (200, 202), _STARTING)
+GET_WORKFLOW_RUN: Final = JsonRoute("GET", "/v1/workflows/{name}/{id}", (200, 202), _WAITING)
+GET_JOB: Final = JsonRoute("GET", "/v1/jobs/{name}/{id}", (200, 202), _WAITING)
+GET_RUN: Final = JsonRoute("GET", "/v1/runs/{id}", (200, 202), _WAITING)
+ABORT_RUN: Final = JsonRoute("POST", "/v1/runs/{id}/abort", (204,))
+SEND_EVENT: Final = JsonRoute("POST", "/v1/runs/{id}/events/{name}", (204,))
+SEND_KEYED_EVENT: Final = JsonRoute("POST", "/v1/events/{name}/{key}", (204,))
+SEND_REQUEST: Final = JsonRoute("POST", "/v1/runs/{id}/requests/{name}", (200, 202), _WAITING)
+GET_REPLY: Final = JsonRoute("GET", "/v1/runs/{id}/requests/{name}/{request}", (200, 202), _WAITING)
+LIST_FORMS: Final = JsonRoute("GET", "/v1/forms", (200,), _LISTING)
+GET_FORM: Final = JsonRoute("GET", "/v1/forms/{name}/{id}", (200,))
+ANSWER_FORM: Final = JsonRoute("POST", "/v1/forms/{name}/{id}", (204,), _ANSWERING)
 
 FAILURE: Final = _object(
     "name message",

@@ -10,7 +10,7 @@ from urllib.parse import quote
 from konik.api.pb.schemas_pb2 import ListedSchema
 from konik.api.programs import http_routes as routes
 from konik.api.programs.components import Components, Names, identifier
-from konik.api.programs.http_routes import Route
+from konik.api.programs.http_routes import JsonRoute
 from konik.api.programs.json_schema import Schema
 from konik.api.programs.tree import Json
 
@@ -18,7 +18,7 @@ from konik.api.programs.tree import Json
 class _Operation(NamedTuple):
     """`{}` stands for the name of a workflow, a job, an event or a form."""
 
-    route: Route
+    route: JsonRoute
     id: str
     summary: str
 

@@ -182,7 +182,7 @@ class ListenerConfig(BaseModel):
     client_ca: ExistingFile | None = Field(None, description="clients must present a certificate signed by this CA")
     oauth: OAuth | None = Field(None, description="clients must present a token from this provider")
     allowed_origins: Origins = Field(
-        (), description="other sites whose pages may call this HTTP listener, such as https://shop.example.com"
+        default=(), description="other sites whose pages may call this HTTP listener, such as https://shop.example.com"
     )
 
     @model_validator(mode="after")

@@ -110,6 +110,8 @@ class Semantics:
     """Its runs can be migrated and repaired by running code over their histories."""
     supervises_attempts: bool
     """A retry waits for the end of an attempt that has timed out, and not for the timeout of a lost worker."""
+    has_codec: bool
+    """Its values have Python types, and their JSON can have the escapes of `programs/codec/`."""
     trusts_exceptions: bool
     """A report that carries an exception is a business error, even with the status TASK_FAILED."""
 
@@ -125,6 +127,7 @@ LITTLEHORSE: Final = Semantics(
     ends_reminders=False,
     can_be_retraced=False,
     supervises_attempts=False,
+    has_codec=False,
     trusts_exceptions=False,
 )
 PYTHON: Final = Semantics(
@@ -138,6 +141,7 @@ PYTHON: Final = Semantics(
     ends_reminders=True,
     can_be_retraced=True,
     supervises_attempts=True,
+    has_codec=True,
     trusts_exceptions=True,
 )
 

@@ -53,7 +53,7 @@ def convert_inputs(reader: Reader, request: ConvertInputsRequest) -> RunWfReques
     typed, variables = plan.programs.typed, plan.entrypoint.variables
     inputs = (variables.keys() - {TASK_OPTIONS}).intersection(typed.document.get("inputs", variables))
     start = RunWfRequest(wf_spec_name=name, if_version=started.spec.id)
-    for each in inputs & typed.input_screens.passing(given) if plan.spec.module else ():
+    for each in inputs & typed.input_screens.passing(given) if plan.semantics.has_codec else ():
         if (value := incoming.unchecked(given[each], variables[each].var_def.type_def)) is not None:
             start.variables[each].CopyFrom(value)
     missing = [x for x, each in variables.items() if each.required and x not in given]

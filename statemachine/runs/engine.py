@@ -19,6 +19,8 @@ from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.api.programs.notes import Note
+from konik.api.programs.tree import Json
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.plan.compiled import Plan, Semantics
 from konik.statemachine.rejection import Rejection, failed_precondition
@@ -173,6 +175,12 @@ class Engine(ABC):
         self, context: Context, plan: Plan, name: str, content: VariableValue, sent: VariableValue
     ) -> dict[str, str]:
         """Like a strict `check_answer`. `sent` is the content as it was before `ingest`."""
+        return {}
+
+    def check_value(
+        self, context: Context, plan: Plan, described: Json, value: VariableValue, note: Note, rounded: set[float]
+    ) -> dict[str, str]:
+        """Like `check_event`, for a value of the given type. `rounded` has the numbers that have lost digits."""
         return {}
 
     def complete_result(self, context: Context, plan: Plan, task_run: TaskRun, sent: VariableValue) -> dict[str, str]:

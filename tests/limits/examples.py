@@ -243,6 +243,7 @@ def world():
         ("GetWorkflowSchema", {"name": "python"}),
         ("AssignUserTaskRun", form),
         ("GetForm", form),
+        ("ConvertAnswer", {"user_task_run_id": form["user_task_run_id"], "name": "form"}),
         ("CompleteUserTaskRun", form | answers),
         ("SaveUserTaskRunProgress", form | answers),
         ("CancelUserTaskRun", {"user_task_run_id": form["user_task_run_id"]}),

@@ -44,6 +44,11 @@ CONTENTS = {
         "escapes": repeated('["', "<\\ud83d\\ude00", '"]'),
         "digits": repeated("[", "9", "]"),
     },
+    "json": {
+        "floats": repeated('{"order":[', "1e9,", "0]}"),
+        "nested": repeated('{"order":[', "[" * 90 + "]" * 90 + ",", "0]}"),
+        "members": numbered("{", '"%06d":0,', '"a":0}'),
+    },
     "json_obj": {"members": numbered("{", '"%06d":0,', '"a":0}')},
     "tags": {
         "positions": numbered("[", '[1%06d,"a",0],', '[0,"a",0]]'),

@@ -18,29 +18,29 @@ from konik.api.http import calls, openapi
 from konik.api.http.json_messages import ENCODING
 from konik.api.http.origins import Origins
 from konik.api.http.plain import forms, runs
-from konik.api.http.plain.exchange import Exchange, body_of
+from konik.api.http.plain.exchange import HttpExchange, body_of
 from konik.api.http.plain.responses import Problem
 from konik.api.programs import http_routes
-from konik.api.programs.http_routes import JSON, Route
+from konik.api.programs.http_routes import JSON, JsonRoute
 from konik.api.programs.json_schema import Schema
 from konik.api.responses import INTERNAL, RpcContext
 from konik.cluster.gateway.router import Router
 from konik.statemachine.entry import rejected
 from konik.statemachine.rejection import Code, Rejection, invalid, not_found
 
-Handler = Callable[[Exchange], Awaitable[Response]]
+Handler = Callable[[HttpExchange], Awaitable[Response]]
 
-_DOCUMENT: Final = Route("GET", "/openapi.json", (200,), {"prefix": {"type": "string"}})
+_DOCUMENT: Final = JsonRoute("GET", "/openapi.json", (200,), {"prefix": {"type": "string"}})
 
 log = structlog.get_logger()
 
 
-async def _document(exchange: Exchange) -> Response:
+async def _document(exchange: HttpExchange) -> Response:
     result = await openapi.document(exchange.serving, exchange.by, exchange.query.get("prefix", ""))
     return Response(body_of(result), headers=calls.HEADERS, media_type=JSON)
 
 
-_HANDLERS: Final[tuple[tuple[Route, Handler], ...]] = (
+_HANDLERS: Final[tuple[tuple[JsonRoute, Handler], ...]] = (
     (http_routes.START_WORKFLOW, runs.start),
     (http_routes.START_JOB, runs.start),
     (http_routes.GET_WORKFLOW_RUN, runs.get_run),
@@ -78,7 +78,7 @@ class PlainRoutes(BaseRoute):
             response = problem.response()
         except Rejection as rejection:
             response = Problem(rejected(rejection)).response()
-        except calls.Refused as refused:
+        except calls.CallRefused as refused:
             code = Code[refused.code.name]
             status = HTTPStatus.REQUEST_ENTITY_TOO_LARGE if code is Code.RESOURCE_EXHAUSTED else None
             response = Problem.of(code, refused.message, status).response()
@@ -94,7 +94,7 @@ class PlainRoutes(BaseRoute):
         by = await caller(cast(RpcContext, calls.HttpContext(request)), self._listener)
         try:
             route, handler, path = _route(request)
-            exchange = Exchange(self._serving, request, by, route, path, _query(request, route))
+            exchange = HttpExchange(self._serving, request, by, route, path, _query(request, route))
             if route.method == "POST":
                 exchange.idempotency_key, exchange.body = _idempotency_key(request), await _body(request)
         except UnicodeDecodeError:
@@ -102,7 +102,7 @@ class PlainRoutes(BaseRoute):
         return await handler(exchange)
 
 
-def _route(request: Request) -> tuple[Route, Handler, dict[str, str]]:
+def _route(request: Request) -> tuple[JsonRoute, Handler, dict[str, str]]:
     path, others = request.scope["raw_path"].decode(), list[str]()
     for route, handler in _HANDLERS:
         if found := _PATTERNS[route.path].fullmatch(path):
@@ -115,7 +115,7 @@ def _route(request: Request) -> tuple[Route, Handler, dict[str, str]]:
     raise Problem.of(Code.UNIMPLEMENTED, message, HTTPStatus.METHOD_NOT_ALLOWED, allow=", ".join(others))
 
 
-def _query(request: Request, route: Route) -> dict[str, str]:
+def _query(request: Request, route: JsonRoute) -> dict[str, str]:
     found: dict[str, str] = {}
     for name, value in parse_qsl(request.scope["query_string"].decode(), keep_blank_values=True, errors="strict"):
         if name not in route.query:

@@ -16,7 +16,7 @@ from starlette.requests import Request
 from konik.api.auth.callers import Caller
 from konik.api.http.plain.responses import Problem
 from konik.api.inputs.documents import parse_json
-from konik.api.programs.http_routes import Route
+from konik.api.programs.http_routes import JsonRoute
 from konik.api.responses import observed
 from konik.cluster.gateway.router import Router
 from konik.cluster.replica.frontend import Call
@@ -31,13 +31,13 @@ _NO_KEYS: Final = (
 
 
 @dataclass
-class Exchange:
+class HttpExchange:
     """Each method raises Problem for a refusal."""
 
     serving: Router
     request: Request
     by: Caller
-    route: Route
+    route: JsonRoute
     path: Mapping[str, str]
     """The parameters in the path."""
     query: Mapping[str, str]

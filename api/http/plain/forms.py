@@ -6,7 +6,7 @@ from typing import Final, TypeVar
 
 from starlette.responses import Response
 
-from konik.api.http.plain.exchange import Exchange
+from konik.api.http.plain.exchange import HttpExchange
 from konik.api.http.plain.responses import Problem, no_content, success
 from konik.api.pb.forms_pb2 import Form, FormList, GetFormRequest, ListFormsRequest
 from konik.api.pb.schemas_pb2 import ConvertAnswerRequest
@@ -20,7 +20,7 @@ _ID: Final = re.compile(r"([ -}]+)~([ -}]+)~([0-9]{1,14})")
 """As `OpenForm.id` in the SDK: the run, the form's guid, and its creation time in milliseconds."""
 
 
-async def list_forms(exchange: Exchange) -> Response:
+async def list_forms(exchange: HttpExchange) -> Response:
     given = exchange.query
     request = ListFormsRequest(
         box=given.get("box", "open").upper(),
@@ -35,7 +35,7 @@ async def list_forms(exchange: Exchange) -> Response:
     return success({"forms": [_summary(each) for each in page.results], **cursor})
 
 
-async def get_form(exchange: Exchange) -> Response:
+async def get_form(exchange: HttpExchange) -> Response:
     form = Form.FromString(await exchange.ask("GetForm", _with_id(exchange, GetFormRequest(with_json=True))))
     summary = _summary(form.user_task_run)
     if summary["name"] != exchange.path["name"]:
@@ -43,7 +43,7 @@ async def get_form(exchange: Exchange) -> Response:
     return success({**summary, "schema": json.loads(form.schema), **json.loads(form.json)})
 
 
-async def answer_form(exchange: Exchange) -> Response:
+async def answer_form(exchange: HttpExchange) -> Response:
     request = _with_id(exchange, CompleteUserTaskRunRequest(user_id=exchange.query.get("user")))
 
     async def convert() -> None:
@@ -54,7 +54,7 @@ async def answer_form(exchange: Exchange) -> Response:
     return no_content()
 
 
-def _with_id(exchange: Exchange, request: R) -> R:
+def _with_id(exchange: HttpExchange, request: R) -> R:
     if (parts := _ID.fullmatch(exchange.path["id"])) is None:
         raise Problem.of(Code.NOT_FOUND, "this is not the id of a form; pass one from the list of forms unchanged")
     request.user_task_run_id.wf_run_id.id, request.user_task_run_id.user_task_guid = parts[1], parts[2]

@@ -10,7 +10,7 @@ from urllib.parse import quote
 from starlette.responses import Response
 
 from konik.api.http.calls import until_disconnect
-from konik.api.http.plain.exchange import Exchange
+from konik.api.http.plain.exchange import HttpExchange
 from konik.api.http.plain.responses import Problem, no_content, success
 from konik.api.pb.enums_pb2 import COMPLETED, HALTED, HALTING
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest, PutExternalEventRequest
@@ -32,7 +32,7 @@ _PAUSES_SECONDS: Final = (0, 0.05, 0.25, 1)
 """Before each further attempt of a start. A deploy reaches the partitions at slightly different times."""
 
 
-async def start(exchange: Exchange) -> Response:
+async def start(exchange: HttpExchange) -> Response:
     name = _wf_spec_name(exchange)
     id = WfRun.FromString(await _started(exchange, name)).id
     route = http_routes.GET_JOB if is_task_name(name) else http_routes.GET_WORKFLOW_RUN
@@ -40,7 +40,7 @@ async def start(exchange: Exchange) -> Response:
     return await _accepted(exchange, GetOutcomeRequest(wf_run_id=id, wf_spec_name=name), location)
 
 
-async def _started(exchange: Exchange, name: str) -> bytes:
+async def _started(exchange: HttpExchange, name: str) -> bytes:
     """The first attempt converts by the local state, without asking the leader. `if_version` makes that safe."""
     for attempt, seconds in enumerate(_PAUSES_SECONDS):
         try:
@@ -52,7 +52,7 @@ async def _started(exchange: Exchange, name: str) -> bytes:
     return await _attempt_start(exchange, name, stale=False)
 
 
-async def _attempt_start(exchange: Exchange, name: str, *, stale: bool) -> bytes:
+async def _attempt_start(exchange: HttpExchange, name: str, *, stale: bool) -> bytes:
     request = RunWfRequest(wf_spec_name=name, answer_with_id=True)
     if "id" in exchange.query:
         request.id, request.if_exists = exchange.query["id"], IF_EXISTS_FAIL
@@ -71,7 +71,7 @@ async def _attempt_start(exchange: Exchange, name: str, *, stale: bool) -> bytes
     return await exchange.run("RunWf", request, convert())
 
 
-def _wf_spec_name(exchange: Exchange) -> str:
+def _wf_spec_name(exchange: HttpExchange) -> str:
     name = exchange.path.get("name", "")
     if exchange.route in (http_routes.START_JOB, http_routes.GET_JOB):
         return TASK_PREFIX + name
@@ -80,12 +80,12 @@ def _wf_spec_name(exchange: Exchange) -> str:
     return name
 
 
-async def get_run(exchange: Exchange) -> Response:
+async def get_run(exchange: HttpExchange) -> Response:
     request = GetOutcomeRequest(wf_run_id=_run_id(exchange), wf_spec_name=_wf_spec_name(exchange))
     return await _outcome(exchange, request, _location(exchange.route, **exchange.path))
 
 
-async def abort(exchange: Exchange) -> Response:
+async def abort(exchange: HttpExchange) -> Response:
     await exchange.run("AbortWfRun", AbortWfRunRequest(wf_run_id=_run_id(exchange), reason=_reason(exchange.body)))
     return no_content()
 
@@ -98,7 +98,7 @@ def _reason(body: str) -> str:
     raise Problem.of(Code.INVALID_ARGUMENT, 'the body of an abort must be empty, or such as {"reason": "a duplicate"}')
 
 
-async def send_event(exchange: Exchange) -> Response:
+async def send_event(exchange: HttpExchange) -> Response:
     request = PutExternalEventRequest(wf_run_id=_run_id(exchange), external_event_def_id=_event(exchange))
 
     async def convert() -> None:
@@ -113,13 +113,13 @@ async def send_event(exchange: Exchange) -> Response:
     return no_content()
 
 
-async def send_keyed_event(exchange: Exchange) -> Response:
+async def send_keyed_event(exchange: HttpExchange) -> Response:
     request = PutCorrelatedEventRequest(key=exchange.path["key"], external_event_def_id=_event(exchange))
     await exchange.run("PutCorrelatedEvent", request, _convert_content(exchange, request.content, None))
     return no_content()
 
 
-async def send_request(exchange: Exchange) -> Response:
+async def send_request(exchange: HttpExchange) -> Response:
     request = PutRequestRequest(wf_run_id=_run_id(exchange), external_event_def_id=_event(exchange))
     reply = GetOutcomeRequest(wf_run_id=request.wf_run_id, request=request.external_event_def_id)
     if exchange.wait_seconds:
@@ -130,29 +130,30 @@ async def send_request(exchange: Exchange) -> Response:
     return await _accepted(exchange, reply, location)
 
 
-async def get_reply(exchange: Exchange) -> Response:
+async def get_reply(exchange: HttpExchange) -> Response:
     guid = exchange.path["request"]
     request = GetOutcomeRequest(wf_run_id=_run_id(exchange), request=_event(exchange), request_guid=guid)
     return await _outcome(exchange, request, _location(exchange.route, **exchange.path))
 
 
-async def _convert_content(exchange: Exchange, content: VariableValue, receiver: WfRunId | None) -> None:
+async def _convert_content(exchange: HttpExchange, content: VariableValue, receiver: WfRunId | None) -> None:
     request = ConvertEventRequest(external_event_def_id=_event(exchange), json=exchange.body, wf_run_id=receiver)
     content.MergeFromString(await exchange.ask("ConvertEvent", request))
 
 
-async def _accepted(exchange: Exchange, request: GetOutcomeRequest, location: str) -> Response:
+async def _accepted(exchange: HttpExchange, request: GetOutcomeRequest, location: str) -> Response:
     """Answers a command that has succeeded. If its wait fails, no status may invite the caller to send it again."""
     try:
         if exchange.wait_seconds:
             return await _outcome(exchange, request, location)
     except Problem as problem:
-        if problem.status in (HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT):  # There will be no result.
-            raise
+        if problem.status in (HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT):
+            done = f"the request {request.request_guid} was sent" if request.request_guid else "the run has started"
+            raise Problem.of(problem.result.code, f"{done}, but no result can be read: {problem}") from None
     return success({"id": _id_in(request), "status": "accepted"}, HTTPStatus.ACCEPTED, location=location)
 
 
-async def _outcome(exchange: Exchange, request: GetOutcomeRequest, location: str) -> Response:
+async def _outcome(exchange: HttpExchange, request: GetOutcomeRequest, location: str) -> Response:
     outcome = Outcome.FromString(await until_disconnect(exchange.request, _awaited(exchange, request), None))
     content: dict[str, object] = {"id": _id_in(request)}
     if outcome.status not in TERMINAL:
@@ -166,7 +167,7 @@ async def _outcome(exchange: Exchange, request: GetOutcomeRequest, location: str
     return success(content | {"status": "failed", "error": error}, location=location)
 
 
-async def _awaited(exchange: Exchange, request: GetOutcomeRequest) -> bytes:
+async def _awaited(exchange: HttpExchange, request: GetOutcomeRequest) -> bytes:
     if exchange.wait_seconds:
         waiting = GetOutcomeRequest(wait=True)
         waiting.MergeFrom(request)
@@ -182,14 +183,14 @@ def _id_in(request: GetOutcomeRequest) -> str:
     return request.request_guid or request.wf_run_id.id
 
 
-def _run_id(exchange: Exchange) -> WfRunId:
+def _run_id(exchange: HttpExchange) -> WfRunId:
     """Ids with the same string name the same run, so that of a child needs no parsing."""
     return WfRunId(id=exchange.path["id"])
 
 
-def _event(exchange: Exchange) -> ExternalEventDefId:
+def _event(exchange: HttpExchange) -> ExternalEventDefId:
     return ExternalEventDefId(name=exchange.path["name"])
 
 
-def _location(route: http_routes.Route, **parameters: str) -> str:
+def _location(route: http_routes.JsonRoute, **parameters: str) -> str:
     return route.path.format_map({name: quote(value, safe="") for name, value in parameters.items()})

@@ -13,6 +13,8 @@ from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.api.programs.notes import Note
+from konik.api.programs.tree import Json
 from konik.statemachine import limits
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.engines.python import early_switches, scheduler
@@ -166,6 +168,11 @@ class PythonEngine(Engine):
         self, context: Context, plan: Plan, name: str, content: VariableValue, sent: VariableValue
     ) -> dict[str, str]:
         return checks.of_event(context, plan, name, content, sent)
+
+    def check_value(
+        self, context: Context, plan: Plan, described: Json, value: VariableValue, note: Note, rounded: set[float]
+    ) -> dict[str, str]:
+        return checks.of_value(context, plan, described, value, note, rounded)
 
     def complete_result(self, context: Context, plan: Plan, task_run: TaskRun, sent: VariableValue) -> dict[str, str]:
         return declared_results.complete(context, plan, task_run, sent)

@@ -14,7 +14,6 @@ from konik.api.programs.notes import BLANK, Note
 from konik.api.programs.tree import Json
 from konik.statemachine import limits
 from konik.statemachine.context import Context
-from konik.statemachine.engines.python.live.sessions import checks
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.codec import times
 from konik.statemachine.programs.codec.checks import is_kept_by_float, pointer
@@ -26,6 +25,7 @@ from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.meter import LimitExceeded, Meter
 from konik.statemachine.queries.plain_json.places import Place
 from konik.statemachine.rejection import Rejection, invalid, wrong_fields
+from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.values import struct_defs, types, work
 from konik.statemachine.values.numbers import INT_MAX, INT_MIN
 from konik.statemachine.values.text import json_text
@@ -101,7 +101,7 @@ class Conversion:
         return wrong_fields(problem, dict(islice(self.wrong.items(), limits.WRONG_FIELDS_MAX)))
 
     def check_names(self, given: Collection[str], known: Collection[str], required: Collection[str], path: str) -> None:
-        self.wrong |= {pointer(path, name): "no such field" for name in given if name not in known}
+        self.wrong |= {pointer(path, name): "no field with this name" for name in given if name not in known}
         self.wrong |= {pointer(path, name): "a value, because it is required" for name in required if name not in given}
 
     def value(
@@ -112,7 +112,7 @@ class Conversion:
         if value.ByteSize() > limits.VALUE_BYTES_MAX:
             self.wrong[path] = f"a value of at most {limits.VALUE_BYTES_MAX:,} bytes"
         elif self._plan is not None and described not in (UNKNOWN, "any"):
-            wrong = checks.of_value(self._context, self._plan, described, value, note, self._rounded)
+            wrong = engine_of(self._plan).check_value(self._context, self._plan, described, value, note, self._rounded)
             self.wrong |= {path + inner: expected for inner, expected in wrong.items()}
         return value
 
@@ -185,11 +185,11 @@ class Conversion:
                 if type(each) is not str:
                     document[index] = self._respelt(each, place.inner(index), f"{path}/{index}")
         elif kind is dict:
-            self._check_spelling(document, fields := place.fields(), path)
+            self._check_spelling(document, fields := place.fields, path)
             for key, each in document.items():
                 if type(each) is not str:  # The key of a dict may be masked.
                     document[key] = self._respelt(each, place.inner(key), pointer(path, key if key in fields else "*"))
-        elif kind in (int, _Fraction) and place.has_only(DecimalType):
+        elif kind in (int, _Fraction) and place.kinds == {DecimalType}:
             return str(document) if kind is int else document.text
         elif kind is _Fraction:
             if place.has(DecimalType) and not is_kept_by_float(document.text):
@@ -203,6 +203,7 @@ class Conversion:
 
     def _check_spelling(self, given: Collection[str], fields: Collection[str], path: str) -> None:
         """A record ignores an unknown key, so a default would silently stand in for `totalCents`."""
+        self._context.spend(len(fields))
         if missing := [each for each in fields if each not in given]:
             unknown = {folded(key): key for key in given if key not in fields}
             for key in sorted(missing) if unknown else ():

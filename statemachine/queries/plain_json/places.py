@@ -1,6 +1,7 @@
 """The Python types that a part of a JSON document can have. Within a union, a place has several."""
 
 from collections.abc import Iterable, Iterator
+from functools import cached_property
 from typing import Final
 
 from konik.api.programs.exchanges import UNKNOWN
@@ -31,10 +32,12 @@ class Place:
                 seen.add(of)
                 pending += self._add(of)
         meter.spend(_COST * max(1, len(pending)))
+        self.kinds = set(map(type, self.types))
+        self._inner: dict[str | int | None, Place] = {}
 
     @classmethod
     def of_value(cls, meter: WorkMeter, plan: Plan | None, described: Json) -> "Place":
-        if plan is None or not plan.spec.module:
+        if plan is None or not plan.semantics.has_codec:
             return cls(meter)
         codec = plan.programs.typed.module.definitions.codec
         return cls(meter, [codec.link("any" if described == UNKNOWN else described)])
@@ -55,13 +58,11 @@ class Place:
         return of.subclasses.values() if type(of) is RecordType else ()
 
     def has(self, *kinds: type[WireType]) -> bool:
-        return any(type(each) in kinds for each in self.types)
+        return not self.kinds.isdisjoint(kinds)
 
-    def has_only(self, kind: type[WireType]) -> bool:
-        return {type(each) for each in self.types} == {kind}
-
+    @cached_property
     def fields(self) -> set[str]:
-        """Returns the keys of its records and TypedDicts."""
+        """The keys of its records and TypedDicts."""
         found = set[str]()
         for of in self.types:
             keys = of.format.fields if type(of) is RecordType else of.fields if type(of) is TypedDictType else {}
@@ -71,7 +72,14 @@ class Place:
 
     def inner(self, key: str | int) -> "Place":
         """Returns the place of an object's member or of an array's item. One that no type knows has the type `any`."""
-        return Place(self._meter, [*self._types_at(key)] or [each.untyped for each in self.types[:1]])
+        # The items of a list share one place, and so do those of a dict.
+        if isinstance(key, int):
+            shared: str | int | None = key if self.has(FixedTupleType, RecordType) else 0
+        else:
+            shared = key if key in self.fields else None
+        if shared not in self._inner:
+            self._inner[shared] = Place(self._meter, [*self._types_at(key)] or [x.untyped for x in self.types[:1]])
+        return self._inner[shared]
 
     def _types_at(self, key: str | int) -> Iterator[WireType]:
         self._meter.spend(len(self.types))

@@ -4,9 +4,11 @@ from datetime import timedelta
 
 from konik.api.pb.internal_pb2 import ConfigureCluster
 from konik.api.pb.metadata_requests_pb2 import DeleteWfSpecRequest
+from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.statemachine.storage import keys
 from konik.testing.engine import Engine
 from tests.engine.partitions.harness import Partitioned
+from tests.engine.partitions.splitting import Splitting
 from tests.workflows.json_routes.harness import Gateway
 from tests.workflows.json_routes.shop import cart, echo
 
@@ -48,6 +50,9 @@ def test_a_repetition_succeeds_when_its_body_no_longer_would(kit, http):
     kit.engine.call("DeleteWfSpec", DeleteWfSpecRequest(id={"name": "echo"}, force=True))
     assert http.post(ECHO, ORDER, key="k") == first
     assert http.post(ECHO, ORDER, key="other").status == 404
+    kit.engine.call("DeleteWfRun", DeleteWfRunRequest(id={"id": first.json["id"]}))
+    gone = http.post(f"{ECHO}?wait=1", ORDER, key="k")
+    assert gone.status == 404 and gone.json["detail"].startswith("the run has started")
 
 
 def test_events_and_requests_arrive_once_and_the_keys_keep_no_content(kit, http):
@@ -72,6 +77,23 @@ def test_a_key_finds_its_partition_whatever_the_body():
     for key, id in ids.items():
         assert http.post("/v1/workflows/wf", {}, key=key).json["id"] == id
         assert http.post("/v1/workflows/wf", {"a": 1}, key=key).status == 422
+
+
+def test_a_key_outlasts_a_split_and_expires_in_both_halves():
+    def started():
+        return [Gateway(*cluster.partitions).post("/v1/workflows/wf", key=key).json["id"] for key in "abcdefgh"]
+
+    def stored():
+        return [sum(key.startswith(keys.IDEMPOTENCY_KEY) for key in each.view.pairs) for each in cluster.partitions]
+
+    cluster = Partitioned(1)
+    cluster.partitions[0].put_workflow(lambda thread: thread.sleep(1))
+    before, split = started(), Splitting(cluster.partitions)
+    split.fork()
+    split.finish()
+    assert (started(), stored()) == (before, [8, 8])
+    cluster.wait(25 * 3600)
+    assert stored() == [0, 0]
 
 
 def test_a_key_is_refused_and_not_ignored_during_an_upgrade():

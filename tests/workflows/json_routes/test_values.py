@@ -50,7 +50,7 @@ def test_a_refusal_has_every_wrong_field_and_nothing_reaches_the_log(kit, http):
     kit.deploy(echo)
     lines = [{"unit_price": "1", "item_count": 0}, {"unit_price": "1", "itemCount": 5}, {}]
     assert http.post("/v1/workflows/echo", {"order": {"lines": lines, "note": None}, "rush": 1}).wrong == {
-        "/rush": "expected no such field",
+        "/rush": "expected no field with this name",
         "/order/lines/0/item_count": "expected at least 1",
         "/order/lines/1/item_count": "expected the key item_count, not itemCount",
         "/order/lines/2/unit_price": "expected a decimal number, such as 1234.50",

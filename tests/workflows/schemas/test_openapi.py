@@ -65,7 +65,7 @@ def test_a_file_gives_the_document_of_the_cluster(cluster):
 
 def test_every_route_is_described(cluster):
     paths = document_of(cluster)["paths"]
-    for route in (x for x in vars(http_routes).values() if isinstance(x, http_routes.Route) and "/v1/" in x.path):
+    for route in (x for x in vars(http_routes).values() if isinstance(x, http_routes.JsonRoute) and "/v1/" in x.path):
         named = (route.path.replace("{name}", each) for each in ("cart", "price", "paid", "add-line", "refund"))
         assert any(route.method.lower() in paths.get(each, ()) for each in named), route.path
 
