@@ -18,6 +18,7 @@ export type JointRequest_Wait = "NOT_WAITING" | "NEXT" | "QUEUED" | "ASIDE";
 export type LHErrorType = "CHILD_FAILURE" | "VAR_SUB_ERROR" | "VAR_MUTATION_ERROR" | "USER_TASK_CANCELLED" | "TIMEOUT" | "TASK_FAILURE" | "VAR_ERROR" | "TASK_ERROR" | "INTERNAL_ERROR";
 export type LHStatus = "STARTING" | "RUNNING" | "COMPLETED" | "HALTING" | "HALTED" | "ERROR" | "EXCEPTION";
 export type ListFormsRequest_Box = "OPEN" | "MINE" | "GROUPS" | "ANSWERED";
+export type ListedSchema_Kind = "WORKFLOW" | "JOB" | "EVENT" | "KEYED_EVENT" | "REQUEST" | "FORM";
 export type MetadataStatus = "ACTIVE" | "ARCHIVED" | "TERMINATING";
 export type MetricWindowType = "WORKFLOW_METRIC" | "TASK_METRIC" | "USER_TASK_METRIC" | "NODE_METRIC" | "QUOTA_USAGE_METRIC";
 export type MetricsWindowLength = "MINUTES_5" | "HOURS_2" | "DAYS_1";
@@ -362,6 +363,7 @@ export interface CompleteUserTaskRunRequest {
   results?: Record<string, VariableValue>;
   userId?: string;
   scheduledTime?: string;
+  checkConstraints?: boolean;
 }
 
 export interface Continuation {
@@ -372,6 +374,25 @@ export interface Continuation {
   changed?: string[];
   awaitsPermits?: boolean;
   repeats?: boolean;
+}
+
+export interface ConvertAnswerRequest {
+  userTaskRunId?: UserTaskRunId;
+  scheduledTime?: string;
+  name?: string;
+  json?: string;
+}
+
+export interface ConvertEventRequest {
+  externalEventDefId?: ExternalEventDefId;
+  json?: string;
+  wfRunId?: WfRunId;
+}
+
+export interface ConvertInputsRequest {
+  wfSpecName?: string;
+  json?: string;
+  willWait?: boolean;
 }
 
 export interface CorrelatedEvent {
@@ -733,6 +754,7 @@ export interface Form {
   schema?: string;
   shownSchema?: string;
   refusal?: string;
+  json?: string;
 }
 
 export interface FormList {
@@ -750,6 +772,7 @@ export interface GetFormRequest {
   userTaskRunId?: UserTaskRunId;
   scheduledTime?: string;
   userId?: string;
+  withJson?: boolean;
 }
 
 export interface GetLatestUserTaskDefRequest {
@@ -765,6 +788,14 @@ export interface GetLatestWfSpecRequest {
 export interface GetLimitKeyRequest {
   id?: LimitId;
   permit?: string;
+}
+
+export interface GetOutcomeRequest {
+  wfRunId?: WfRunId;
+  wfSpecName?: string;
+  request?: ExternalEventDefId;
+  requestGuid?: string;
+  wait?: boolean;
 }
 
 export interface GetRetentionRequest {
@@ -958,6 +989,7 @@ export interface JobVersion {
   firstRevision?: number;
   isSuperseded?: boolean;
   others?: JobVersion_Function[];
+  types?: string;
 }
 
 export interface JobVersion_Function {
@@ -1173,6 +1205,11 @@ export interface ListSchedulesRequest {
   wfSpecName?: string;
 }
 
+export interface ListSchemasRequest {
+  prefix?: string;
+  bookmark?: string;
+}
+
 export interface ListTaskMetricsRequest {
   taskDef?: TaskDefId;
   windowStart?: string;
@@ -1221,6 +1258,14 @@ export interface ListWorkflowEventsRequest {
   wfRunId?: WfRunId;
   bookmark?: string;
   limit?: number;
+}
+
+export interface ListedSchema {
+  kind?: ListedSchema_Kind;
+  name?: string;
+  schema?: string;
+  maySend?: boolean;
+  mayRead?: boolean;
 }
 
 export interface LittleHorseVersion {
@@ -1522,6 +1567,14 @@ export interface OpenCallList {
   bookmark?: string;
 }
 
+export interface Outcome {
+  status?: LHStatus;
+  isHeld?: boolean;
+  json?: string;
+  failureName?: string;
+  failureMessage?: string;
+}
+
 export interface OutputTopicConfig {
   defaultRecordingLevel?: OutputTopicConfig_OutputTopicRecordingLevel;
 }
@@ -1762,6 +1815,7 @@ export interface PutStandaloneTaskRequest {
   limitsDigest?: string;
   isNamed?: boolean;
   retentionSeconds?: number;
+  types?: string;
 }
 
 export interface PutStructDefRequest {
@@ -2168,6 +2222,7 @@ export interface RunWfRequest {
   expiresMs?: string;
   expiresFrom?: string;
   unlessWaiting?: boolean;
+  ifVersion?: WfSpecId;
 }
 
 export interface RunWfsRequest {
@@ -2270,6 +2325,11 @@ export interface ScheduledWfRunId {
 
 export interface ScheduledWfRunIdList {
   results?: ScheduledWfRunId[];
+}
+
+export interface SchemaList {
+  results?: ListedSchema[];
+  bookmark?: string;
 }
 
 export interface SearchBulkJobRequest {
@@ -2922,6 +2982,8 @@ export interface TaskWorkerMetadata {
   taskWorkerId?: string;
   latestHeartbeat?: string;
   hosts?: LHHostInfo[];
+  node?: string;
+  hasExtensions?: boolean;
 }
 
 export interface Tenant {
@@ -3822,7 +3884,12 @@ export interface Methods {
   "konik.v1.Overview/ListCalls": [ListCallsRequest, OpenCallList];
   "konik.v1.Overview/GetTaskTimes": [TaskDefId, TaskTimes];
   "konik.v1.Overview/GetWorkflowSchema": [WfSpecId, WorkflowSchema];
+  "konik.v1.Overview/ListSchemas": [ListSchemasRequest, SchemaList];
   "konik.v1.Overview/CheckEvent": [CheckEventRequest, Record<string, never>];
+  "konik.v1.Overview/ConvertInputs": [ConvertInputsRequest, RunWfRequest];
+  "konik.v1.Overview/ConvertEvent": [ConvertEventRequest, VariableValue];
+  "konik.v1.Overview/ConvertAnswer": [ConvertAnswerRequest, CompleteUserTaskRunRequest];
+  "konik.v1.Overview/GetOutcome": [GetOutcomeRequest, Outcome];
   "konik.v1.Overview/GetMachineVersion": [Record<string, never>, MachineVersion];
   "konik.v1.Overview/GetCaller": [Record<string, never>, Caller];
   "konik.v1.Runs/AbortWfRun": [AbortWfRunRequest, Record<string, never>];

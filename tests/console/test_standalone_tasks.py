@@ -1,7 +1,12 @@
 """Tasks that start by themselves, delayed starts, and schedules with an interval."""
 
+import json
 import re
-from typing import Annotated
+import subprocess
+from dataclasses import dataclass
+from decimal import Decimal
+from typing import Annotated, Literal
+from urllib.request import Request, urlopen
 
 import pytest
 from playwright.sync_api import expect
@@ -27,9 +32,24 @@ def check_pin(pin: Annotated[str, Sealed()]) -> bool:
     return pin.isdigit()
 
 
+SIGN = "it's $HOME, `pwd` <b>\\ \x1b[0m\u202e"
+
+
+@dataclass
+class Parcel:
+    weight: Decimal
+    signs: list[Literal[SIGN]]
+    carrier: str | None = "post"
+
+
+@task
+def weigh(parcel: Parcel) -> str:
+    return f"{parcel.weight} kg by {parcel.carrier}{''.join(parcel.signs)}"
+
+
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    with working(tmp_path_factory.mktemp("cluster"), 1, [], [send_mail, check_pin]) as cluster:
+    with working(tmp_path_factory.mktemp("cluster"), 1, [], [send_mail, check_pin, weigh]) as cluster:
         yield cluster
 
 
@@ -52,6 +72,24 @@ def test_a_task_is_started_and_rerun(page):
     page.get_by_role("link", name="task:send-mail").click()
     expect(page.get_by_role("region", name="Runs").locator(".runs .status")).to_have_text(["completed"] * 2)
     look(page, "task-page")
+
+
+def test_the_record_of_a_task_has_typed_fields(page):
+    page.goto("/#/workflows/task%3Aweigh")
+    answer(page, "Start", {"Weight": "2.50"})
+    expect(page.get_by_role("main")).to_contain_text("2.50 kg by post")
+
+
+def test_the_curl_command_works_and_its_text_stays_text(page):
+    page.goto("/#/workflows/task%3Aweigh")
+    page.get_by_text("Call with curl").click()
+    command = page.locator("details pre").inner_text()
+    look(page, "curl")
+    assert command.replace("\n", "").isprintable()
+    words = subprocess.check_output(["sh", "-c", f"printf '%s\\0' {command}"], text=True)
+    _, url, _, header, _, body, _ = words.split("\0")
+    with urlopen(Request(url, body.encode(), dict([header.split(": ")]))) as response:
+        assert json.load(response)["result"] == f"1.00 kg by post{SIGN}"
 
 
 def test_a_failed_task_is_rescued_and_offers_no_repair_of_code(page):
@@ -82,9 +120,9 @@ def test_a_task_with_a_sealed_input_is_not_started_with_plain_text(page):
     page.goto("/#/workflows/task%3Acheck-pin")
     page.get_by_role("button", name="Start", exact=True).click()
     dialog = page.get_by_role("dialog")
-    dialog.get_by_label(re.compile("^pin")).fill('{"value": "1234"}')
+    expect(dialog.get_by_label(re.compile("^pin"))).not_to_be_editable()
     dialog.get_by_role("button", name="Start", exact=True).click()
-    expect(dialog.get_by_role("alert")).to_contain_text("cannot make the Stored or Sealed values")
+    expect(dialog).to_contain_text("cannot make the Stored or Sealed values")
 
 
 def test_a_delayed_start_says_until_when_and_is_aborted(page):

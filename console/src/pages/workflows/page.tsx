@@ -14,6 +14,7 @@ import { useInputs } from "../../fields/inputs";
 import { link } from "../../routes";
 import { Runs } from "../runs/list";
 import { Schedules } from "../schedules";
+import { Curl } from "./curl";
 import { Diagram } from "./diagram";
 import { Differences } from "./differences";
 import { LiveVersions } from "./live_versions";
@@ -85,6 +86,7 @@ export function Workflow({ name }: { name: string }) {
       {spec.answer && before.answer && <Differences before={before.answer} after={spec.answer} />}
       {spec.answer && <Diagram key={JSON.stringify(spec.answer.id)} spec={spec.answer} before={before.answer} />}
       {spec.answer && <Tasks key={JSON.stringify(id)} spec={spec.answer} />}
+      {spec.answer && <Curl name={name} versions={ids.length} />}
       <Schedules workflow={name} />
       <Runs key={name} workflow={name} />
     </main>
