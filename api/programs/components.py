@@ -13,7 +13,7 @@ def identifier(name: str) -> str:
     return joined if joined[:1].isalpha() else f"N{joined}"
 
 
-class Names:
+class DistinctNames:
     """Gives out names that differ in more than their letter case, because generators name files after them."""
 
     def __init__(self) -> None:
@@ -35,7 +35,7 @@ class Names:
 class Components:
     def __init__(self) -> None:
         self.schemas: dict[str, Schema] = {}
-        self._names = Names()
+        self._names = DistinctNames()
 
     def add(self, wanted: str, schema: Schema) -> Schema:
         """Returns a reference to the schema."""

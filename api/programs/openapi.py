@@ -9,13 +9,13 @@ from urllib.parse import quote
 
 from konik.api.pb.schemas_pb2 import ListedSchema
 from konik.api.programs import http_routes as routes
-from konik.api.programs.components import Components, Names, identifier
+from konik.api.programs.components import Components, DistinctNames, identifier
 from konik.api.programs.http_routes import JsonRoute
 from konik.api.programs.json_schema import Schema
 from konik.api.programs.tree import Json
 
 
-class _Operation(NamedTuple):
+class _RouteOperation(NamedTuple):
     """`{}` stands for the name of a workflow, a job, an event or a form."""
 
     route: JsonRoute
@@ -23,54 +23,56 @@ class _Operation(NamedTuple):
     summary: str
 
 
-class _Kind(NamedTuple):
+class _ListedKind(NamedTuple):
     tag: str
     suffix: str
     """Tells the names of this kind from those of the others."""
-    send: _Operation
-    read: _Operation | None = None
+    send: _RouteOperation
+    read: _RouteOperation | None = None
     outcome: str = ""
     """The suffix of the component that has the result."""
 
 
 _KINDS: Final = {
-    ListedSchema.WORKFLOW: _Kind(
+    ListedSchema.WORKFLOW: _ListedKind(
         "workflows",
         "",
-        _Operation(routes.START_WORKFLOW, "start{}", "Start the workflow {}"),
-        _Operation(routes.GET_WORKFLOW_RUN, "get{}Run", "Get the status and the result of a run of {}"),
+        _RouteOperation(routes.START_WORKFLOW, "start{}", "Start the workflow {}"),
+        _RouteOperation(routes.GET_WORKFLOW_RUN, "get{}Run", "Get the status and the result of a run of {}"),
         "Run",
     ),
-    ListedSchema.JOB: _Kind(
+    ListedSchema.JOB: _ListedKind(
         "jobs",
         "Job",
-        _Operation(routes.START_JOB, "start{}", "Start the job {}"),
-        _Operation(routes.GET_JOB, "get{}Run", "Get the status and the result of a job of {}"),
+        _RouteOperation(routes.START_JOB, "start{}", "Start the job {}"),
+        _RouteOperation(routes.GET_JOB, "get{}Run", "Get the status and the result of a job of {}"),
         "Run",
     ),
-    ListedSchema.EVENT: _Kind("events", "Event", _Operation(routes.SEND_EVENT, "send{}", "Send the event {} to a run")),
-    ListedSchema.KEYED_EVENT: _Kind(
-        "events", "EventByKey", _Operation(routes.SEND_KEYED_EVENT, "send{}", "Send the event {} by its key")
+    ListedSchema.EVENT: _ListedKind(
+        "events", "Event", _RouteOperation(routes.SEND_EVENT, "send{}", "Send the event {} to a run")
     ),
-    ListedSchema.REQUEST: _Kind(
+    ListedSchema.KEYED_EVENT: _ListedKind(
+        "events", "EventByKey", _RouteOperation(routes.SEND_KEYED_EVENT, "send{}", "Send the event {} by its key")
+    ),
+    ListedSchema.REQUEST: _ListedKind(
         "requests",
         "Request",
-        _Operation(routes.SEND_REQUEST, "send{}", "Send the request {} to a run"),
-        _Operation(routes.GET_REPLY, "get{}Reply", "Get the reply to the request {}"),
+        _RouteOperation(routes.SEND_REQUEST, "send{}", "Send the request {} to a run"),
+        _RouteOperation(routes.GET_REPLY, "get{}Reply", "Get the reply to the request {}"),
         "Reply",
     ),
-    ListedSchema.FORM: _Kind(
+    ListedSchema.FORM: _ListedKind(
         "forms",
         "Form",
-        _Operation(routes.ANSWER_FORM, "answer{}", "Answer the form {}"),
-        _Operation(routes.GET_FORM, "get{}", "Get the form {}"),
+        _RouteOperation(routes.ANSWER_FORM, "answer{}", "Answer the form {}"),
+        _RouteOperation(routes.GET_FORM, "get{}", "Get the form {}"),
     ),
 }
 _STARTED: Final = (ListedSchema.WORKFLOW, ListedSchema.JOB)
 
-_GET_RUN: Final = _Operation(routes.GET_RUN, "getRun", "Get the status and the result of any run")
-_ABORT_RUN: Final = _Operation(routes.ABORT_RUN, "abortRun", "Abort a run")
-_LIST_FORMS: Final = _Operation(routes.LIST_FORMS, "listForms", "List forms")
+_GET_RUN: Final = _RouteOperation(routes.GET_RUN, "getRun", "Get the status and the result of any run")
+_ABORT_RUN: Final = _RouteOperation(routes.ABORT_RUN, "abortRun", "Abort a run")
+_LIST_FORMS: Final = _RouteOperation(routes.LIST_FORMS, "listForms", "List forms")
 
 _FIXED: Final = {
     "KonikStatus": routes.OUTCOME["properties"]["status"],
@@ -98,17 +100,17 @@ def document(listed: Iterable[ListedSchema]) -> Schema:
     groups = defaultdict[tuple[ListedSchema.Kind, str], list[ListedSchema]](list)
     for each in listed:
         groups[each.kind, each.name].append(each)
-    builder = _Builder()
+    builder = _DocumentBuilder()
     for (kind, name), group in sorted(groups.items()):
         if kind in _KINDS:  # A node of a later release may know more.
             builder.add(kind, name, group)
     return builder.finished()
 
 
-class _Builder:
+class _DocumentBuilder:
     def __init__(self) -> None:
         self._paths = defaultdict[str, Schema](dict)
-        self._components, self._owners, self._ids = Components(), Names(), Names()
+        self._components, self._owners, self._ids = Components(), DistinctNames(), DistinctNames()
         self._owned: list[tuple[str, Schema]] = []
         self._choices: list[tuple[Schema, list[Schema]]] = []
         self._fixed: dict[int, Schema] = {}
@@ -160,7 +162,7 @@ class _Builder:
 
     def _operation(
         self,
-        operation: _Operation,
+        operation: _RouteOperation,
         tag: str,
         name: str = "",
         owner: str = "",

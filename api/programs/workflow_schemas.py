@@ -35,7 +35,7 @@ Access = Callable[[ListedSchema.Kind, str], tuple[bool, bool]]
 """Gives `may_send` and `may_read` for a kind and a name."""
 
 
-class Definitions(NamedTuple):
+class DefinitionLookups(NamedTuple):
     """Looks up the definitions that a WfSpec names."""
 
     event_type: Callable[[str], ReturnType]
@@ -47,7 +47,7 @@ class WorkflowTypes:
     """The types that one version exchanges with its callers. For a job, `module` has its `JobVersion.types`."""
 
     def __init__(
-        self, spec: WfSpec | PutWfSpecRequest, module: Mapping[str, Json], notes: Notes, definitions: Definitions
+        self, spec: WfSpec | PutWfSpecRequest, module: Mapping[str, Json], notes: Notes, definitions: DefinitionLookups
     ) -> None:
         self._spec, self._module, self._definitions = spec, module, definitions
         self._notes = Notes(notes.values, dict(notes.records), dict(notes.classes))

@@ -7,7 +7,7 @@ from typing import Any
 from konik.api.pb.schemas_pb2 import ListedSchema
 from konik.api.pb.wf_spec_pb2 import JobVersion, WfSpec
 from konik.api.programs.notes import Notes
-from konik.api.programs.workflow_schemas import Definitions, WorkflowTypes
+from konik.api.programs.workflow_schemas import DefinitionLookups, WorkflowTypes
 from konik.sdk.cli.loader import deployed_in
 from konik.sdk.compiler.compiled import Compiled
 from konik.sdk.language.tasks import Task
@@ -42,8 +42,8 @@ def _of_job(task: Task[Any]) -> WorkflowTypes:
     return WorkflowTypes(spec, module, Notes.of(module), _definitions(structs_in(task.types)))
 
 
-def _definitions(structs: list[type], compiled: Compiled | None = None) -> Definitions:
+def _definitions(structs: list[type], compiled: Compiled | None = None) -> DefinitionLookups:
     events = {each.name: each.content_type for each in compiled.events} if compiled else {}
     forms = {each.name: each.fields for each in compiled.forms} if compiled else {}
     fields = {each.name: each.struct_def for each in map(struct_definition, structs)}
-    return Definitions(events.__getitem__, forms.__getitem__, lambda id: fields[id.name])
+    return DefinitionLookups(events.__getitem__, forms.__getitem__, lambda id: fields[id.name])

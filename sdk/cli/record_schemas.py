@@ -3,11 +3,11 @@
 The schema is for generating code, and not for validation: an optional field has only its other type.
 """
 
-import re
 from collections.abc import Iterable, Mapping
 from types import NoneType
 from typing import Any, Final
 
+from konik.api.programs.components import DistinctNames, identifier
 from konik.api.programs.json_schema import DIALECT, NamedSchemas, Property, Schema, SchemaTooLarge
 from konik.api.programs.notes import BLANK, Notes
 from konik.sdk.cli.errors import UsageError
@@ -68,14 +68,9 @@ class _Subset:
     """Rewrites schemas. What the subset cannot express gets a wider type, so that no generated class drops data."""
 
     def __init__(self, definitions: Mapping[str, Schema]) -> None:
-        self._definitions = definitions
-        self.names: dict[str, str] = {}
+        self._definitions, names = definitions, DistinctNames()
+        self.names = {key: names.take(identifier(key)) for key in definitions}
         """For each definition, a name that generators keep as that of its class."""
-        for key in definitions:
-            name = "".join(word[0].upper() + word[1:] for word in re.findall("[A-Za-z0-9]+", key))
-            while name in self.names.values():
-                name += "2"
-            self.names[key] = name
 
     def of(self, schema: Schema) -> Schema:
         return self._type(schema) | ({"description": schema["description"]} if "description" in schema else {})

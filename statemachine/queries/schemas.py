@@ -60,7 +60,7 @@ def types_of(reader: Reader, spec: WfSpec, programs: Programs) -> workflow_schem
         reader.loaded_bytes += fields.ByteSize()
         return fields
 
-    definitions = workflow_schemas.Definitions(event_type, form_fields, struct)
+    definitions = workflow_schemas.DefinitionLookups(event_type, form_fields, struct)
     return workflow_schemas.WorkflowTypes(spec, programs.typed.document, programs.typed.notes, definitions)
 
 
