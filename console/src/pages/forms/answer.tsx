@@ -67,6 +67,7 @@ export function AnswerForm({ form, user, command }: { form: Form; user: string; 
     await call("littlehorse.LittleHorse/CompleteUserTaskRun", {
       ...request(results),
       scheduledTime: task.scheduledTime,
+      checkConstraints: true,
     });
   };
   const answer = (results: Values) =>
