@@ -13,8 +13,8 @@ from konik.api.programs.notes import BLANK, Notes
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.loader import load
 from konik.sdk.language.tasks import Task
-from konik.sdk.registration.declared_tasks import is_declared
 from konik.sdk.registration.job_types import ClassTable
+from konik.sdk.registration.tasks import is_stub
 from konik.sdk.values.notes import NoteReader
 
 _DEFINITIONS: Final = "#/$defs/"
@@ -31,7 +31,7 @@ _JAVA_FORMATS: Final = {
 def records_in(where: str) -> Schema:
     """Describes the named task, or else all declared tasks. Raises UsageError."""
     loaded = load(where)
-    if not (tasks := [each for each in loaded.own(Task) if loaded.name or is_declared(each)]):
+    if not (tasks := [each for each in loaded.own(Task) if loaded.name or is_stub(each)]):
         raise UsageError(f"{where} has no declared task; write a function with @task above it, and `...` as its body")
     try:
         described = _described(tasks)
