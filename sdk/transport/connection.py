@@ -296,7 +296,7 @@ class Connection:
         if isinstance(server := await self._discovery.route(step), FailedTry):
             return server, identity
         route = _Route(server, self.channel(server))
-        if isinstance(headers := await self._headers_within(deadline - self._clock.monotonic()), FailedTry):
+        if isinstance(headers := await self._headers_by(deadline, step.timeout_s), FailedTry):
             return headers, identity
         if shared is not None and shared.accepts(payload):
             to = Destination(self._invoke, route, headers)
@@ -333,11 +333,11 @@ class Connection:
             self._discovery.on_response(address, trailer)
         return True
 
-    async def _headers_within(self, timeout_s: float) -> Metadata | FailedTry:
+    async def _headers_by(self, deadline: float, timeout_s: float) -> Metadata | FailedTry:
         try:
             if self._token_source is None:
                 return await self.metadata()
-            async with asyncio.timeout(timeout_s):
+            async with asyncio.timeout(deadline - self._clock.monotonic()):
                 return await self.metadata()
         except TokenError as error:
             return FailedTry(error.code, str(error), self._clock.monotonic())

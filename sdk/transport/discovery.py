@@ -7,6 +7,7 @@ own TLS settings and without a token. Nodes have no id before state machine vers
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from math import inf
 from typing import Final
 
 import grpc
@@ -23,6 +24,9 @@ HEALTH_CHECK: Final = "/grpc.health.v1.Health/Check"
 ID_MAX_AGE_S: Final = 1.0
 """An address is asked again after this long without a response, because another cluster can take it over."""
 
+FORGET_AFTER_S: Final = 10.0
+"""A node that is starting has no id yet. If responses lack one for this long, the cluster is of an earlier version."""
+
 PROBE_MAX_S: Final = 2.0
 
 
@@ -34,16 +38,20 @@ class Discovery:
         self._servers, self._clock, self._probe = servers, clock, probe
         self.cluster = ""
         """The id that a configured address has given last."""
+        self._without_id_since = inf
         self._seen: dict[str, tuple[str, float]] = {}
         """The latest id from each other address, with its time."""
         self._warned: set[str] = set()
 
     def on_response(self, address: str, trailer: str) -> None:
         id, *others = trailer.split(" ")
-        if address not in self._servers.configured:
-            self._seen[address] = id, self._clock.monotonic()
-        elif id != self.cluster:
-            self.cluster, self._servers.spares = id, []
+        now = self._clock.monotonic()
+        if address in self._servers.configured:
+            self._without_id_since = inf if id else min(self._without_id_since, now)
+            if id != self.cluster and (id or now - self._without_id_since >= FORGET_AFTER_S):
+                self.cluster, self._servers.spares = id, []
+        else:
+            self._seen[address] = id, now
         if others and id == self.cluster:
             self._servers.spares = [address, *others]
 

@@ -261,11 +261,11 @@ def migration_plan_key(tenant: str, id: WorkflowMigrationPlanId) -> bytes:
     return keys.MIGRATION_PLAN + keys.text(tenant) + keys.text(id.name)
 
 
-@keys.cached(1024)
 def plain_task_key(tenant: str, task: str) -> bytes:
     return keys.PLAIN_TASK + keys.text(tenant) + keys.text(task)
 
 
+@keys.cached(1024)
 def served_versions_key(tenant: str, task: str) -> bytes:
     return keys.SERVED_VERSIONS + keys.text(tenant) + keys.text(task)
 

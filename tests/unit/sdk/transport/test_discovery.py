@@ -79,6 +79,19 @@ async def test_the_client_never_returns_to_the_cluster_from_before_a_restore(nod
     assert not nodes[1].named("Whoami") and not nodes[2].calls
 
 
+async def test_the_id_outlasts_a_node_that_is_starting_but_not_a_cluster_without_one(nodes, call, clock):
+    nodes[0].cluster = None
+    await call()
+    nodes[0].answers["Whoami"] = DOWN
+    assert await call() == [0, 1]
+    nodes[0].answers.clear()
+    clock.now += 60
+    await call()
+    nodes[0].answers["Whoami"] = DOWN
+    with pytest.raises(Unavailable):
+        await call()
+
+
 async def test_a_spare_that_refuses_the_caller_does_not_end_the_call(nodes, call):
     nodes[0].answers["Whoami"] = DOWN
     nodes[1].answers["Whoami"] = refusing(grpc.StatusCode.UNAUTHENTICATED)
