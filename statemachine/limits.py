@@ -324,7 +324,7 @@ EVENT_RECEIVERS_BYTES_MAX = 1_000_000
 DESCRIBED_NAMES_MAX = 2_000
 """The workflows and jobs of one OpenAPI document. Each page of ListSchemas skips the names of the earlier pages."""
 
-SCHEMA_PAGE_BYTES_MAX = 100_000
+SCHEMA_PAGE_BYTES_MAX = 25_000
 """The definitions and schemas after which a page of ListSchemas ends."""
 
 WRONG_FIELDS_MAX = 50
