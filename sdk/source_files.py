@@ -81,6 +81,13 @@ def is_stub(function: object) -> bool:
     return False
 
 
+def has_body(function: object) -> bool:
+    """The opposite of `is_stub`, except that both are False for a function without source."""
+    with suppress(SourceLost):
+        return inspect.isfunction(function) and not all(map(is_stub_body, definitions_of(function)[1][:1]))
+    return False
+
+
 def declares_workflow(function: object) -> bool:
     """Like `is_stub`. A call among the arguments of the error makes the body code, because it may be a step."""
     if not inspect.isfunction(function) or not is_stub(function):

@@ -14,6 +14,7 @@ from konik.sdk.compiler.module import Module
 from konik.sdk.errors import TaskSignatureError, WorkflowError
 from konik.sdk.language.tasks import Task
 from konik.sdk.registration import declared_tasks
+from konik.sdk.registration.tasks import is_stub
 from konik.sdk.values import schema
 from konik.sdk.values.notes import NoteReader, without_blanks
 from konik.sdk.values.records import UnreadableAnnotation, is_record
@@ -47,7 +48,7 @@ def _notes(module: Module, exchanged: Mapping[Key, Any], tasks: Collection[Task[
     if any(kind == "form" for kind, _ in exchanged):  # A form can show a value of any class.
         for each in filter(is_record, module.class_ids):
             reader.read(each)
-    for task in filter(declared_tasks.is_declared, tasks):
+    for task in filter(is_stub, tasks):
         result = "any"
         with suppress(KeyError, TaskSignatureError, UnreadableAnnotation):
             result = schema.describe(task.returns, module.class_ids.__getitem__)

@@ -536,7 +536,7 @@ def task(
         made: Task[Callable[..., Any]] = Task(decorated, name, description, concurrency=concurrency).options(**options)
         made.declared, made.given_options, made.retention = made, (), retention
         made.is_strict = made.plain.is_strict = strict
-        if strict and not source_files.is_stub(inspect.unwrap(getattr(decorated, "__func__", decorated))):
+        if strict and source_files.has_body(inspect.unwrap(getattr(decorated, "__func__", decorated))):
             raise TaskSignatureError(
                 f"{made.name}: strict=True is for a task that another program serves. Write `...` as its body, or "
                 "remove the option"

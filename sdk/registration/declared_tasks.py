@@ -26,11 +26,6 @@ from konik.sdk.values.notes import NoteReader
 log = logger(__name__)
 
 
-def is_declared(task: Task[Any]) -> bool:
-    """The test kit gives a strict declaration the function of its stand-in."""
-    return task.is_strict or is_stub(task)
-
-
 def described(task: Task[Any], result: Json, reader: NoteReader) -> DeclaredTask:
     made = DeclaredTask(result, _signature(task), task.is_strict)
     if task.is_strict:
@@ -74,7 +69,7 @@ async def refusals(
     found, in_use = dict[str, tuple[bool, str]](), None
     for tasks, current in workflows:
         before = in_module(current.module) if current else {}
-        for task in filter(is_declared, tasks):
+        for task in filter(is_stub, tasks):
             if current and task.name not in before:
                 await _warn_of_keys(client, task, current)
             # It was checked with the current version, or when a Python worker registered this signature.

@@ -10,6 +10,7 @@ from konik.api.programs.tree import WORKERS_DEFAULT, Json
 from konik.sdk.errors import TaskSignatureError
 from konik.sdk.language.tasks import Task
 from konik.sdk.registration import declared_tasks
+from konik.sdk.registration.tasks import is_stub
 from konik.sdk.values import schema
 from konik.sdk.values.notes import NoteReader, without_blanks
 from konik.sdk.values.records import UnreadableAnnotation, record_of
@@ -27,7 +28,7 @@ def types_of(task: Task[Any]) -> str:
         for kind, annotations in (("input", inputs), ("result", {"": task.returns}))
     }
     records = {id: reader.records.get(kind, BLANK) for kind, id in table.ids.items()}
-    declared = {task.name: declared_tasks.described(task, result, reader)} if declared_tasks.is_declared(task) else {}
+    declared = {task.name: declared_tasks.described(task, result, reader)} if is_stub(task) else {}
     notes = msgspec.to_builtins(Notes(without_blanks(values), without_blanks(records), declarations=declared))
     types = {"classes": table.entries, "variables": variables, "result": result, NOTES: json.dumps(notes)}
     text = json.dumps(types, separators=(",", ":"))

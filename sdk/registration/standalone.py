@@ -51,6 +51,9 @@ _FIRST_PAUSE_S, _PAUSE_S_MAX = 0.05, 30.0
 
 LIMITS_CHECK_S = 15.0
 
+_REDECLARATIONS_MAX = 3
+"""For one signature. Two services with different declarations would otherwise add a version at each start."""
+
 
 async def is_possible(client: ApiClient) -> bool:
     """Returns whether the cluster has standalone tasks now."""
@@ -208,9 +211,18 @@ async def redeclare(client: ApiClient, task: Task[Any], latest: WfSpec) -> None:
     if not await has_version(client, DECLARED_RESULTS):
         return
     warn_of_change(task, latest)
+    # Only a new fingerprint becomes the latest version, so a declaration needs another one after a rollback.
+    for mark in (digest(fingerprint(task).encode(), bytes([turn])) for turn in range(_REDECLARATIONS_MAX)):
+        if await latest_version(client, latest.id.name, mark) is None:
+            break
+    else:
+        log.warning(
+            "Callers declare the task %s differently, and its results are read by another caller's declaration. "
+            "Write @task(strict=True) to have them checked by this one",
+            task.name,
+        )
+        return
     del call.variables[:]
-    # With a fingerprint that it has had before, the cluster would not make this the latest version.
-    mark = digest(latest.fingerprint.encode(), latest.id.SerializeToString())
     request = PutStandaloneTaskRequest(task=call, fingerprint=mark, is_of_caller=True, types=types)
     if latest.declares_retention:
         request.retention_seconds = latest.retention_policy.seconds_after_wf_termination

@@ -337,5 +337,5 @@ def _unserved(task: Task[Any], stored: TaskDef) -> TaskChange:
 
 
 def is_stub(task: Task[Any]) -> bool:
-    """Whether the function's body is only a docstring, `...` or `raise NotImplementedError`."""
-    return source_files.is_stub(inspect.unwrap(getattr(task.function, "__func__", task.function)))
+    """Whether it is strict, or the function's body is only a docstring, `...` or `raise NotImplementedError`."""
+    return task.is_strict or source_files.is_stub(inspect.unwrap(getattr(task.function, "__func__", task.function)))

@@ -4,6 +4,7 @@ Java leaves out a null field and writes an amount as a number. Go writes an empt
 is stored, so a change of the rules or the fuel needs a new version of the state machine.
 """
 
+from collections.abc import Container
 from dataclasses import dataclass, field, replace
 from decimal import Decimal
 from typing import Final, NamedTuple
@@ -13,7 +14,7 @@ from konik.statemachine.programs.codec.choices import BackReference, UnionType
 from konik.statemachine.programs.codec.containers import ArrayType, DictType, FixedTupleType, TypedDictType
 from konik.statemachine.programs.codec.messages import Document
 from konik.statemachine.programs.codec.models import CheckedType
-from konik.statemachine.programs.codec.records import CLASS_KEY, RecordType
+from konik.statemachine.programs.codec.records import CLASS_KEY, FINAL_KEY, RecordType
 from konik.statemachine.programs.codec.scalars import ScalarType
 from konik.statemachine.programs.codec.tags import Tagged
 from konik.statemachine.programs.codec.wire_type import EXACT, INNER, LAX, Dialect, WireType, attempt
@@ -21,6 +22,7 @@ from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.meter import TEXT_PER_UNIT, Meter
 
 _PART_COST: Final = 8
+_LISTED_CHARACTERS_MAX: Final = 100
 
 
 class Part(NamedTuple):
@@ -37,6 +39,8 @@ class Part(NamedTuple):
 class _Field(NamedTuple):
     type: WireType
     has_default: bool
+    has_stand_in: bool = False
+    """Whether it has a default other than None."""
 
 
 @dataclass
@@ -48,7 +52,7 @@ class Completion:
     hides_keys: bool
     """As in `ValueCheck`."""
     misspelt: dict[str, str] = field(default_factory=dict)
-    """What is expected, by the path of each field that has another letter case or other underscores."""
+    """What is expected, by the path of each field that the document has, or may have, under another key."""
     is_misread: bool = False
     """Whether a default, None or another member of a union would stand in for such a field."""
 
@@ -109,19 +113,22 @@ class Completion:
         self.meter.spend(2 * len(declared))
         for key, each in declared.items():
             is_under_name = key not in given and each.name in given and each.name not in declared
-            fields[each.name if is_under_name else key] = _Field(of.types.get(each.name, each.type), each.has_default)
+            fields[each.name if is_under_name else key] = _Field(
+                of.types.get(each.name, each.type), each.has_default, each.has_default and each.default is not None
+            )
         if of.format.is_root:
             return self.completed(next(iter(fields.values())).type, part._replace(dialect=dialect))
         if type(part.document) is list and of.cls.library == "namedtuple":
             return self._items([each.type for each in fields.values()], part, dialect)
-        return self._fields(fields, part, dialect) if type(part.document) is dict else part.document
+        self.meter.spend(len(known := {CLASS_KEY, FINAL_KEY, *of.format.tag, *of.format.computed}))
+        return self._fields(fields, part, dialect, known) if type(part.document) is dict else part.document
 
-    def _fields(self, fields: dict[str, _Field], part: Part, dialect: Dialect) -> Document:
+    def _fields(self, fields: dict[str, _Field], part: Part, dialect: Dialect, known: Container[str] = ()) -> Document:
         """A misspelt field gets its right key, so that a union can tell whether the rest fits."""
-        given, made = part.document, dict(part.document)
+        given, made, assumed = part.document, dict(part.document), list[str]()
         self.meter.spend(len(given))
-        unknown = {self._folded(key): key for key in given if key not in fields}
-        for key, (of, has_default) in fields.items():
+        unknown = {self._folded(key): key for key in given if key not in fields and key not in known}
+        for key, (of, has_default, has_stand_in) in fields.items():
             if key in given:
                 made[key] = self.completed(of, part.inside(key, key, dialect))
             elif (other := unknown.pop(self._folded(key), None)) is not None:
@@ -129,9 +136,16 @@ class Completion:
                 self.is_misread |= has_default or self._reads(of, None, dialect)
                 made[key] = self.completed(of, part.inside(other, key, dialect))
                 del made[other]
+            elif has_stand_in:
+                assumed.append(key)
             elif not has_default:
                 if self._reads(of, null := self.completed(of, Part(None, None, "", dialect)), dialect):
                     made[key] = null
+                    assumed += [] if null is None else [key]
+        if self.is_strict and unknown:  # Jackson, for example, writes `isDeclined` as `declined`.
+            listed = "*" if self.hides_keys else ", ".join(unknown.values())[:_LISTED_CHARACTERS_MAX]
+            for key in assumed:
+                self.misspelt[pointer(part.path, key)] = f"the key {key}, because the object has unknown keys: {listed}"
         return made
 
     def _folded(self, key: str) -> bytes:

@@ -10,12 +10,15 @@ from annotated_types import Gt
 from pydantic import BaseModel, Field
 
 from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_SUCCESS
+from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest
 from konik.api.pb.task_run_pb2 import LHTaskException
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk import (
     Assignment,
     DeployError,
     Failure,
+    Limit,
     RunFailed,
     TaskSignatureError,
     Var,
@@ -26,6 +29,7 @@ from konik.sdk import (
     undo,
     workflow,
 )
+from konik.sdk.registration.tasks import is_stub
 from konik.sdk.resources import machine_version
 from konik.statemachine import version
 from konik.statemachine.machine import Machine
@@ -148,6 +152,7 @@ def first_quick(*cases):
         (tuple[Decimal, int, float], True, f"[19.90,{10**22 + 1},3]", (Decimal("19.90"), 10**22 + 1, 3.0)),
         (list[datetime], True, '["2030-01-01T00:00:00.123456789Z"]', [datetime(2030, 1, 1, 0, 0, 0, 123456, UTC)]),
         (Basket, True, '{"fees":null,"tags":null}', Basket([])),
+        (Basket, True, '{"receipts":[],"fees":{},"other":1}', Basket([])),
         (list[Receipt], True, "null", []),
         (Receipt | None, True, "null", None),
     ),
@@ -165,6 +170,8 @@ def test_a_result_is_read(result, strict, text, expected, is_job):
         (Paid | Declined, False, '{"cents":1,"reasonCode":"x"}', "reason_code, not reasonCode"),
         (Declined, True, '{"cents":"1","reasonCode":"x"}', "not reasonCode; cents: expected an integer"),
         (Receipt, True, '{"is_declined":null}', "is_declined: expected true or false"),
+        (Receipt, True, '{"declined":true}', "the key is_declined, because .* unknown keys: declined"),
+        (Basket, True, '{"fees":{},"items":[{}]}', "the key receipts, because .* unknown keys: items"),
         (Paid, True, '{"cents":0}', "cents: expected more than 0"),
         (Contact, True, '{"phone":null}', "name: expected a string"),
         (list[datetime], True, '["2030-01-01T00:00:00"]', "0: expected a date and time"),
@@ -248,6 +255,18 @@ def test_the_test_kit_checks_a_stand_in():
 def test_strict_needs_a_declaration():
     with pytest.raises(TaskSignatureError, match="another program serves"):
         task(strict=True)(calling)
+    exec("def sourceless(order: int) -> int: ...", names := {"__name__": __name__})
+    assert is_stub(task(strict=True)(names["sourceless"]))
+
+
+@slow
+def test_rival_declarations_keep_the_first_options_and_add_few_versions():
+    shop, specs = Shop(), []
+    first = declared(Paid, retries=7, non_retryable=[KeyError], limit=Limit("bank", concurrent=2))
+    for charge in (first, *map(declared, [Receipt, Pending] * 5)):
+        shop.start(charge, is_job=True)
+        specs.append(shop.engine.get("GetLatestWfSpec", GetLatestWfSpecRequest(name="task:charge"), WfSpec))
+    assert specs[-1].id.revision == 6 and specs[-1].thread_specs == specs[0].thread_specs
 
 
 @slow
