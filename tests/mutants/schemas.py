@@ -24,7 +24,7 @@ MUTANTS = (
     Mutant(
         "an amount in an answer keeps its digits",
         f"{LIVE}.sessions.checks",
-        "if not _is_kept(each)",
+        "if not is_kept_by_float(each)",
         "if False",
         CHECKS + "test_a_json_number_is_an_amount_only_if_it_keeps_its_digits",
     ),
