@@ -36,7 +36,8 @@ def main(port: int, stack: ExitStack) -> str:
 
     def start(*command: str, **options: Any) -> subprocess.Popen[str]:
         # In sessions of their own, the processes get no Ctrl-C, and stop in reverse order.
-        process = stack.enter_context(subprocess.Popen(command, text=True, start_new_session=True, **options))
+        process = subprocess.Popen(command, text=True, start_new_session=True, **options)
+        stack.callback(process.communicate)
         stack.callback(process.terminate)
         processes.append(process)
         return process

@@ -39,8 +39,8 @@ public class Payments {
     }
 
     public static void main(String[] arguments) {
-        var config = new LHConfig();
-        new LHTaskWorker(new Payments(), "charge", config).start();
-        new LHTaskWorker(new Payments(), "refund", config).start();
+        // Workers that share an LHConfig race to open its channels.
+        new LHTaskWorker(new Payments(), "charge", new LHConfig()).start();
+        new LHTaskWorker(new Payments(), "refund", new LHConfig()).start();
     }
 }
