@@ -36,7 +36,7 @@ class Part(NamedTuple):
         return Part(self.document[key], self.written[key], pointer(self.path, shown), dialect)
 
 
-class _Field(NamedTuple):
+class _WantedField(NamedTuple):
     type: WireType
     has_default: bool
     has_stand_in: bool = False
@@ -81,7 +81,9 @@ class Completion:
             case TypedDictType(), dict():
                 required = set(of.required)
                 self.meter.spend(len(of.required))
-                return self._fields({key: _Field(x, key not in required) for key, x in of.fields.items()}, part, inner)
+                return self._fields(
+                    {key: _WantedField(x, key not in required) for key, x in of.fields.items()}, part, inner
+                )
             case ArrayType() | DictType(), None if self.is_strict and not isinstance(of, TypedDictType):
                 return [] if isinstance(of, ArrayType) else {}
             case ArrayType(), list():
@@ -109,11 +111,11 @@ class Completion:
         given = part.document if type(part.document) is dict else {}
         if type(tag := given.get(CLASS_KEY)) is str:
             of = of.subclasses.get(tag, of)
-        declared, dialect, fields = of.format.fields, of.inner_dialect(part.dialect), dict[str, _Field]()
+        declared, dialect, fields = of.format.fields, of.inner_dialect(part.dialect), dict[str, _WantedField]()
         self.meter.spend(2 * len(declared))
         for key, each in declared.items():
             is_under_name = key not in given and each.name in given and each.name not in declared
-            fields[each.name if is_under_name else key] = _Field(
+            fields[each.name if is_under_name else key] = _WantedField(
                 of.types.get(each.name, each.type), each.has_default, each.has_default and each.default is not None
             )
         if of.format.is_root:
@@ -123,7 +125,9 @@ class Completion:
         self.meter.spend(len(known := {CLASS_KEY, FINAL_KEY, *of.format.tag, *of.format.computed}))
         return self._fields(fields, part, dialect, known) if type(part.document) is dict else part.document
 
-    def _fields(self, fields: dict[str, _Field], part: Part, dialect: Dialect, known: Container[str] = ()) -> Document:
+    def _fields(
+        self, fields: dict[str, _WantedField], part: Part, dialect: Dialect, known: Container[str] = ()
+    ) -> Document:
         """A misspelt field gets its right key, so that a union can tell whether the rest fits."""
         given, made, assumed = part.document, dict(part.document), list[str]()
         self.meter.spend(len(given))
