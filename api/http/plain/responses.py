@@ -48,7 +48,7 @@ class Problem(Exception):
 
     def response(self) -> Response:
         result, headers = self.result, {**HEADERS, **self._headers}
-        content = {
+        content: dict[str, object] = {
             "title": self.status.phrase,
             "status": self.status.value,
             "detail": result.message,
