@@ -27,6 +27,7 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.user_task_pb2 import UserTaskDef
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import version
+from konik.statemachine.commands import security
 from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.storage import keys, tables
@@ -271,8 +272,9 @@ def test_a_bookmark_of_another_tenant_is_refused(state: Any) -> None:
 PAGED = sorted(name for name, method in METHODS.items() if "bookmark" in method.request.DESCRIPTOR.fields_by_name)
 
 
-@settings(max_examples=200, deadline=None)
-@given(data=st.data(), method=st.sampled_from(PAGED), tenant=st.sampled_from(("other", "defaul", "default-2")))
+@pytest.mark.parametrize("method", PAGED)
+@settings(max_examples=20, deadline=None)
+@given(data=st.data(), tenant=st.sampled_from(("other", "defaul", "default-2")))
 def test_no_bookmark_shows_anything_of_another_tenant(
     full_state: Any, data: st.DataObject, method: str, tenant: str
 ) -> None:
@@ -296,6 +298,7 @@ REFUSED_EARLIER = {
     "ListThreadRuns": Code.NOT_FOUND,
     "CountSteps": Code.NOT_FOUND,
     "PreviewMigration": Code.NOT_FOUND,
+    "ListSchemas": Code.FAILED_PRECONDITION,
     "ListTaskQueues": Code.PERMISSION_DENIED,
 }
 """These first look up a WfRun, a WfSpec or a second permission, which the other tenants do not have."""
@@ -305,6 +308,7 @@ REFUSED_EARLIER = {
 def full_state(new_state: Any) -> Any:
     """Something of each kind in the tenant `default`."""
     state = new_state()
+    security.write_initial_state(state.view, 0)
     state.view.put(version.KEY, keys.number(version.KNOWN))
     state.add_wf_spec("spec")
     add_wf_run(state, "run", 0)
