@@ -126,6 +126,7 @@ _FIELDS_BY_LIMIT: Final = {
         SearchWorkflowEventRequest.bookmark SearchWorkflowMigrationPlanRequest.bookmark
         PreviewMigrationRequest.bookmark ListLimitsRequest.bookmark ListLimitKeysRequest.bookmark
         ListCallsRequest.bookmark ListFormsRequest.bookmark ListFormsRequest.user_id GetFormRequest.user_id
+        ListSchemasRequest.bookmark
         ListClaimsRequest.bookmark ReadStreamRequest.after StreamChunk.pieces[] StreamChunk.tags[] Header.value
     """,
     # First the data, and then the references.
@@ -135,7 +136,7 @@ _FIELDS_BY_LIMIT: Final = {
         PutWfSpecRequest.module NopNode.program VariableAssignment.program Node.source NopNode.source SourceText.text
         FailureDef.message LHTaskError.message LHTaskError.text LHTaskException.name LHTaskException.message
         LHTaskError.attributes LHTaskException.attributes VariableValue.tags VariableValue.unset
-        ReportedCause.text ReportedCause.attributes ReportedCause.name
+        ReportedCause.text ReportedCause.attributes ReportedCause.name PutStandaloneTaskRequest.types
         PutCheckpointRequest.logs PutUserTaskRunCommentRequest.comment EditUserTaskRunCommentRequest.comment
         AbortWfRunRequest.reason TerminateWfRunRequest.reason ResolveIncidentRequest.reason
 
@@ -150,7 +151,8 @@ _FIELDS_BY_LIMIT: Final = {
         BulkDeleteWfRun.wf_spec_name ResolveIncidentRequest.wf_spec_name
         UserTaskNode.user_task_def_name RunChildWfNode.wf_spec_name RunChildWfNode.inputs[] Restart.inputs[]
         RunChildWfNode.passed[] RunChildWfNode.defaulted[]
-        WfSpec.ParentWfSpecReference.wf_spec_name
+        WfSpec.ParentWfSpecReference.wf_spec_name ConvertInputsRequest.wf_spec_name ConvertAnswerRequest.name
+        GetOutcomeRequest.wf_spec_name GetOutcomeRequest.request_guid
         PutWorkflowMigrationPlanRequest.thread_migrations[] ThreadMigrationPlanRequest.new_thread_name
         ThreadMigrationPlanRequest.node_migrations[] NodeMigrationPlan.new_node_name
         ApplyWorkflowMigrationPlanRequest.migration_vars_by_thread[] MigrationVars.var_assignment_by_var_name[]
@@ -170,9 +172,13 @@ _FIELDS_BY_LIMIT: Final = {
         SearchWfSpecRequest.name SearchWfSpecRequest.prefix SearchWfSpecRequest.task_def_name
         SearchWorkflowEventDefRequest.prefix SearchWorkflowMigrationPlanRequest.prefix
         SearchWorkflowMigrationPlanRequest.wf_spec_name TaskDefMetricsQueryRequest.task_def_name
+        ListSchemasRequest.prefix
     """,
     START_BYTES_MAX: "RunWfsRequest.Start.request",
-    JSON_BYTES_MAX: "VariableValue.json_obj VariableValue.json_arr",
+    JSON_BYTES_MAX: """
+        VariableValue.json_obj VariableValue.json_arr
+        ConvertInputsRequest.json ConvertEventRequest.json ConvertAnswerRequest.json
+    """,
     FILTER_ITEMS_MAX: """
         SearchWfRunRequest.variable_filters SearchWfRunRequest.input_filters SearchWfRunRequest.statuses
         ListThreadRunsRequest.statuses RepairAction.Migrate.accept RepairAction.Assign.variables

@@ -316,10 +316,16 @@ FUEL_PER_INPUT_CHECK = 30_000
 """For decoding the inputs of a start before it is accepted. The run checks those that need more."""
 
 FUEL_PER_EVENT_CHECK = 200_000
-"""For one CheckEvent, which accepts the parts that it does not reach."""
+"""For one CheckEvent or conversion of plain JSON, which accepts the parts that it does not reach."""
 
 EVENT_RECEIVERS_BYTES_MAX = 1_000_000
 """The WfSpecs that one CheckEvent links. It leaves out the oldest versions."""
+
+DESCRIBED_NAMES_MAX = 2_000
+"""The workflows and jobs of one OpenAPI document. Each page of ListSchemas skips the names of the earlier pages."""
+
+SCHEMA_PAGE_BYTES_MAX = 25_000
+"""The definitions and schemas after which a page of ListSchemas ends."""
 
 WRONG_FIELDS_MAX = 50
 """The fields that the refusal of one value lists."""
@@ -505,6 +511,9 @@ CLIENT_ID_AGE_MS_MAX = 600_000
 
 CLIENT_ID_AHEAD_MS_MAX = 0
 """How far ahead of entry time the creation time of such an id may be."""
+
+IDEMPOTENCY_KEY_MS = 24 * 3_600_000
+"""How long the `Idempotency-Key` of an HTTP request is kept after its success."""
 
 CLIENT_IDS_PER_TENANT_MAX = 100_000
 CLIENT_IDS_EXPIRED_PER_COMMAND = 4

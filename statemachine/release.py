@@ -189,11 +189,15 @@ _ADDED_IN_5: Final = {
 }
 
 _ADDED_IN_6: Final = {
+    "RunWfRequest": "if_version",
+    "Founding": "id name origin predecessor",
     "UserTaskNode": "title shown hidden initial excluded distinct escalations",
     "UserTaskEscalationDef": "delay_seconds user_id user_group",
     "UTActionTrigger": "is_notification",
     "ResolveIncidentRequest": "include_waiting",
     "ConfigureCluster": "random_run_ids",
+    "CompleteUserTaskRunRequest": "check_constraints",
+    "PutStandaloneTaskRequest": "types",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

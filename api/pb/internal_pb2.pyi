@@ -17,6 +17,7 @@ from konik.api.pb import schedules_pb2 as _schedules_pb2
 from konik.api.pb import task_requests_pb2 as _task_requests_pb2
 from konik.api.pb import values_pb2 as _values_pb2
 from google.protobuf.internal import containers as _containers
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
 from collections.abc import Iterable as _Iterable, Mapping as _Mapping
@@ -160,6 +161,26 @@ class SetRandomSecret(_message.Message):
     SECRET_FIELD_NUMBER: _ClassVar[int]
     secret: bytes
     def __init__(self, secret: _Optional[bytes] = ...) -> None: ...
+
+class Founding(_message.Message):
+    __slots__ = ("id", "name", "origin", "predecessor")
+    class Origin(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        EMPTY: _ClassVar[Founding.Origin]
+        UPGRADED: _ClassVar[Founding.Origin]
+        RESTORED: _ClassVar[Founding.Origin]
+    EMPTY: Founding.Origin
+    UPGRADED: Founding.Origin
+    RESTORED: Founding.Origin
+    ID_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    ORIGIN_FIELD_NUMBER: _ClassVar[int]
+    PREDECESSOR_FIELD_NUMBER: _ClassVar[int]
+    id: str
+    name: str
+    origin: Founding.Origin
+    predecessor: str
+    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., origin: _Optional[_Union[Founding.Origin, str]] = ..., predecessor: _Optional[str] = ...) -> None: ...
 
 class CountQuotaUse(_message.Message):
     __slots__ = ("uses",)
@@ -656,7 +677,7 @@ class IndexFilling(_message.Message):
     def __init__(self, index: _Optional[bytes] = ..., begin: _Optional[bytes] = ...) -> None: ...
 
 class Timer(_message.Message):
-    __slots__ = ("tenant", "sleep", "event_timeout", "task_timeout", "task_retry", "event_retention", "correlated_event_expiry", "wf_run_retention", "user_task_action", "scheduled_start", "task_worker_silence", "bulk_work", "index_filling", "metric_minute", "metric_retention", "client_ids", "ended_process", "deleted_wf_spec", "migration_work", "node_timeout", "rest_is_over", "incident_filling", "wf_run_deadline", "failure_hold", "limit_key", "permit_review", "batch", "delivery_retention", "wf_run_delay", "wf_run_expiry", "worker_check", "job_versions_check", "subject_created_ms", "batch_attempt")
+    __slots__ = ("tenant", "sleep", "event_timeout", "task_timeout", "task_retry", "event_retention", "correlated_event_expiry", "wf_run_retention", "user_task_action", "scheduled_start", "task_worker_silence", "bulk_work", "index_filling", "metric_minute", "metric_retention", "client_ids", "ended_process", "deleted_wf_spec", "migration_work", "node_timeout", "rest_is_over", "incident_filling", "wf_run_deadline", "failure_hold", "limit_key", "permit_review", "batch", "delivery_retention", "wf_run_delay", "wf_run_expiry", "worker_check", "job_versions_check", "idempotency_key", "subject_created_ms", "batch_attempt")
     TENANT_FIELD_NUMBER: _ClassVar[int]
     SLEEP_FIELD_NUMBER: _ClassVar[int]
     EVENT_TIMEOUT_FIELD_NUMBER: _ClassVar[int]
@@ -689,6 +710,7 @@ class Timer(_message.Message):
     WF_RUN_EXPIRY_FIELD_NUMBER: _ClassVar[int]
     WORKER_CHECK_FIELD_NUMBER: _ClassVar[int]
     JOB_VERSIONS_CHECK_FIELD_NUMBER: _ClassVar[int]
+    IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
     SUBJECT_CREATED_MS_FIELD_NUMBER: _ClassVar[int]
     BATCH_ATTEMPT_FIELD_NUMBER: _ClassVar[int]
     tenant: str
@@ -723,9 +745,10 @@ class Timer(_message.Message):
     wf_run_expiry: _ids_pb2.WfRunId
     worker_check: bytes
     job_versions_check: _ids_pb2.TaskDefId
+    idempotency_key: bytes
     subject_created_ms: int
     batch_attempt: int
-    def __init__(self, tenant: _Optional[str] = ..., sleep: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., event_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., task_timeout: _Optional[_Union[AttemptRef, _Mapping]] = ..., task_retry: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., event_retention: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., correlated_event_expiry: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., wf_run_retention: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., user_task_action: _Optional[_Union[UserTaskAction, _Mapping]] = ..., scheduled_start: _Optional[_Union[ScheduledStart, _Mapping]] = ..., task_worker_silence: _Optional[_Union[TaskWorkerRef, _Mapping]] = ..., bulk_work: _Optional[_Union[BulkWork, _Mapping]] = ..., index_filling: _Optional[_Union[IndexFilling, _Mapping]] = ..., metric_minute: _Optional[int] = ..., metric_retention: _Optional[int] = ..., client_ids: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., ended_process: _Optional[_Union[ForgetNode, _Mapping]] = ..., deleted_wf_spec: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., migration_work: _Optional[_Union[MigrationWork, _Mapping]] = ..., node_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., rest_is_over: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., incident_filling: _Optional[_Union[IncidentFilling, _Mapping]] = ..., wf_run_deadline: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., failure_hold: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., limit_key: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., permit_review: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., batch: _Optional[_Union[DeferredMessage, _Mapping]] = ..., delivery_retention: _Optional[bytes] = ..., wf_run_delay: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_run_expiry: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., worker_check: _Optional[bytes] = ..., job_versions_check: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., subject_created_ms: _Optional[int] = ..., batch_attempt: _Optional[int] = ...) -> None: ...
+    def __init__(self, tenant: _Optional[str] = ..., sleep: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., event_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., task_timeout: _Optional[_Union[AttemptRef, _Mapping]] = ..., task_retry: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., event_retention: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., correlated_event_expiry: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., wf_run_retention: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., user_task_action: _Optional[_Union[UserTaskAction, _Mapping]] = ..., scheduled_start: _Optional[_Union[ScheduledStart, _Mapping]] = ..., task_worker_silence: _Optional[_Union[TaskWorkerRef, _Mapping]] = ..., bulk_work: _Optional[_Union[BulkWork, _Mapping]] = ..., index_filling: _Optional[_Union[IndexFilling, _Mapping]] = ..., metric_minute: _Optional[int] = ..., metric_retention: _Optional[int] = ..., client_ids: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., ended_process: _Optional[_Union[ForgetNode, _Mapping]] = ..., deleted_wf_spec: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., migration_work: _Optional[_Union[MigrationWork, _Mapping]] = ..., node_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., rest_is_over: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., incident_filling: _Optional[_Union[IncidentFilling, _Mapping]] = ..., wf_run_deadline: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., failure_hold: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., limit_key: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., permit_review: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., batch: _Optional[_Union[DeferredMessage, _Mapping]] = ..., delivery_retention: _Optional[bytes] = ..., wf_run_delay: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_run_expiry: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., worker_check: _Optional[bytes] = ..., job_versions_check: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., idempotency_key: _Optional[bytes] = ..., subject_created_ms: _Optional[int] = ..., batch_attempt: _Optional[int] = ...) -> None: ...
 
 class PermitGrant(_message.Message):
     __slots__ = ("permit",)

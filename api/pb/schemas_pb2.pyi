@@ -1,6 +1,11 @@
+import datetime
+
+from google.protobuf import timestamp_pb2 as _timestamp_pb2
+from konik.api.pb import enums_pb2 as _enums_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import values_pb2 as _values_pb2
 from google.protobuf.internal import containers as _containers
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
 from collections.abc import Iterable as _Iterable, Mapping as _Mapping
@@ -57,3 +62,107 @@ class CheckEventRequest(_message.Message):
     content: _values_pb2.VariableValue
     wf_spec_id: _ids_pb2.WfSpecId
     def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ...) -> None: ...
+
+class ListSchemasRequest(_message.Message):
+    __slots__ = ("prefix", "bookmark")
+    PREFIX_FIELD_NUMBER: _ClassVar[int]
+    BOOKMARK_FIELD_NUMBER: _ClassVar[int]
+    prefix: str
+    bookmark: bytes
+    def __init__(self, prefix: _Optional[str] = ..., bookmark: _Optional[bytes] = ...) -> None: ...
+
+class SchemaList(_message.Message):
+    __slots__ = ("results", "bookmark")
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    BOOKMARK_FIELD_NUMBER: _ClassVar[int]
+    results: _containers.RepeatedCompositeFieldContainer[ListedSchema]
+    bookmark: bytes
+    def __init__(self, results: _Optional[_Iterable[_Union[ListedSchema, _Mapping]]] = ..., bookmark: _Optional[bytes] = ...) -> None: ...
+
+class ListedSchema(_message.Message):
+    __slots__ = ("kind", "name", "schema", "may_send", "may_read")
+    class Kind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        WORKFLOW: _ClassVar[ListedSchema.Kind]
+        JOB: _ClassVar[ListedSchema.Kind]
+        EVENT: _ClassVar[ListedSchema.Kind]
+        KEYED_EVENT: _ClassVar[ListedSchema.Kind]
+        REQUEST: _ClassVar[ListedSchema.Kind]
+        FORM: _ClassVar[ListedSchema.Kind]
+    WORKFLOW: ListedSchema.Kind
+    JOB: ListedSchema.Kind
+    EVENT: ListedSchema.Kind
+    KEYED_EVENT: ListedSchema.Kind
+    REQUEST: ListedSchema.Kind
+    FORM: ListedSchema.Kind
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    SCHEMA_FIELD_NUMBER: _ClassVar[int]
+    MAY_SEND_FIELD_NUMBER: _ClassVar[int]
+    MAY_READ_FIELD_NUMBER: _ClassVar[int]
+    kind: ListedSchema.Kind
+    name: str
+    schema: str
+    may_send: bool
+    may_read: bool
+    def __init__(self, kind: _Optional[_Union[ListedSchema.Kind, str]] = ..., name: _Optional[str] = ..., schema: _Optional[str] = ..., may_send: bool = ..., may_read: bool = ...) -> None: ...
+
+class ConvertInputsRequest(_message.Message):
+    __slots__ = ("wf_spec_name", "json", "will_wait")
+    WF_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
+    JSON_FIELD_NUMBER: _ClassVar[int]
+    WILL_WAIT_FIELD_NUMBER: _ClassVar[int]
+    wf_spec_name: str
+    json: str
+    will_wait: bool
+    def __init__(self, wf_spec_name: _Optional[str] = ..., json: _Optional[str] = ..., will_wait: bool = ...) -> None: ...
+
+class ConvertEventRequest(_message.Message):
+    __slots__ = ("external_event_def_id", "json", "wf_run_id")
+    EXTERNAL_EVENT_DEF_ID_FIELD_NUMBER: _ClassVar[int]
+    JSON_FIELD_NUMBER: _ClassVar[int]
+    WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    external_event_def_id: _ids_pb2.ExternalEventDefId
+    json: str
+    wf_run_id: _ids_pb2.WfRunId
+    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., json: _Optional[str] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ...) -> None: ...
+
+class ConvertAnswerRequest(_message.Message):
+    __slots__ = ("user_task_run_id", "scheduled_time", "name", "json")
+    USER_TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    SCHEDULED_TIME_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    JSON_FIELD_NUMBER: _ClassVar[int]
+    user_task_run_id: _ids_pb2.UserTaskRunId
+    scheduled_time: _timestamp_pb2.Timestamp
+    name: str
+    json: str
+    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., name: _Optional[str] = ..., json: _Optional[str] = ...) -> None: ...
+
+class GetOutcomeRequest(_message.Message):
+    __slots__ = ("wf_run_id", "wf_spec_name", "request", "request_guid", "wait")
+    WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    WF_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_GUID_FIELD_NUMBER: _ClassVar[int]
+    WAIT_FIELD_NUMBER: _ClassVar[int]
+    wf_run_id: _ids_pb2.WfRunId
+    wf_spec_name: str
+    request: _ids_pb2.ExternalEventDefId
+    request_guid: str
+    wait: bool
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_name: _Optional[str] = ..., request: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., request_guid: _Optional[str] = ..., wait: bool = ...) -> None: ...
+
+class Outcome(_message.Message):
+    __slots__ = ("status", "is_held", "json", "failure_name", "failure_message")
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    IS_HELD_FIELD_NUMBER: _ClassVar[int]
+    JSON_FIELD_NUMBER: _ClassVar[int]
+    FAILURE_NAME_FIELD_NUMBER: _ClassVar[int]
+    FAILURE_MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    status: _enums_pb2.LHStatus
+    is_held: bool
+    json: str
+    failure_name: str
+    failure_message: str
+    def __init__(self, status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., is_held: bool = ..., json: _Optional[str] = ..., failure_name: _Optional[str] = ..., failure_message: _Optional[str] = ...) -> None: ...

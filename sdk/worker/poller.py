@@ -14,6 +14,7 @@ from konik.sdk.errors import KonikError
 from konik.sdk.ids import task_run_id_text
 from konik.sdk.language import attempts
 from konik.sdk.transport.channels import address_of
+from konik.sdk.transport.connection import discovery_of
 from konik.sdk.worker.outages import Outages
 from konik.sdk.worker.output_routes import OutputRoutes
 from konik.sdk.worker.routes import Routes
@@ -82,7 +83,8 @@ class Poller(ABC):
                 await self._client.clock.sleep(HEARTBEAT_AFTER_FAILURE_S)
                 continue
             self._outages.worked(heartbeat)
-            self.routes.follow([address_of(host.host, host.port) for host in answer.your_hosts])
+            advertised = [address_of(host.host, host.port) for host in answer.your_hosts]
+            self.routes.follow(advertised, discovery_of(self._client).cluster)
             await self._client.clock.sleep(HEARTBEAT_S)
 
     def drain(self) -> None:

@@ -3,6 +3,7 @@
 import json
 from collections import Counter
 from collections.abc import Callable
+from contextlib import suppress
 from functools import cached_property, lru_cache, partial
 from typing import Any, Final
 
@@ -12,10 +13,12 @@ from konik.api.programs.notes import Notes
 from konik.api.programs.serialization import dump, parse_block
 from konik.api.programs.walker import find, rewrite
 from konik.statemachine import version
+from konik.statemachine.plan import job_types
 from konik.statemachine.plan.batch_uses import BatchUses
 from konik.statemachine.plan.clauses import UNDO_STACK, Clauses
 from konik.statemachine.plan.conditions import Conditions
 from konik.statemachine.plan.dataflow import Dataflow
+from konik.statemachine.plan.declared_results import DeclaredResult
 from konik.statemachine.plan.fixed_values import FixedValues
 from konik.statemachine.plan.labels import Label, label
 from konik.statemachine.plan.node_code import CodeSearch
@@ -25,6 +28,7 @@ from konik.statemachine.plan.structure import WorkflowStructure
 from konik.statemachine.plan.usages import Usages
 from konik.statemachine.plan.value_flows import ValueFlows
 from konik.statemachine.programs.class_names import ClassNames
+from konik.statemachine.programs.codec.screens import InputScreens
 from konik.statemachine.programs.documents import ELEMENTS_MAX, elements
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.programs.module import Expression, Module, Program, link_module
@@ -55,6 +59,7 @@ class Programs:
         self._dataflows: dict[str, Dataflow | None] = {}
         self._without_handover: dict[str, Program] = {}
         self._output_types: dict[tuple[str, str], tree.Json] = {}
+        self._declared_results: dict[str, DeclaredResult] = {}
 
     @cached_property
     def module(self) -> Module:
@@ -96,6 +101,29 @@ class Programs:
     def notes(self) -> Notes:
         return checked_notes(self.document)
 
+    @property
+    def typed(self) -> "Programs":
+        """The programs whose module has the types of the inputs. A job keeps those outside the module that it runs."""
+        return self._of_job_types or self
+
+    @cached_property
+    def _of_job_types(self) -> "Programs | None":
+        """Types that are malformed or exceed the limits of a module count as none."""
+        if self._spec.job.types:
+            with suppress(InvalidProgram):
+                found = Programs(WfSpec(module=job_types.module_of(self._spec.job.types)))
+                found.module.definitions.codec.link(found.document["result"])
+                found.has_masks = self.has_masks
+                return found
+        return None
+
+    def declared_result(self, task: str) -> DeclaredResult | None:
+        """Returns None unless the notes declare the task with a well-formed type."""
+        if task not in self._declared_results and (declared := self.notes.declarations.get(task)) is not None:
+            with suppress(InvalidProgram):
+                self._declared_results[task] = DeclaredResult(declared, self.module.definitions.codec, self.notes)
+        return self._declared_results.get(task)
+
     def output_type(self, thread: str, node: str) -> tree.Json:
         """Returns the type as which the code after a step reads its output, or `exchanges.UNKNOWN`."""
         if (thread, node) not in self._output_types:
@@ -115,6 +143,19 @@ class Programs:
             if kind == "event" and each != exchanges.UNKNOWN and each not in found.setdefault(name, []):
                 found[name].append(each)
         return found
+
+    @cached_property
+    def input_screens(self) -> InputScreens:
+        definitions = self.module.definitions
+        return InputScreens(definitions.variables, self.notes, definitions.language)
+
+    @cached_property
+    def sent_types(self) -> dict[exchanges.Key, tree.Json]:
+        """The types of the result, the replies and the failures. A job has only the first, if any."""
+        if "inputs" not in self.document:
+            return {("result", ""): self.typed.document["result"]} if self._of_job_types else {}
+        exchanged = exchanges.exchanged(self._spec, self.document)
+        return {key: each for key, each in exchanged if key[0] in ("result", "reply", "failure")}
 
     @cached_property
     def restart_arguments(self) -> Callable[[frozenset[str] | None, bool], RestartArguments]:

@@ -14,10 +14,13 @@ from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
 from konik.api.pb.node_run_pb2 import Failure, FailureHold
 from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, StepVariables
+from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.api.programs.notes import Note
+from konik.api.programs.tree import Json
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.plan.compiled import Plan, Semantics
 from konik.statemachine.rejection import Rejection, failed_precondition
@@ -172,6 +175,19 @@ class Engine(ABC):
         self, context: Context, plan: Plan, name: str, content: VariableValue, sent: VariableValue
     ) -> dict[str, str]:
         """Like a strict `check_answer`. `sent` is the content as it was before `ingest`."""
+        return {}
+
+    def check_value(
+        self, context: Context, plan: Plan, described: Json, value: VariableValue, note: Note, rounded: set[float]
+    ) -> dict[str, str]:
+        """Like `check_event`, for a value of the given type. `rounded` has the numbers that have lost digits."""
+        return {}
+
+    def complete_result(self, context: Context, plan: Plan, task_run: TaskRun, sent: VariableValue) -> dict[str, str]:
+        """Completes the latest attempt's output for a declared task, and returns its wrong parts like `check_answer`.
+
+        `sent` is the output as it was before `ingest`.
+        """
         return {}
 
     def takes_result(self, run: Run, step: NodeRunId, result: VariableValue) -> bool:

@@ -4,8 +4,16 @@ from tests.mutants.mutant import Mutant
 
 LIVE = "konik.statemachine.engines.python.live"
 CHECKS, RESCUES = "workflows/schemas/test_checks.py::", "workflows/schemas/test_unread_outputs.py::"
+OPENAPI = "workflows/schemas/test_openapi.py::"
 
 MUTANTS = (
+    Mutant(
+        "a generated Go field can be nil if it allows None",
+        "konik.sdk.cli.record_schemas",
+        'if _NULL not in fields[key].get("anyOf", ())',
+        "if True",
+        "unit/sdk/cli/test_record_schemas.py::test_a_field_has_one_type_or_any",
+    ),
     Mutant(
         "an answer is checked with its saved fields",
         f"{LIVE}.steps.answers",
@@ -16,7 +24,7 @@ MUTANTS = (
     Mutant(
         "an amount in an answer keeps its digits",
         f"{LIVE}.sessions.checks",
-        "if not _is_kept(each)",
+        "if not is_kept_by_float(each)",
         "if False",
         CHECKS + "test_a_json_number_is_an_amount_only_if_it_keeps_its_digits",
     ),
@@ -33,5 +41,19 @@ MUTANTS = (
         "return step if is_unread else None",
         "return step",
         RESCUES + "test_code_that_has_run_after_the_step_still_prevents_a_rescue",
+    ),
+    Mutant(
+        "the OpenAPI document has only what the caller may use",
+        "konik.statemachine.queries.schema_lists",
+        "reader.allows((ACL_WORKFLOW, READ), wf_spec)",
+        "True",
+        OPENAPI + "test_a_caller_sees_only_what_it_may_use",
+    ),
+    Mutant(
+        "a class around a namesake is not shared",
+        "konik.api.programs.components",
+        "ambiguous += users[name]",
+        "pass",
+        OPENAPI + "test_namesakes_and_the_classes_around_them_get_the_names_of_their_workflows",
     ),
 )

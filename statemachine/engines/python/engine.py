@@ -8,10 +8,13 @@ from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
 from konik.api.pb.node_run_pb2 import Failure, FailureHold
 from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, StepVariables
+from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.api.programs.notes import Note
+from konik.api.programs.tree import Json
 from konik.statemachine import limits
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.engines.python import early_switches, scheduler
@@ -19,7 +22,7 @@ from konik.statemachine.engines.python.live import migration, timeouts
 from konik.statemachine.engines.python.live.control import abort, failure_holds, pause, termination
 from konik.statemachine.engines.python.live.repairs import rescue, unread_outputs
 from konik.statemachine.engines.python.live.scheduling import races
-from konik.statemachine.engines.python.live.sessions import checks, inputs, mirror, results
+from konik.statemachine.engines.python.live.sessions import checks, declared_results, inputs, mirror, results
 from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
 from konik.statemachine.engines.python.live.steps import answers, standalone
 from konik.statemachine.engines.python.live.steps.task import TASK
@@ -165,6 +168,14 @@ class PythonEngine(Engine):
         self, context: Context, plan: Plan, name: str, content: VariableValue, sent: VariableValue
     ) -> dict[str, str]:
         return checks.of_event(context, plan, name, content, sent)
+
+    def check_value(
+        self, context: Context, plan: Plan, described: Json, value: VariableValue, note: Note, rounded: set[float]
+    ) -> dict[str, str]:
+        return checks.of_value(context, plan, described, value, note, rounded)
+
+    def complete_result(self, context: Context, plan: Plan, task_run: TaskRun, sent: VariableValue) -> dict[str, str]:
+        return declared_results.complete(context, plan, task_run, sent)
 
     def takes_result(self, run: Run, step: NodeRunId, result: VariableValue) -> bool:
         return results.fits(run, step, result)

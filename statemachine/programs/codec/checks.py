@@ -105,6 +105,11 @@ class ValueCheck:
             if not self.wrong and isinstance(self._tried(of.decode, value, self.meter), Raised):
                 self._refuse("", self._expected(of))
 
+    def accepts(self, of: WireType, document: Document, dialect: Dialect, note: Note) -> bool:
+        """Checks one part of a value. Raises LimitExceeded."""
+        self._visit(_Part("", of, document, dialect, note))
+        return not self.wrong
+
     def _tried(self, work: Callable[..., Value], *arguments: object) -> Value:
         """Returns the result, or the `Raised` with which a run would fail. Raises LimitExceeded only for the fuel."""
         stack = self.meter.stack
@@ -154,7 +159,7 @@ class ValueCheck:
         if (
             isinstance(value, Raised)
             or _lacks_envelope(of, document)
-            or (self.is_strict and _is_unusable(value, dialect))
+            or (self.is_strict and is_unusable(value, dialect))
         ):
             self._refuse(path, self._expected(of))
         elif type(value) is Decimal and type(document) is float and document in self.rounded:
@@ -284,6 +289,12 @@ def pointer(path: str, key: object) -> str:
     return f"{path}/{str(key)[:_CHARACTERS_MAX].replace('~', '~0').replace('/', '~1')}"[:_CHARACTERS_MAX]
 
 
+def is_kept_by_float(number: str) -> bool:
+    with suppress(ArithmeticError):  # Its exponent is too large for a Decimal.
+        return Decimal(number) == Decimal(repr(float(number)))
+    return False
+
+
 def _lacks_envelope(of: WireType, document: Document) -> bool:
     """A run passes any object on as a `Stored` or `Sealed` value, and only the task that gets it would fail."""
     if not (isinstance(of, OpaqueType) and isinstance(of.carrier, TypedDictType)):
@@ -291,7 +302,7 @@ def _lacks_envelope(of: WireType, document: Document) -> bool:
     return tuple(bare(document)) != of.carrier.required
 
 
-def _is_unusable(value: Value, dialect: Dialect) -> bool:
+def is_unusable(value: Value, dialect: Dialect) -> bool:
     """A run can read these, but fails when it compares the number or sends the datetime."""
     if type(value) is datetime:
         return value.tzinfo is None and dialect not in LIBRARY

@@ -107,7 +107,7 @@ def test_recursive_marked_and_masked_types_are_described():
         assert result.is_valid({"lines": [], "replaces": {"lines": [{"sku": leaf}]}}) == is_valid
 
 
-def test_a_job_and_a_form_without_a_class_have_their_variable_types():
+def test_a_job_hides_its_options_and_a_form_without_a_class_has_its_field_types():
     @task
     def resize(width: int, name: str = "a") -> None:
         return None
@@ -189,7 +189,7 @@ def test_the_check_agrees_with_the_codec_and_the_schema_with_the_sender(first):
         annotation, values = specimens.drawn(random := Random(seed), random.randrange(4))
         described = (module := Module()).describe(annotation := list[annotation])
         stored = json.loads(
-            with_notes("", json.dumps({"classes": module.classes}), module, {("result", ""): annotation})
+            with_notes("", json.dumps({"classes": module.classes}), module, {("result", ""): annotation}, [])
         )
         assert (notes := checked_notes(stored)) == Notes.of(stored)
         schema = Schemas(stored, notes).of_value(described := json.loads(json.dumps(described)))
