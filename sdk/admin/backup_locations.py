@@ -7,21 +7,26 @@ import os
 import re
 import tempfile
 import time
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
 from datetime import UTC, datetime, timedelta
 from functools import partial
+from itertools import chain
 from math import ceil
 from pathlib import Path
-from typing import Any, BinaryIO, Protocol, cast
+from typing import Any, BinaryIO, Protocol, TypeVar, cast
 
 from konik.sdk.admin.backup import OnProgress, atomic_file, no_progress
+from konik.sdk.admin.outages import Outages
 from konik.sdk.errors import KonikError, SettingError
 from konik.sdk.transport.buckets import client_options, first_line, local_path
+
+T = TypeVar("T")
 
 _NAME = re.compile(r"konik-\d{8}T\d{12}Z\.backup")
 CHUNK_BYTES = 64 << 10
 RETRIES_MAX = 3
+LISTED_AT_ONCE = 1_000
 
 STALL_TIMEOUT = timedelta(seconds=60)
 """A download or listing that receives no byte for this long is retried."""
@@ -51,6 +56,10 @@ class Place(Protocol):
 
     def names(self, pattern: re.Pattern[str] = _NAME) -> list[str]:
         """The names of its backups, oldest first. Backups in subdirectories belong to other clusters."""
+        ...
+
+    def scan(self, pattern: re.Pattern[str]) -> Iterator[str]:
+        """Like `names`, but in any order, and without holding the names in memory."""
         ...
 
     def new(
@@ -84,12 +93,12 @@ class Place(Protocol):
         """Deletes what killed processes have left of files with such names."""
 
 
-def place(written: str) -> Place:
+def place(written: str, on_retry: Callable[[str], None] | None = None) -> Place:
     """Returns the location for a directory's path, or for `s3://BUCKET/PREFIX`, `gs://…` or `az://…`.
 
-    Raises SettingError if it cannot be used.
+    With `on_retry`, which receives the reason, requests outlast an outage. Raises SettingError if it cannot be used.
     """
-    return Bucket(written) if (path := local_path(written)) is None else Directory(path)
+    return Bucket(written, on_retry) if (path := local_path(written)) is None else Directory(path)
 
 
 def name_at(taken: datetime) -> str:
@@ -114,7 +123,12 @@ class Directory:
         self._path = path
 
     def names(self, pattern: re.Pattern[str] = _NAME) -> list[str]:
-        return sorted(file.name for file in self._path.glob("*") if pattern.fullmatch(file.name))
+        return sorted(self.scan(pattern))
+
+    def scan(self, pattern: re.Pattern[str]) -> Iterator[str]:
+        # As with `glob`, a directory that may be written but not read is empty.
+        with suppress(FileNotFoundError, NotADirectoryError, PermissionError), os.scandir(self._path) as files:
+            yield from (file.name for file in files if pattern.fullmatch(file.name))
 
     @contextmanager
     def new(
@@ -147,7 +161,7 @@ class Directory:
         return self._path / name
 
     def remove_abandoned(self, pattern: re.Pattern[str]) -> None:
-        for part in self._path.glob("*.part"):
+        for part in map(self._path.joinpath, self.scan(re.compile(r".+\.part"))):
             with suppress(FileNotFoundError):
                 if pattern.fullmatch(part.stem) and time.time() - part.stat().st_mtime > ABANDONED_S:
                     part.unlink()
@@ -159,7 +173,7 @@ class Bucket:
     Every method raises NotStored if the store refuses the request or does not answer.
     """
 
-    def __init__(self, url: str) -> None:
+    def __init__(self, url: str, on_retry: Callable[[str], None] | None = None) -> None:
         try:
             from obstore import exceptions, parse_scheme
             from obstore.store import from_url
@@ -168,6 +182,7 @@ class Bucket:
                 f"{url} needs the obstore package. Run pip install '.[server]' in a clone of Konik"
             ) from missing
         self._url, self._errors = url.rstrip("/"), (exceptions.BaseError, FileNotFoundError)
+        self._outages = None if on_retry is None else Outages(on_retry)
         connect: Any = partial(from_url, url, retry_config={"max_retries": RETRIES_MAX})
         try:
             options = client_options(url, parse_scheme(url))
@@ -178,9 +193,14 @@ class Bucket:
             raise SettingError(f"{url} is not a valid backup location: {first_line(error)}") from error
 
     def names(self, pattern: re.Pattern[str] = _NAME) -> list[str]:
+        return self._request(lambda: sorted(filter(pattern.fullmatch, self._listing())))
+
+    def scan(self, pattern: re.Pattern[str]) -> Iterator[str]:
+        if self._outages is not None:  # A listing cannot resume, because not every store sorts it.
+            yield from self.names(pattern)
+            return
         with self._translating_errors():
-            found = [each["path"].rpartition("/")[2] for each in self._store.list_with_delimiter()["objects"]]
-        return sorted(name for name in found if pattern.fullmatch(name))
+            yield from filter(pattern.fullmatch, self._listing())
 
     @contextmanager
     def new(
@@ -197,12 +217,14 @@ class Bucket:
             output.writelines(self._download(name, progress))
 
     def first_bytes(self, name: str, count: int) -> bytes:
-        with self._translating_errors():
-            return bytes(self._store.get_range(name, start=0, end=count))
+        return bytes(self._request(lambda: self._store.get_range(name, start=0, end=count)))
 
     def remove(self, name: str) -> None:
-        with self._translating_errors(), suppress(FileNotFoundError):
-            self._store.delete(name)
+        def delete() -> None:
+            with suppress(FileNotFoundError):
+                self._store.delete(name)
+
+        self._request(delete)
 
     def scratch(self) -> BinaryIO:
         return cast(BinaryIO, tempfile.TemporaryFile())
@@ -218,9 +240,21 @@ class Bucket:
     def remove_abandoned(self, pattern: re.Pattern[str]) -> None:
         """obstore cannot list unfinished uploads. They are left to the bucket's lifecycle rules."""
 
+    def _listing(self) -> Iterator[str]:
+        """obstore streams only a listing that includes subdirectories, and fails at a key such as `a//b` in them."""
+        from obstore.exceptions import InvalidPathError
+
+        last = ""
+        try:
+            for page in self._store.list(chunk_size=LISTED_AT_ONCE):
+                yield from (each["path"] for each in page if "/" not in each["path"])
+                last = page[-1]["path"]
+        except InvalidPathError:
+            yield from (each["path"] for each in self._store.list_with_delimiter()["objects"] if each["path"] > last)
+
     def _store_verified(self, name: str, file: BinaryIO, uploading: OnProgress, verifying: OnProgress) -> None:
         """Uploads the file, reads it back and compares the two."""
-        self._upload(name, file, uploading)
+        self._request(partial(self._upload, name, file, uploading), partial(uploading, 0, _rewind(file)))
         file.seek(0)
         if any(chunk != file.read(len(chunk)) for chunk in self._download(name, verifying)) or file.read(1):
             self.remove(name)
@@ -229,36 +263,42 @@ class Bucket:
     def _upload(self, name: str, source: BinaryIO, progress: OnProgress) -> None:
         size = _rewind(source)
         part = part_bytes(size)
-        with self._translating_errors():
-            (self._store if size < SMALL_FILE_BYTES else self._uploads).put(
-                name,
-                _chunks(source, size, progress),
-                use_multipart=size > part,
-                chunk_size=part,
-                max_concurrency=max(1, UPLOAD_BUFFER_BYTES // part),
-            )
+        (self._store if size < SMALL_FILE_BYTES else self._uploads).put(
+            name,
+            _chunks(source, size, progress),
+            use_multipart=size > part,
+            chunk_size=part,
+            max_concurrency=max(1, UPLOAD_BUFFER_BYTES // part),
+        )
 
     def _download(self, name: str, progress: OnProgress) -> Iterator[bytes]:
         """Yields the object's bytes. Resumes after an error for as long as each request brings more of them.
 
         obstore retries too, but only a fixed number of times and only within the first three minutes.
         """
-        with self._translating_errors():
-            found = self._store.head(name)
-            done, size = 0, found["size"]
-            while done < size:
-                start = done
-                try:
-                    rest = self._store.get(name, options={"range": (start, size), "if_match": found["e_tag"]})
-                    for chunk in rest.stream(min_chunk_size=CHUNK_BYTES):
-                        done += len(chunk)
-                        progress(done, size)
-                        yield bytes(chunk)
-                except self._errors:
-                    if done == start:
-                        raise
-                if done == start:
-                    raise NotStored(f"{self._url}/{name} ends after {done} of {size} bytes")
+        found = self._request(partial(self._store.head, name), partial(progress, 0, 0))
+        done, size = 0, found["size"]
+
+        def rest() -> Iterator[bytes]:
+            answer = self._store.get(name, options={"range": (done, size), "if_match": found["e_tag"]})
+            chunks = map(bytes, answer.stream(min_chunk_size=CHUNK_BYTES))
+            if not (first := next(chunks, b"")):
+                raise NotStored(f"{self._url}/{name} ends after {done} of {size} bytes")
+            return chain([first], chunks)
+
+        while done < size:
+            with suppress(*self._errors):
+                for chunk in self._request(rest, partial(progress, done, size)):
+                    done += len(chunk)
+                    progress(done, size)
+                    yield chunk
+
+    def _request(self, request: Callable[[], T], on_waiting: Callable[[], None] = lambda: None) -> T:
+        def attempt() -> T:
+            with self._translating_errors():
+                return request()
+
+        return attempt() if self._outages is None else self._outages.outlast(attempt, on_waiting)
 
     @contextmanager
     def _translating_errors(self) -> Generator[None]:

@@ -40,6 +40,7 @@ OPTIONAL = {
     "annotationlib": ("", "testing", "metrics", "server"),  # Part of Python from 3.14 on, and imported only there.
     "attr": ("", "testing", "metrics", "server"),  # Imported only for a user's class that was made with it.
     "prometheus_client": ("", "testing"),  # A worker without it has no metrics.
+    "pyrage": ("", "testing", "metrics"),  # Only encrypted backups need it.
     "pytest": ("testing",),  # Only pytest loads the plugin.
     "littlehorse": ("server",),  # `konik bench` uses LittleHorse's client on request.
 }
