@@ -3,7 +3,8 @@
 from hashlib import blake2b
 from typing import Final
 
-from konik.api.pb.internal_pb2 import ConfigureCluster, Founding
+from konik.api.pb.founding_pb2 import Founding
+from konik.api.pb.internal_pb2 import ConfigureCluster
 from konik.api.pb.task_requests_pb2 import LHHostInfo
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.transaction import Readable

@@ -8,7 +8,8 @@ from functools import lru_cache
 from typing import Final
 
 from konik.api.auth.callers import Listener
-from konik.api.pb.internal_pb2 import ConfigureCluster, Founding
+from konik.api.pb.founding_pb2 import Founding
+from konik.api.pb.internal_pb2 import ConfigureCluster
 from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.links.roster import ClusterRecords
 

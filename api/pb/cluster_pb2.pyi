@@ -1,5 +1,6 @@
 from google.protobuf import empty_pb2 as _empty_pb2
 from konik.api.pb import continuous_backup_pb2 as _continuous_backup_pb2
+from konik.api.pb import founding_pb2 as _founding_pb2
 from konik.api.pb import recovery_pb2 as _recovery_pb2
 from konik.api.pb import splits_pb2 as _splits_pb2
 from google.protobuf.internal import containers as _containers
@@ -235,7 +236,7 @@ class BeginBackup(_message.Message):
     def __init__(self, number: _Optional[int] = ...) -> None: ...
 
 class BackupDescription(_message.Message):
-    __slots__ = ("cluster_id", "node", "index", "term", "time_ms", "machine_version", "version", "size", "checksum", "partitions", "backup_number", "routing_version", "is_compressed")
+    __slots__ = ("cluster_id", "node", "index", "term", "time_ms", "machine_version", "version", "size", "checksum", "partitions", "backup_number", "routing_version", "is_compressed", "founding")
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     NODE_FIELD_NUMBER: _ClassVar[int]
     INDEX_FIELD_NUMBER: _ClassVar[int]
@@ -249,6 +250,7 @@ class BackupDescription(_message.Message):
     BACKUP_NUMBER_FIELD_NUMBER: _ClassVar[int]
     ROUTING_VERSION_FIELD_NUMBER: _ClassVar[int]
     IS_COMPRESSED_FIELD_NUMBER: _ClassVar[int]
+    FOUNDING_FIELD_NUMBER: _ClassVar[int]
     cluster_id: str
     node: str
     index: int
@@ -262,7 +264,8 @@ class BackupDescription(_message.Message):
     backup_number: int
     routing_version: int
     is_compressed: bool
-    def __init__(self, cluster_id: _Optional[str] = ..., node: _Optional[str] = ..., index: _Optional[int] = ..., term: _Optional[int] = ..., time_ms: _Optional[int] = ..., machine_version: _Optional[int] = ..., version: _Optional[str] = ..., size: _Optional[int] = ..., checksum: _Optional[bytes] = ..., partitions: _Optional[_Iterable[_Union[BackupDescription, _Mapping]]] = ..., backup_number: _Optional[int] = ..., routing_version: _Optional[int] = ..., is_compressed: bool = ...) -> None: ...
+    founding: _founding_pb2.Founding
+    def __init__(self, cluster_id: _Optional[str] = ..., node: _Optional[str] = ..., index: _Optional[int] = ..., term: _Optional[int] = ..., time_ms: _Optional[int] = ..., machine_version: _Optional[int] = ..., version: _Optional[str] = ..., size: _Optional[int] = ..., checksum: _Optional[bytes] = ..., partitions: _Optional[_Iterable[_Union[BackupDescription, _Mapping]]] = ..., backup_number: _Optional[int] = ..., routing_version: _Optional[int] = ..., is_compressed: bool = ..., founding: _Optional[_Union[_founding_pb2.Founding, _Mapping]] = ...) -> None: ...
 
 class BackupPart(_message.Message):
     __slots__ = ("description", "data", "progress", "resume_id")

@@ -1,3 +1,4 @@
+from konik.api.pb import founding_pb2 as _founding_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
@@ -7,14 +8,18 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Cut(_message.Message):
-    __slots__ = ("cluster_id", "partitions", "time_ms")
+    __slots__ = ("cluster_id", "partitions", "time_ms", "founding", "restored_from")
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     PARTITIONS_FIELD_NUMBER: _ClassVar[int]
     TIME_MS_FIELD_NUMBER: _ClassVar[int]
+    FOUNDING_FIELD_NUMBER: _ClassVar[int]
+    RESTORED_FROM_FIELD_NUMBER: _ClassVar[int]
     cluster_id: str
     partitions: _containers.RepeatedCompositeFieldContainer[PartitionCut]
     time_ms: int
-    def __init__(self, cluster_id: _Optional[str] = ..., partitions: _Optional[_Iterable[_Union[PartitionCut, _Mapping]]] = ..., time_ms: _Optional[int] = ...) -> None: ...
+    founding: _founding_pb2.Founding
+    restored_from: str
+    def __init__(self, cluster_id: _Optional[str] = ..., partitions: _Optional[_Iterable[_Union[PartitionCut, _Mapping]]] = ..., time_ms: _Optional[int] = ..., founding: _Optional[_Union[_founding_pb2.Founding, _Mapping]] = ..., restored_from: _Optional[str] = ...) -> None: ...
 
 class PartitionCut(_message.Message):
     __slots__ = ("index", "term", "time_ms", "entry_digest", "state_checksum", "computed_by", "routing_version", "generation", "internal_error_index", "fork")
@@ -61,14 +66,16 @@ class LogEntries(_message.Message):
     def __init__(self, partition: _Optional[int] = ..., first_index: _Optional[int] = ..., terms: _Optional[_Iterable[int]] = ..., data: _Optional[_Iterable[bytes]] = ...) -> None: ...
 
 class ReadSegmentRequest(_message.Message):
-    __slots__ = ("after", "restorable_ms", "even_if_idle")
+    __slots__ = ("after", "restorable_ms", "even_if_idle", "checks_founding")
     AFTER_FIELD_NUMBER: _ClassVar[int]
     RESTORABLE_MS_FIELD_NUMBER: _ClassVar[int]
     EVEN_IF_IDLE_FIELD_NUMBER: _ClassVar[int]
+    CHECKS_FOUNDING_FIELD_NUMBER: _ClassVar[int]
     after: Cut
     restorable_ms: int
     even_if_idle: bool
-    def __init__(self, after: _Optional[_Union[Cut, _Mapping]] = ..., restorable_ms: _Optional[int] = ..., even_if_idle: bool = ...) -> None: ...
+    checks_founding: bool
+    def __init__(self, after: _Optional[_Union[Cut, _Mapping]] = ..., restorable_ms: _Optional[int] = ..., even_if_idle: bool = ..., checks_founding: bool = ...) -> None: ...
 
 class SegmentPart(_message.Message):
     __slots__ = ("cut", "entries")

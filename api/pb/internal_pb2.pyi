@@ -17,7 +17,6 @@ from konik.api.pb import schedules_pb2 as _schedules_pb2
 from konik.api.pb import task_requests_pb2 as _task_requests_pb2
 from konik.api.pb import values_pb2 as _values_pb2
 from google.protobuf.internal import containers as _containers
-from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
 from collections.abc import Iterable as _Iterable, Mapping as _Mapping
@@ -161,26 +160,6 @@ class SetRandomSecret(_message.Message):
     SECRET_FIELD_NUMBER: _ClassVar[int]
     secret: bytes
     def __init__(self, secret: _Optional[bytes] = ...) -> None: ...
-
-class Founding(_message.Message):
-    __slots__ = ("id", "name", "origin", "predecessor")
-    class Origin(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
-        __slots__ = ()
-        EMPTY: _ClassVar[Founding.Origin]
-        UPGRADED: _ClassVar[Founding.Origin]
-        RESTORED: _ClassVar[Founding.Origin]
-    EMPTY: Founding.Origin
-    UPGRADED: Founding.Origin
-    RESTORED: Founding.Origin
-    ID_FIELD_NUMBER: _ClassVar[int]
-    NAME_FIELD_NUMBER: _ClassVar[int]
-    ORIGIN_FIELD_NUMBER: _ClassVar[int]
-    PREDECESSOR_FIELD_NUMBER: _ClassVar[int]
-    id: str
-    name: str
-    origin: Founding.Origin
-    predecessor: str
-    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., origin: _Optional[_Union[Founding.Origin, str]] = ..., predecessor: _Optional[str] = ...) -> None: ...
 
 class CountQuotaUse(_message.Message):
     __slots__ = ("uses",)

@@ -10,7 +10,8 @@ from collections.abc import Callable, Mapping
 
 import structlog
 
-from konik.api.pb.internal_pb2 import ConfigureCluster, ForgetNode, Founding, LoseNode, RaiseVersion, SetRandomSecret
+from konik.api.pb.founding_pb2 import Founding
+from konik.api.pb.internal_pb2 import ConfigureCluster, ForgetNode, LoseNode, RaiseVersion, SetRandomSecret
 from konik.cluster.applier import Applier
 from konik.cluster.callers.proposer import Proposer
 from konik.cluster.clock import Clock, Scheduler, Timer

@@ -7,12 +7,12 @@ from collections.abc import Collection
 
 from google.protobuf.empty_pb2 import Empty
 
+from konik.api.pb.founding_pb2 import Founding
 from konik.api.pb.internal_pb2 import (
     AttemptRef,
     ConfigureCluster,
     CountQuotaUse,
     ForgetNode,
-    Founding,
     LoseNode,
     LostAttempt,
     OfferTickets,

@@ -36,6 +36,7 @@ ADDITIONS = {
     "feed_pb2",
     "forks_pb2",
     "forms_pb2",
+    "founding_pb2",
     "health_pb2",
     "incidents_pb2",
     "internal_pb2",

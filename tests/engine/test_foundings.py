@@ -1,6 +1,6 @@
 """The random id of a cluster."""
 
-from konik.api.pb.internal_pb2 import Founding
+from konik.api.pb.founding_pb2 import Founding
 from konik.statemachine import meta
 from konik.testing.engine import Engine
 

@@ -4,7 +4,8 @@ from typing import Any
 
 import pytest
 
-from konik.api.pb.internal_pb2 import ConfigureCluster, ForgetNode, Founding, LoseNode, RaiseVersion, SetRandomSecret
+from konik.api.pb.founding_pb2 import Founding
+from konik.api.pb.internal_pb2 import ConfigureCluster, ForgetNode, LoseNode, RaiseVersion, SetRandomSecret
 from konik.cluster.callers.proposer import Done
 from konik.cluster.clock import LeaderClock
 from konik.cluster.consensus.network import Peer
