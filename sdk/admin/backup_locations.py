@@ -9,6 +9,7 @@ import tempfile
 import time
 from collections.abc import Callable, Generator, Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
+from copy import copy
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from itertools import chain
@@ -26,7 +27,7 @@ T = TypeVar("T")
 _NAME = re.compile(r"konik-\d{8}T\d{12}Z\.backup")
 CHUNK_BYTES = 64 << 10
 RETRIES_MAX = 3
-LISTED_AT_ONCE = 1_000
+PAGE_SIZE = 1_000
 
 STALL_TIMEOUT = timedelta(seconds=60)
 """A download or listing that receives no byte for this long is retried."""
@@ -58,8 +59,16 @@ class Place(Protocol):
         """The names of its backups, oldest first. Backups in subdirectories belong to other clusters."""
         ...
 
-    def scan(self, pattern: re.Pattern[str]) -> Iterator[str]:
-        """Like `names`, but in any order, and without holding the names in memory."""
+    def scan(self, pattern: re.Pattern[str], after: str = "") -> Iterator[str]:
+        """Yields the `names` that sort after `after`, in any order, and without holding them in memory."""
+        ...
+
+    def within(self, folder: str) -> "Place":
+        """Returns a subdirectory, which need not exist."""
+        ...
+
+    def folders(self) -> list[str]:
+        """The sorted names of the subdirectories. A bucket holds the names of its files in memory for this."""
         ...
 
     def new(
@@ -125,10 +134,16 @@ class Directory:
     def names(self, pattern: re.Pattern[str] = _NAME) -> list[str]:
         return sorted(self.scan(pattern))
 
-    def scan(self, pattern: re.Pattern[str]) -> Iterator[str]:
+    def scan(self, pattern: re.Pattern[str], after: str = "") -> Iterator[str]:
         # As with `glob`, a directory that may be written but not read is empty.
         with suppress(FileNotFoundError, NotADirectoryError, PermissionError), os.scandir(self._path) as files:
-            yield from (file.name for file in files if pattern.fullmatch(file.name))
+            yield from (file.name for file in files if file.name > after and pattern.fullmatch(file.name))
+
+    def within(self, folder: str) -> Place:
+        return Directory(self._path / folder)
+
+    def folders(self) -> list[str]:
+        return sorted(each.name for each in self._path.glob("*") if each.is_dir())
 
     @contextmanager
     def new(
@@ -182,6 +197,8 @@ class Bucket:
                 f"{url} needs the obstore package. Run pip install '.[server]' in a clone of Konik"
             ) from missing
         self._url, self._errors = url.rstrip("/"), (exceptions.BaseError, FileNotFoundError)
+        self._folder = ""
+        """The path below the stores' prefix. Unless it is empty, it ends with a slash."""
         self._outages = None if on_retry is None else Outages(on_retry)
         connect: Any = partial(from_url, url, retry_config={"max_retries": RETRIES_MAX})
         try:
@@ -193,14 +210,23 @@ class Bucket:
             raise SettingError(f"{url} is not a valid backup location: {first_line(error)}") from error
 
     def names(self, pattern: re.Pattern[str] = _NAME) -> list[str]:
-        return self._request(lambda: sorted(filter(pattern.fullmatch, self._listing())))
+        return sorted(self.scan(pattern))
 
-    def scan(self, pattern: re.Pattern[str]) -> Iterator[str]:
-        if self._outages is not None:  # A listing cannot resume, because not every store sorts it.
-            yield from self.names(pattern)
+    def scan(self, pattern: re.Pattern[str], after: str = "") -> Iterator[str]:
+        if self._outages is not None:  # A listing can be repeated but not resumed, because not every store sorts it.
+            yield from self._request(lambda: list(filter(pattern.fullmatch, self._listing(after))))
             return
         with self._translating_errors():
-            yield from filter(pattern.fullmatch, self._listing())
+            yield from filter(pattern.fullmatch, self._listing(after))
+
+    def within(self, folder: str) -> Place:
+        inner = copy(self)  # It shares the connections and the credentials.
+        inner._url, inner._folder = f"{self._url}/{folder}", f"{self._folder}{folder}/"
+        return inner
+
+    def folders(self) -> list[str]:
+        found = self._request(lambda: self._store.list_with_delimiter(self._folder or None))
+        return sorted(each.rpartition("/")[2] for each in found["common_prefixes"])
 
     @contextmanager
     def new(
@@ -217,12 +243,12 @@ class Bucket:
             output.writelines(self._download(name, progress))
 
     def first_bytes(self, name: str, count: int) -> bytes:
-        return bytes(self._request(lambda: self._store.get_range(name, start=0, end=count)))
+        return bytes(self._request(lambda: self._store.get_range(self._folder + name, start=0, end=count)))
 
     def remove(self, name: str) -> None:
         def delete() -> None:
             with suppress(FileNotFoundError):
-                self._store.delete(name)
+                self._store.delete(self._folder + name)
 
         self._request(delete)
 
@@ -233,24 +259,28 @@ class Bucket:
         self._store_verified(name, file, progress, progress)
 
     def local(self, name: str, directory: Path, progress: OnProgress = no_progress) -> Path:
-        with (directory / name).open("wb") as copy:
-            copy.writelines(self._download(name, progress))
+        with (directory / name).open("wb") as file:
+            file.writelines(self._download(name, progress))
         return directory / name
 
     def remove_abandoned(self, pattern: re.Pattern[str]) -> None:
         """obstore cannot list unfinished uploads. They are left to the bucket's lifecycle rules."""
 
-    def _listing(self) -> Iterator[str]:
+    def _listing(self, after: str) -> Iterator[str]:
         """obstore streams only a listing that includes subdirectories, and fails at a key such as `a//b` in them."""
         from obstore.exceptions import InvalidPathError
 
-        last = ""
+        def own(objects: Any) -> list[str]:
+            names = (each["path"].removeprefix(self._folder) for each in objects)
+            return [name for name in names if name > after and "/" not in name]
+
+        folder, last = self._folder or None, after
         try:
-            for page in self._store.list(chunk_size=LISTED_AT_ONCE):
-                yield from (each["path"] for each in page if "/" not in each["path"])
-                last = page[-1]["path"]
+            for page in self._store.list(folder, offset=self._folder + after if after else None, chunk_size=PAGE_SIZE):
+                yield from (names := own(page))
+                last = max([last, *names])
         except InvalidPathError:
-            yield from (each["path"] for each in self._store.list_with_delimiter()["objects"] if each["path"] > last)
+            yield from (name for name in own(self._store.list_with_delimiter(folder)["objects"]) if name > last)
 
     def _store_verified(self, name: str, file: BinaryIO, uploading: OnProgress, verifying: OnProgress) -> None:
         """Uploads the file, reads it back and compares the two."""
@@ -264,7 +294,7 @@ class Bucket:
         size = _rewind(source)
         part = part_bytes(size)
         (self._store if size < SMALL_FILE_BYTES else self._uploads).put(
-            name,
+            self._folder + name,
             _chunks(source, size, progress),
             use_multipart=size > part,
             chunk_size=part,
@@ -276,11 +306,11 @@ class Bucket:
 
         obstore retries too, but only a fixed number of times and only within the first three minutes.
         """
-        found = self._request(partial(self._store.head, name), partial(progress, 0, 0))
+        found = self._request(partial(self._store.head, self._folder + name), partial(progress, 0, 0))
         done, size = 0, found["size"]
 
         def rest() -> Iterator[bytes]:
-            answer = self._store.get(name, options={"range": (done, size), "if_match": found["e_tag"]})
+            answer = self._store.get(self._folder + name, options={"range": (done, size), "if_match": found["e_tag"]})
             chunks = map(bytes, answer.stream(min_chunk_size=CHUNK_BYTES))
             if not (first := next(chunks, b"")):
                 raise NotStored(f"{self._url}/{name} ends after {done} of {size} bytes")
