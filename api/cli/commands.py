@@ -145,6 +145,12 @@ def restore(
     paused: Annotated[
         bool, typer.Option("--paused", help="Fire no timer and start no task until `konik resume --cluster`.")
     ] = False,
+    key_file: Annotated[
+        list[Path] | None,
+        typer.Option(
+            envvar="KONIK_BACKUP_KEY_FILE", help="A file with private keys of an encrypted backup. Repeatable."
+        ),
+    ] = None,
 ) -> None:
     """Create the data directory of one node of a new cluster from a backup.
 
@@ -157,7 +163,7 @@ def restore(
 
     try:
         settings = _settings(config, node=node, data_dir=data_dir, cluster_id=cluster_id)
-        typer.echo(restore_node(settings, source, to, paused=paused))
+        typer.echo(restore_node(settings, source, to, paused=paused, key_files=key_file or ()))
     except _USER_ERRORS as error:
         raise _CommandError(error, 1) from error
 

@@ -7,7 +7,7 @@ broken connection it asks the same node for the rest. A node of an older release
 import asyncio
 import hashlib
 import os
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO
@@ -16,6 +16,7 @@ import grpc
 import grpc.aio
 
 from konik.api.pb.cluster_pb2 import BackupDescription, BackupPart, BackupRequest
+from konik.sdk.admin.encryption import Writer, encrypting
 from konik.sdk.admin.status import cluster_status
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError, RequestError, Unavailable
@@ -99,15 +100,18 @@ async def take_backup(
     progress: OnProgress = no_progress,
     on_failover: Callable[[str], None] = lambda _: None,
     copying: OnProgress = no_progress,
+    recipients: Sequence[str] = (),
 ) -> BackupDescription:
     """Takes a backup from the first of the client's servers that can make one, and returns its description.
+
+    The file is encrypted to the public keys in `recipients`, if there are any.
 
     `copying` receives the progress of the node's copy of its state, and then `progress` that of the download.
     `on_failover` receives the reason whenever a download resumes, or the next server is tried. An existing file is an
     error unless `replace` is set. Raises NotBackedUp, or the `RequestError` of the last server.
     """
     with atomic_file(file, replace=replace) as output:
-        return await write_backup(client, output, progress, on_failover, copying)
+        return await write_backup(client, output, progress, on_failover, copying, recipients)
 
 
 async def write_backup(
@@ -116,6 +120,7 @@ async def write_backup(
     progress: OnProgress = no_progress,
     on_failover: Callable[[str], None] = lambda _: None,
     copying: OnProgress = no_progress,
+    recipients: Sequence[str] = (),
 ) -> BackupDescription:
     """Like `take_backup`, but replaces the content of an open file."""
     last: RequestError | None = None
@@ -125,7 +130,7 @@ async def write_backup(
         output.seek(0)
         output.truncate()
         try:
-            return await _Download(client, address, on_failover).write(output, progress, copying)
+            return await _Download(client, address, on_failover).write(output, progress, copying, recipients)
         except RequestError as error:
             if error.code not in ELSEWHERE:
                 raise
@@ -144,7 +149,9 @@ class _Download:
         self._rest = BackupRequest()
         """The request for the bytes that are missing."""
 
-    async def write(self, output: BinaryIO, progress: OnProgress, copying: OnProgress) -> BackupDescription:
+    async def write(
+        self, output: BinaryIO, progress: OnProgress, copying: OnProgress, recipients: Sequence[str]
+    ) -> BackupDescription:
         await self._start(BackupRequest(accepts_partitions=True, accepts_compression=True))
         is_stored = False
         try:
@@ -154,15 +161,16 @@ class _Download:
             if first is None or not first.HasField("description"):
                 raise NotBackedUp(f"{self._address} did not describe its backup; is it a later release of Konik?")
             self._rest.resume_id = first.resume_id
-            output.write(first.data)
-            await self._write_snapshots(first.description, output, progress)
+            with encrypting(output, first.description.SerializeToString(), recipients) as plain:
+                plain.write(first.data)
+                await self._write_snapshots(first.description, plain, progress)
             is_stored = True
             return first.description
         finally:
             self._call.cancel()
             await self._release(is_stored)
 
-    async def _write_snapshots(self, description: BackupDescription, output: BinaryIO, progress: OnProgress) -> None:
+    async def _write_snapshots(self, description: BackupDescription, output: Writer, progress: OnProgress) -> None:
         """Writes and verifies the snapshot of each partition. No part holds bytes of two snapshots."""
         rest = self._rest
         for snapshot in description.partitions or [description]:

@@ -1,36 +1,52 @@
 """Fetches and verifies the segments that lead to a time, before a restore spends any time on the base."""
 
+import threading
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from functools import partial
 from pathlib import Path
 from typing import Final
 
 from konik.sdk.admin.backup import OnProgress, no_progress
-from konik.sdk.admin.backup_locations import Place
+from konik.sdk.admin.backup_locations import NotStored, Place
 from konik.sdk.admin.continuous_backup.catalogue import CUTS_APART_MS_MAX, Catalogue, Chain, NotRestorable, Span, shown
 from konik.sdk.admin.continuous_backup.segment_file import SegmentFile
+from konik.sdk.admin.encryption import Damaged, PrivateKeys, is_encrypted
 
 CONCURRENT_DOWNLOADS: Final = 16
+NO_KEYS: Final = PrivateKeys()
 
 
 def fetch_segment(place: Place, directory: Path, span: Span) -> SegmentFile | None:
-    """Returns None if the segment is damaged."""
+    """Returns None if the segment is damaged. An encrypted one stays so."""
     file = SegmentFile(place.local(span.name, directory))
     return file if file.is_intact(span.end_ms) else None
 
 
+def plain_file(path: Path, directory: Path, keys: PrivateKeys, progress: OnProgress = no_progress) -> Path:
+    """Returns the path of the plain content. An encrypted file is decrypted into `directory`, over its download."""
+    if not is_encrypted(path):
+        return path
+    keys.decrypt(path, unfinished := directory / f"{path.name}.part", progress)
+    return unfinished.replace(directory / path.name)
+
+
 def retrieve(
-    place: Place, catalogue: Catalogue, until_ms: int, directory: Path, progress: OnProgress = no_progress
+    place: Place,
+    catalogue: Catalogue,
+    until_ms: int,
+    directory: Path,
+    progress: OnProgress = no_progress,
+    keys: PrivateKeys = NO_KEYS,
 ) -> tuple[Chain, list[SegmentFile]]:
     """Returns the chain to the last cut up to a time, and the files of its segments. `progress` counts those.
 
-    The catalogue must have a base. Raises NotRestorable instead of returning an earlier cut, and NotStored.
+    The catalogue must have a base. Raises NotRestorable instead of returning an earlier cut, MissingKey and
+    NotStored.
     """
     wanted = catalogue.chain(until_ms)
     if wanted is None:
         raise NotRestorable(f"the earliest time that can be restored is {shown(catalogue.bases[0])}")
-    files = _intact_files(place, directory, wanted.segments, progress)
+    files = _intact_files(place, directory, wanted.segments, progress, keys)
     chain = Catalogue([wanted.base_ms], list(files)).chain(until_ms)
     assert chain is not None
     if chain.end_ms < wanted.end_ms:
@@ -70,14 +86,28 @@ def only_until(good_ms: int, reason: str) -> NotRestorable:
 
 
 def _intact_files(
-    place: Place, directory: Path, spans: Sequence[Span], progress: OnProgress
+    place: Place, directory: Path, spans: Sequence[Span], progress: OnProgress, keys: PrivateKeys
 ) -> dict[Span, SegmentFile]:
+    is_stopping = threading.Event()
+
+    def on_progress(done: int, total: int) -> None:
+        if is_stopping.is_set():  # Otherwise Ctrl-C would wait for the end of an outage.
+            raise NotStored("the download was stopped")
+
+    def fetch(span: Span) -> SegmentFile | None:
+        try:
+            file = SegmentFile(plain_file(place.local(span.name, directory, on_progress), directory, keys))
+        except Damaged:
+            return None
+        return file if file.is_intact(span.end_ms) else None
+
     files, pool = dict[Span, SegmentFile](), ThreadPoolExecutor(CONCURRENT_DOWNLOADS)
     try:
-        for position, file in enumerate(pool.map(partial(fetch_segment, place, directory), spans)):
+        for position, file in enumerate(pool.map(fetch, spans)):
             if file is not None:
                 files[spans[position]] = file
             progress(position + 1, len(spans))
     finally:
+        is_stopping.set()
         pool.shutdown(cancel_futures=True)
     return files

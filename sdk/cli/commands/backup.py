@@ -24,7 +24,10 @@ from konik.sdk.admin.continuous_backup.archiver import Archiver
 from konik.sdk.admin.continuous_backup.calls import forget_continuous_backup
 from konik.sdk.admin.continuous_backup.catalogue import NAMES, Catalogue, shown
 from konik.sdk.admin.continuous_backup.retrieval import missing_parts
+from konik.sdk.admin.encryption import public_keys
 from konik.sdk.cli.arguments import duration
+from konik.sdk.cli.backup_keys import EncryptTo, keygen
+from konik.sdk.cli.backup_verification import verify
 from konik.sdk.cli.connection import Certificates, Server, ask
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import Format, Output, print_all, printable
@@ -71,6 +74,7 @@ def backup(
     base_every: Annotated[
         float | None, duration(least_s=10, help="With --follow: the longest time between two bases (default: 1d).")
     ] = None,
+    encrypt_to: EncryptTo = None,
 ) -> None:
     """Take a backup of a running cluster, or keep a continuous one.
 
@@ -81,6 +85,7 @@ def backup(
     With --follow, the destination stays a few seconds behind the cluster, and `konik restore --to` restores any time
     that `konik backups list` shows. After a restart, the command continues where it was.
     """
+    recipients = public_keys(encrypt_to or ())
     if follow:
         if force:
             raise UsageError("--force replaces a single file, and cannot be combined with --follow")
@@ -104,7 +109,13 @@ def backup(
             server,
             certificates,
             lambda client: take_backup(
-                client, file, replace=force, progress=receiving, on_failover=transfers.note, copying=copying
+                client,
+                file,
+                replace=force,
+                progress=receiving,
+                on_failover=transfers.note,
+                copying=copying,
+                recipients=recipients,
             ),
         )
     typer.echo(f"{file}: {describe_backup(taken)}, {decimal(file.stat().st_size)}")
@@ -138,18 +149,22 @@ def take(
     keep: Annotated[int, typer.Option(min=1, help="How many backups to keep. Older ones are deleted.")] = 14,
     server: Server = None,
     certificates: Certificates = None,
+    encrypt_to: EncryptTo = None,
 ) -> None:
     """Take a backup of a running cluster. An upload to a bucket is read back and compared."""
-    kept, name = backup_locations.place(place), backup_locations.name_at(datetime.now(UTC))
+    recipients, transfers = public_keys(encrypt_to or ()), Transfers("a checkpoint")
+    kept, name = backup_locations.place(place, transfers.note), backup_locations.name_at(datetime.now(UTC))
     with (
-        Transfers("a checkpoint") as transfers,
+        transfers,
         kept.new(name, transfers.phase("uploading"), transfers.phase("verifying")) as file,
     ):
         copying, receiving = transfers.phase("copying the state"), transfers.phase("receiving")
         taken = ask(
             server,
             certificates,
-            lambda client: take_backup(client, file, progress=receiving, on_failover=transfers.note, copying=copying),
+            lambda client: take_backup(
+                client, file, progress=receiving, on_failover=transfers.note, copying=copying, recipients=recipients
+            ),
         )
         size = decimal(file.stat().st_size)
     typer.echo(f"{name}: {describe_backup(taken)}, {size}")
@@ -209,7 +224,8 @@ def fetch(
     force: Annotated[bool, typer.Option("--force", help="Replace the file if it exists.")] = False,
 ) -> None:
     """Copy a backup into a file."""
-    kept = backup_locations.place(place)
+    transfers = Transfers("the first bytes")
+    kept = backup_locations.place(place, transfers.note)
     names = kept.names()
     if (not names or NAMES.fullmatch(name or "")) and kept.names(NAMES):
         raise backup_locations.NotStored(
@@ -219,9 +235,13 @@ def fetch(
         raise backup_locations.NotStored(f"there is no backup in {place}")
     if name is not None and name not in names:
         raise backup_locations.NotStored(f"there is no {name} in {place}; `konik backups list` lists the backups")
-    with Transfers("the first bytes") as transfers:
+    with transfers:
         kept.fetch(name or names[-1], file, transfers.phase("downloading"), replace=force)
     typer.echo(f"{file}: {name or names[-1]}")
+
+
+app.command()(verify)
+app.command()(keygen)
 
 
 class Transfers:

@@ -1,0 +1,42 @@
+"""The keys of encrypted backups: their options, and `konik backups keygen`."""
+
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from konik.sdk.admin.backup import atomic_file
+from konik.sdk.admin.encryption import new_key
+from konik.sdk.cli.errors import UsageError
+
+EncryptTo = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--encrypt-to",
+        metavar="PUBLIC_KEY",
+        envvar="KONIK_BACKUP_ENCRYPT_TO",
+        help="Encrypt to this key from `konik backups keygen`. With several, each private key opens the backup.",
+    ),
+]
+KeyFiles = Annotated[
+    list[Path] | None,
+    typer.Option(
+        "--key-file",
+        envvar="KONIK_BACKUP_KEY_FILE",
+        help="A file with private keys of an encrypted backup. Repeatable.",
+    ),
+]
+
+
+def keygen(file: Annotated[Path, typer.Argument(dir_okay=False, help="The new file for the private key.")]) -> None:
+    """Create a key pair for encrypted backups, and print its public key.
+
+    Give the public key to --encrypt-to. Keep the file apart from the cluster and from the backups: without it, they
+    cannot be restored. Keys from `age-keygen` work too.
+    """
+    if file.exists():
+        raise UsageError(f"{file} already exists, and backups may need its key; choose another name")
+    content, public = new_key()
+    with atomic_file(file) as output:
+        output.write(content.encode())
+    typer.echo(public)
