@@ -87,6 +87,7 @@ _FIELDS_BY_LIMIT: Final = {
         ResolveIncidentRequest.to_queue ListTaskQueuesRequest.task ListCallsRequest.worker_id
         ListFormsRequest.user_groups[] ListFormsRequest.name ListFormsRequest.title
         PartitionCut.entry_digest PartitionCut.state_checksum PartitionCut.computed_by BackupRequest.resume_id
+        BackupReport.destination BackupReport.problem ForgetContinuousBackupRequest.destination
         HeldAttempts.process TransferLeadershipRequest.node AddMemberRequest.node RemoveMemberRequest.node
     """,
     CRON_BYTES_MAX: "ScheduleWfRequest.cron_expression",

@@ -190,6 +190,9 @@ _ADDED_IN_5: Final = {
 
 _ADDED_IN_6: Final = {
     "RunWfRequest": "if_version",
+    "BackupReport": "destination kind restorable_ms problem",
+    "RecordContinuousBackup": "report",
+    "ForgetContinuousBackupRequest": "destination",
     "Founding": "id name origin predecessor",
     "UserTaskNode": "title shown hidden initial excluded distinct escalations",
     "UserTaskEscalationDef": "delay_seconds user_id user_group",

@@ -425,6 +425,8 @@ FOUNDINGS: Final = Change(6)
 """A cluster stores a random id, and a restored cluster replaces it."""
 PLAIN_WORKERS: Final = Change(6)
 """A heartbeat records its node. A worker without extensions counts only for the default queue and first revision."""
+BACKUP_REPORTS: Final = Change(6)
+"""Partition 0 records what clients report about each destination of backups."""
 IDEMPOTENCY_KEYS: Final = Change(6)
 """A client id can be the `Idempotency-Key` of an HTTP request."""
 

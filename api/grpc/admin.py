@@ -13,7 +13,12 @@ from google.protobuf.message import Message
 from konik.api.auth.callers import Listener
 from konik.api.auth.operators import require_operator
 from konik.api.pb import cluster_pb2, splits_pb2
-from konik.api.pb.continuous_backup_pb2 import ForgetContinuousBackupRequest, ReadSegmentRequest, ResumeClusterRequest
+from konik.api.pb.continuous_backup_pb2 import (
+    BackupReport,
+    ForgetContinuousBackupRequest,
+    ReadSegmentRequest,
+    ResumeClusterRequest,
+)
 from konik.api.pb.recovery_pb2 import RecoverPartitionRequest
 from konik.api.responses import RpcContext, abort, observed, write
 from konik.cluster.gateway.router import Router
@@ -33,6 +38,7 @@ RECOVER_PATH: Final = f"/{SERVICE}/RecoverPartition"
 COMPACT_PATH: Final = f"/{SERVICE}/Compact"
 BACKUP_PATH: Final = f"/{SERVICE}/Backup"
 READ_SEGMENT_PATH: Final = f"/{SERVICE}/ReadSegment"
+REPORT_BACKUP_PATH: Final = f"/{SERVICE}/ReportBackup"
 FORGET_BACKUP_PATH: Final = f"/{SERVICE}/ForgetContinuousBackup"
 RESUME_PATH: Final = f"/{SERVICE}/ResumeCluster"
 AUDIT_PATH: Final = f"/{SERVICE}/Audit"
@@ -73,6 +79,7 @@ class AdminService:
             REBALANCE_PATH: self._operator_method(cluster_pb2.RebalanceRequest, administration.rebalance),
             RECOVER_PATH: self._operator_method(RecoverPartitionRequest, administration.recover),
             COMPACT_PATH: self._operator_method(cluster_pb2.CompactRequest, administration.compact),
+            REPORT_BACKUP_PATH: self._operator_method(BackupReport, administration.report_backup, "ReportBackup"),
             FORGET_BACKUP_PATH: self._operator_method(
                 ForgetContinuousBackupRequest, administration.forget_continuous_backup
             ),
@@ -164,9 +171,11 @@ class AdminService:
                 member.address = str(self._listener.address)
         return ok(status.SerializeToString())
 
-    def _operator_method(self, kind: type[Request], action: Callable[[Request], Awaitable[Result]]) -> AnswerBytes:
+    def _operator_method(
+        self, kind: type[Request], action: Callable[[Request], Awaitable[Result]], name: str = ""
+    ) -> AnswerBytes:
         """Builds a unary method that requires an operator, parses the request as `kind`, and runs `action`."""
-        name = kind.DESCRIPTOR.name.removesuffix("Request")
+        name = name or kind.DESCRIPTOR.name.removesuffix("Request")
 
         async def authorised(raw: bytes, context: RpcContext) -> Result:
             operator = await require_operator(context, self._listener, self._serving)

@@ -30,21 +30,23 @@ class HealthRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class HealthReport(_message.Message):
-    __slots__ = ("node", "problems", "restarting", "answered", "transfers")
+    __slots__ = ("node", "problems", "restarting", "answered", "transfers", "backups")
     NODE_FIELD_NUMBER: _ClassVar[int]
     PROBLEMS_FIELD_NUMBER: _ClassVar[int]
     RESTARTING_FIELD_NUMBER: _ClassVar[int]
     ANSWERED_FIELD_NUMBER: _ClassVar[int]
     TRANSFERS_FIELD_NUMBER: _ClassVar[int]
+    BACKUPS_FIELD_NUMBER: _ClassVar[int]
     node: str
     problems: _containers.RepeatedCompositeFieldContainer[Problem]
     restarting: _containers.RepeatedScalarFieldContainer[str]
     answered: _containers.RepeatedScalarFieldContainer[str]
     transfers: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, node: _Optional[str] = ..., problems: _Optional[_Iterable[_Union[Problem, _Mapping]]] = ..., restarting: _Optional[_Iterable[str]] = ..., answered: _Optional[_Iterable[str]] = ..., transfers: _Optional[_Iterable[str]] = ...) -> None: ...
+    backups: _containers.RepeatedCompositeFieldContainer[_continuous_backup_pb2.BackupRecord]
+    def __init__(self, node: _Optional[str] = ..., problems: _Optional[_Iterable[_Union[Problem, _Mapping]]] = ..., restarting: _Optional[_Iterable[str]] = ..., answered: _Optional[_Iterable[str]] = ..., transfers: _Optional[_Iterable[str]] = ..., backups: _Optional[_Iterable[_Union[_continuous_backup_pb2.BackupRecord, _Mapping]]] = ...) -> None: ...
 
 class Problem(_message.Message):
-    __slots__ = ("kind", "severity", "message", "nodes", "partition", "runbook")
+    __slots__ = ("kind", "severity", "message", "nodes", "partition", "runbook", "subject")
     class Severity(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         WARNING: _ClassVar[Problem.Severity]
@@ -57,13 +59,15 @@ class Problem(_message.Message):
     NODES_FIELD_NUMBER: _ClassVar[int]
     PARTITION_FIELD_NUMBER: _ClassVar[int]
     RUNBOOK_FIELD_NUMBER: _ClassVar[int]
+    SUBJECT_FIELD_NUMBER: _ClassVar[int]
     kind: str
     severity: Problem.Severity
     message: str
     nodes: _containers.RepeatedScalarFieldContainer[str]
     partition: int
     runbook: str
-    def __init__(self, kind: _Optional[str] = ..., severity: _Optional[_Union[Problem.Severity, str]] = ..., message: _Optional[str] = ..., nodes: _Optional[_Iterable[str]] = ..., partition: _Optional[int] = ..., runbook: _Optional[str] = ...) -> None: ...
+    subject: str
+    def __init__(self, kind: _Optional[str] = ..., severity: _Optional[_Union[Problem.Severity, str]] = ..., message: _Optional[str] = ..., nodes: _Optional[_Iterable[str]] = ..., partition: _Optional[int] = ..., runbook: _Optional[str] = ..., subject: _Optional[str] = ...) -> None: ...
 
 class TransferLeadershipRequest(_message.Message):
     __slots__ = ("node", "partition")
@@ -216,18 +220,20 @@ class StateTransfer(_message.Message):
     def __init__(self, purpose: _Optional[str] = ..., phase: _Optional[str] = ..., peer: _Optional[str] = ..., done_bytes: _Optional[int] = ..., total_bytes: _Optional[int] = ...) -> None: ...
 
 class BackupRequest(_message.Message):
-    __slots__ = ("accepts_partitions", "accepts_compression", "resume_id", "offset", "release")
+    __slots__ = ("accepts_partitions", "accepts_compression", "resume_id", "offset", "release", "will_report")
     ACCEPTS_PARTITIONS_FIELD_NUMBER: _ClassVar[int]
     ACCEPTS_COMPRESSION_FIELD_NUMBER: _ClassVar[int]
     RESUME_ID_FIELD_NUMBER: _ClassVar[int]
     OFFSET_FIELD_NUMBER: _ClassVar[int]
     RELEASE_FIELD_NUMBER: _ClassVar[int]
+    WILL_REPORT_FIELD_NUMBER: _ClassVar[int]
     accepts_partitions: bool
     accepts_compression: bool
     resume_id: bytes
     offset: int
     release: bool
-    def __init__(self, accepts_partitions: bool = ..., accepts_compression: bool = ..., resume_id: _Optional[bytes] = ..., offset: _Optional[int] = ..., release: bool = ...) -> None: ...
+    will_report: bool
+    def __init__(self, accepts_partitions: bool = ..., accepts_compression: bool = ..., resume_id: _Optional[bytes] = ..., offset: _Optional[int] = ..., release: bool = ..., will_report: bool = ...) -> None: ...
 
 class BeginBackup(_message.Message):
     __slots__ = ("number",)
@@ -358,7 +364,7 @@ class PartitionStatus(_message.Message):
     def __init__(self, partition: _Optional[int] = ..., slots: _Optional[int] = ..., nodes: _Optional[_Iterable[str]] = ..., replica: _Optional[_Union[NodeStatus, _Mapping]] = ..., first_slot: _Optional[int] = ...) -> None: ...
 
 class NodeStatus(_message.Message):
-    __slots__ = ("node", "role", "leader", "term", "commit_index", "applied_index", "pid", "members", "version", "entries_applied", "commands_applied", "syncs", "checkpoints", "log_cuts", "sync_p50_ms", "mark_index", "mark_hash", "machine_version", "machine_version_known", "log_bytes", "state_bytes", "disk_free_bytes", "disk_bytes", "partitions", "split", "cluster_id", "directory", "uptime_s", "last_backup_ms", "recent_sync_ms", "time_offset_ms", "has_suspended_keys", "restorable_ms", "is_paused", "transfers", "growth", "disk_reserve_bytes", "write_stall", "max_machine_version")
+    __slots__ = ("node", "role", "leader", "term", "commit_index", "applied_index", "pid", "members", "version", "entries_applied", "commands_applied", "syncs", "checkpoints", "log_cuts", "sync_p50_ms", "mark_index", "mark_hash", "machine_version", "machine_version_known", "log_bytes", "state_bytes", "disk_free_bytes", "disk_bytes", "partitions", "split", "cluster_id", "directory", "uptime_s", "last_backup_ms", "recent_sync_ms", "time_offset_ms", "has_suspended_keys", "restorable_ms", "is_paused", "transfers", "growth", "disk_reserve_bytes", "write_stall", "max_machine_version", "backups", "is_restored")
     NODE_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
     LEADER_FIELD_NUMBER: _ClassVar[int]
@@ -398,6 +404,8 @@ class NodeStatus(_message.Message):
     DISK_RESERVE_BYTES_FIELD_NUMBER: _ClassVar[int]
     WRITE_STALL_FIELD_NUMBER: _ClassVar[int]
     MAX_MACHINE_VERSION_FIELD_NUMBER: _ClassVar[int]
+    BACKUPS_FIELD_NUMBER: _ClassVar[int]
+    IS_RESTORED_FIELD_NUMBER: _ClassVar[int]
     node: str
     role: Role
     leader: str
@@ -437,7 +445,9 @@ class NodeStatus(_message.Message):
     disk_reserve_bytes: int
     write_stall: str
     max_machine_version: int
-    def __init__(self, node: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., pid: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., version: _Optional[str] = ..., entries_applied: _Optional[int] = ..., commands_applied: _Optional[int] = ..., syncs: _Optional[int] = ..., checkpoints: _Optional[int] = ..., log_cuts: _Optional[int] = ..., sync_p50_ms: _Optional[float] = ..., mark_index: _Optional[int] = ..., mark_hash: _Optional[bytes] = ..., machine_version: _Optional[int] = ..., machine_version_known: _Optional[int] = ..., log_bytes: _Optional[int] = ..., state_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_bytes: _Optional[int] = ..., partitions: _Optional[_Iterable[_Union[PartitionStatus, _Mapping]]] = ..., split: _Optional[_Union[_splits_pb2.Split, _Mapping]] = ..., cluster_id: _Optional[str] = ..., directory: _Optional[str] = ..., uptime_s: _Optional[float] = ..., last_backup_ms: _Optional[int] = ..., recent_sync_ms: _Optional[float] = ..., time_offset_ms: _Optional[int] = ..., has_suspended_keys: bool = ..., restorable_ms: _Optional[int] = ..., is_paused: bool = ..., transfers: _Optional[_Iterable[_Union[StateTransfer, _Mapping]]] = ..., growth: _Optional[_Union[StateGrowth, _Mapping]] = ..., disk_reserve_bytes: _Optional[int] = ..., write_stall: _Optional[str] = ..., max_machine_version: _Optional[int] = ...) -> None: ...
+    backups: _continuous_backup_pb2.BackupRecords
+    is_restored: bool
+    def __init__(self, node: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., pid: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., version: _Optional[str] = ..., entries_applied: _Optional[int] = ..., commands_applied: _Optional[int] = ..., syncs: _Optional[int] = ..., checkpoints: _Optional[int] = ..., log_cuts: _Optional[int] = ..., sync_p50_ms: _Optional[float] = ..., mark_index: _Optional[int] = ..., mark_hash: _Optional[bytes] = ..., machine_version: _Optional[int] = ..., machine_version_known: _Optional[int] = ..., log_bytes: _Optional[int] = ..., state_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_bytes: _Optional[int] = ..., partitions: _Optional[_Iterable[_Union[PartitionStatus, _Mapping]]] = ..., split: _Optional[_Union[_splits_pb2.Split, _Mapping]] = ..., cluster_id: _Optional[str] = ..., directory: _Optional[str] = ..., uptime_s: _Optional[float] = ..., last_backup_ms: _Optional[int] = ..., recent_sync_ms: _Optional[float] = ..., time_offset_ms: _Optional[int] = ..., has_suspended_keys: bool = ..., restorable_ms: _Optional[int] = ..., is_paused: bool = ..., transfers: _Optional[_Iterable[_Union[StateTransfer, _Mapping]]] = ..., growth: _Optional[_Union[StateGrowth, _Mapping]] = ..., disk_reserve_bytes: _Optional[int] = ..., write_stall: _Optional[str] = ..., max_machine_version: _Optional[int] = ..., backups: _Optional[_Union[_continuous_backup_pb2.BackupRecords, _Mapping]] = ..., is_restored: bool = ...) -> None: ...
 
 class StateGrowth(_message.Message):
     __slots__ = ("occupied_bytes", "reusable_bytes", "bytes_per_day", "observed_s", "days_until_full")

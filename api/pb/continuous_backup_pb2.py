@@ -25,7 +25,7 @@ _sym_db = _symbol_database.Default()
 from konik.api.pb import founding_pb2 as konik_dot_v1_dot_founding__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n konik/v1/continuous_backup.proto\x12\x08konik.v1\x1a\x17konik/v1/founding.proto\"\x95\x01\n\x03\x43ut\x12\x12\n\ncluster_id\x18\x01 \x01(\t\x12*\n\npartitions\x18\x02 \x03(\x0b\x32\x16.konik.v1.PartitionCut\x12\x0f\n\x07time_ms\x18\x03 \x01(\x03\x12%\n\x08\x66ounding\x18\xfc\x11 \x01(\x0b\x32\x12.konik.v1.Founding\x12\x16\n\rrestored_from\x18\xfd\x11 \x01(\t\"\xfb\x01\n\x0cPartitionCut\x12\r\n\x05index\x18\x01 \x01(\x04\x12\x0c\n\x04term\x18\x02 \x01(\x04\x12\x0f\n\x07time_ms\x18\x03 \x01(\x03\x12\x14\n\x0c\x65ntry_digest\x18\x04 \x01(\x0c\x12\x16\n\x0estate_checksum\x18\x05 \x01(\x0c\x12\x13\n\x0b\x63omputed_by\x18\x06 \x01(\t\x12\x17\n\x0frouting_version\x18\x07 \x01(\x04\x12\x12\n\ngeneration\x18\x08 \x01(\x04\x12\x1c\n\x14internal_error_index\x18\t \x01(\x04\x12&\n\x04\x66ork\x18\n \x01(\x0b\x32\x13.konik.v1.ForkPointH\x00\x88\x01\x01\x42\x07\n\x05_fork\"*\n\tForkPoint\x12\x0e\n\x06parent\x18\x01 \x01(\r\x12\r\n\x05index\x18\x02 \x01(\x04\"Q\n\nLogEntries\x12\x11\n\tpartition\x18\x01 \x01(\r\x12\x13\n\x0b\x66irst_index\x18\x02 \x01(\x04\x12\r\n\x05terms\x18\x03 \x03(\x04\x12\x0c\n\x04\x64\x61ta\x18\x04 \x03(\x0c\"\x88\x01\n\x12ReadSegmentRequest\x12!\n\x05\x61\x66ter\x18\x01 \x01(\x0b\x32\r.konik.v1.CutH\x00\x88\x01\x01\x12\x15\n\rrestorable_ms\x18\x02 \x01(\x03\x12\x14\n\x0c\x65ven_if_idle\x18\x03 \x01(\x08\x12\x18\n\x0f\x63hecks_founding\x18\xfc\x11 \x01(\x08\x42\x08\n\x06_after\"\\\n\x0bSegmentPart\x12\x1c\n\x03\x63ut\x18\x01 \x01(\x0b\x32\r.konik.v1.CutH\x00\x12\'\n\x07\x65ntries\x18\x02 \x01(\x0b\x32\x14.konik.v1.LogEntriesH\x00\x42\x06\n\x04part\"E\n\x08LogRange\x12%\n\x05\x61\x66ter\x18\x01 \x01(\x0b\x32\x16.konik.v1.PartitionCut\x12\x12\n\nlast_index\x18\x02 \x01(\x04\"/\n\x16RecordContinuousBackup\x12\x15\n\rrestorable_ms\x18\x01 \x01(\x03\"\x1f\n\x1d\x46orgetContinuousBackupRequest\"\x16\n\x14ResumeClusterRequest\"+\n\x15ResumeClusterResponse\x12\x12\n\nwas_paused\x18\x01 \x01(\x08\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n konik/v1/continuous_backup.proto\x12\x08konik.v1\x1a\x17konik/v1/founding.proto\"\x95\x01\n\x03\x43ut\x12\x12\n\ncluster_id\x18\x01 \x01(\t\x12*\n\npartitions\x18\x02 \x03(\x0b\x32\x16.konik.v1.PartitionCut\x12\x0f\n\x07time_ms\x18\x03 \x01(\x03\x12%\n\x08\x66ounding\x18\xfc\x11 \x01(\x0b\x32\x12.konik.v1.Founding\x12\x16\n\rrestored_from\x18\xfd\x11 \x01(\t\"\xfb\x01\n\x0cPartitionCut\x12\r\n\x05index\x18\x01 \x01(\x04\x12\x0c\n\x04term\x18\x02 \x01(\x04\x12\x0f\n\x07time_ms\x18\x03 \x01(\x03\x12\x14\n\x0c\x65ntry_digest\x18\x04 \x01(\x0c\x12\x16\n\x0estate_checksum\x18\x05 \x01(\x0c\x12\x13\n\x0b\x63omputed_by\x18\x06 \x01(\t\x12\x17\n\x0frouting_version\x18\x07 \x01(\x04\x12\x12\n\ngeneration\x18\x08 \x01(\x04\x12\x1c\n\x14internal_error_index\x18\t \x01(\x04\x12&\n\x04\x66ork\x18\n \x01(\x0b\x32\x13.konik.v1.ForkPointH\x00\x88\x01\x01\x42\x07\n\x05_fork\"*\n\tForkPoint\x12\x0e\n\x06parent\x18\x01 \x01(\r\x12\r\n\x05index\x18\x02 \x01(\x04\"Q\n\nLogEntries\x12\x11\n\tpartition\x18\x01 \x01(\r\x12\x13\n\x0b\x66irst_index\x18\x02 \x01(\x04\x12\r\n\x05terms\x18\x03 \x03(\x04\x12\x0c\n\x04\x64\x61ta\x18\x04 \x03(\x0c\"\xc1\x01\n\x12ReadSegmentRequest\x12!\n\x05\x61\x66ter\x18\x01 \x01(\x0b\x32\r.konik.v1.CutH\x00\x88\x01\x01\x12\x15\n\rrestorable_ms\x18\x02 \x01(\x03\x12\x14\n\x0c\x65ven_if_idle\x18\x03 \x01(\x08\x12,\n\x06report\x18\x90\x12 \x01(\x0b\x32\x16.konik.v1.BackupReportH\x01\x88\x01\x01\x12\x18\n\x0f\x63hecks_founding\x18\xfc\x11 \x01(\x08\x42\x08\n\x06_afterB\t\n\x07_report\"\\\n\x0bSegmentPart\x12\x1c\n\x03\x63ut\x18\x01 \x01(\x0b\x32\r.konik.v1.CutH\x00\x12\'\n\x07\x65ntries\x18\x02 \x01(\x0b\x32\x14.konik.v1.LogEntriesH\x00\x42\x06\n\x04part\"E\n\x08LogRange\x12%\n\x05\x61\x66ter\x18\x01 \x01(\x0b\x32\x16.konik.v1.PartitionCut\x12\x12\n\nlast_index\x18\x02 \x01(\x04\"h\n\x16RecordContinuousBackup\x12\x15\n\rrestorable_ms\x18\x01 \x01(\x03\x12,\n\x06report\x18\x90\x12 \x01(\x0b\x32\x16.konik.v1.BackupReportH\x00\x88\x01\x01\x42\t\n\x07_report\"\xac\x01\n\x0c\x42\x61\x63kupReport\x12\x13\n\x0b\x64\x65stination\x18\x01 \x01(\t\x12)\n\x04kind\x18\x02 \x01(\x0e\x32\x1b.konik.v1.BackupReport.Kind\x12\x15\n\rrestorable_ms\x18\x03 \x01(\x03\x12\x0f\n\x07problem\x18\x04 \x01(\t\"4\n\x04Kind\x12\n\n\x06SINGLE\x10\x00\x12\x0e\n\nCONTINUOUS\x10\x01\x12\x10\n\x0cVERIFICATION\x10\x02\"\xb2\x01\n\x0c\x42\x61\x63kupRecord\x12\x13\n\x0b\x64\x65stination\x18\x01 \x01(\t\x12)\n\x04kind\x18\x02 \x01(\x0e\x32\x1b.konik.v1.BackupReport.Kind\x12\x15\n\rrestorable_ms\x18\x03 \x01(\x03\x12\x0f\n\x07problem\x18\x04 \x01(\t\x12\x10\n\x08\x66irst_ms\x18\x05 \x01(\x03\x12\x13\n\x0breported_ms\x18\x06 \x01(\x03\x12\x13\n\x0binterval_ms\x18\x07 \x01(\x03\"8\n\rBackupRecords\x12\'\n\x07records\x18\x01 \x03(\x0b\x32\x16.konik.v1.BackupRecord\"5\n\x1d\x46orgetContinuousBackupRequest\x12\x14\n\x0b\x64\x65stination\x18\x90\x12 \x01(\t\"\x16\n\x14ResumeClusterRequest\"+\n\x15ResumeClusterResponse\x12\x12\n\nwas_paused\x18\x01 \x01(\x08\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -41,17 +41,25 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_LOGENTRIES']._serialized_start=521
   _globals['_LOGENTRIES']._serialized_end=602
   _globals['_READSEGMENTREQUEST']._serialized_start=605
-  _globals['_READSEGMENTREQUEST']._serialized_end=741
-  _globals['_SEGMENTPART']._serialized_start=743
-  _globals['_SEGMENTPART']._serialized_end=835
-  _globals['_LOGRANGE']._serialized_start=837
-  _globals['_LOGRANGE']._serialized_end=906
-  _globals['_RECORDCONTINUOUSBACKUP']._serialized_start=908
-  _globals['_RECORDCONTINUOUSBACKUP']._serialized_end=955
-  _globals['_FORGETCONTINUOUSBACKUPREQUEST']._serialized_start=957
-  _globals['_FORGETCONTINUOUSBACKUPREQUEST']._serialized_end=988
-  _globals['_RESUMECLUSTERREQUEST']._serialized_start=990
-  _globals['_RESUMECLUSTERREQUEST']._serialized_end=1012
-  _globals['_RESUMECLUSTERRESPONSE']._serialized_start=1014
-  _globals['_RESUMECLUSTERRESPONSE']._serialized_end=1057
+  _globals['_READSEGMENTREQUEST']._serialized_end=798
+  _globals['_SEGMENTPART']._serialized_start=800
+  _globals['_SEGMENTPART']._serialized_end=892
+  _globals['_LOGRANGE']._serialized_start=894
+  _globals['_LOGRANGE']._serialized_end=963
+  _globals['_RECORDCONTINUOUSBACKUP']._serialized_start=965
+  _globals['_RECORDCONTINUOUSBACKUP']._serialized_end=1069
+  _globals['_BACKUPREPORT']._serialized_start=1072
+  _globals['_BACKUPREPORT']._serialized_end=1244
+  _globals['_BACKUPREPORT_KIND']._serialized_start=1192
+  _globals['_BACKUPREPORT_KIND']._serialized_end=1244
+  _globals['_BACKUPRECORD']._serialized_start=1247
+  _globals['_BACKUPRECORD']._serialized_end=1425
+  _globals['_BACKUPRECORDS']._serialized_start=1427
+  _globals['_BACKUPRECORDS']._serialized_end=1483
+  _globals['_FORGETCONTINUOUSBACKUPREQUEST']._serialized_start=1485
+  _globals['_FORGETCONTINUOUSBACKUPREQUEST']._serialized_end=1538
+  _globals['_RESUMECLUSTERREQUEST']._serialized_start=1540
+  _globals['_RESUMECLUSTERREQUEST']._serialized_end=1562
+  _globals['_RESUMECLUSTERRESPONSE']._serialized_start=1564
+  _globals['_RESUMECLUSTERRESPONSE']._serialized_end=1607
 # @@protoc_insertion_point(module_scope)

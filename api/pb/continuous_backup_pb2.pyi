@@ -1,5 +1,6 @@
 from konik.api.pb import founding_pb2 as _founding_pb2
 from google.protobuf.internal import containers as _containers
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
 from collections.abc import Iterable as _Iterable, Mapping as _Mapping
@@ -66,16 +67,18 @@ class LogEntries(_message.Message):
     def __init__(self, partition: _Optional[int] = ..., first_index: _Optional[int] = ..., terms: _Optional[_Iterable[int]] = ..., data: _Optional[_Iterable[bytes]] = ...) -> None: ...
 
 class ReadSegmentRequest(_message.Message):
-    __slots__ = ("after", "restorable_ms", "even_if_idle", "checks_founding")
+    __slots__ = ("after", "restorable_ms", "even_if_idle", "report", "checks_founding")
     AFTER_FIELD_NUMBER: _ClassVar[int]
     RESTORABLE_MS_FIELD_NUMBER: _ClassVar[int]
     EVEN_IF_IDLE_FIELD_NUMBER: _ClassVar[int]
+    REPORT_FIELD_NUMBER: _ClassVar[int]
     CHECKS_FOUNDING_FIELD_NUMBER: _ClassVar[int]
     after: Cut
     restorable_ms: int
     even_if_idle: bool
+    report: BackupReport
     checks_founding: bool
-    def __init__(self, after: _Optional[_Union[Cut, _Mapping]] = ..., restorable_ms: _Optional[int] = ..., even_if_idle: bool = ..., checks_founding: bool = ...) -> None: ...
+    def __init__(self, after: _Optional[_Union[Cut, _Mapping]] = ..., restorable_ms: _Optional[int] = ..., even_if_idle: bool = ..., report: _Optional[_Union[BackupReport, _Mapping]] = ..., checks_founding: bool = ...) -> None: ...
 
 class SegmentPart(_message.Message):
     __slots__ = ("cut", "entries")
@@ -94,14 +97,62 @@ class LogRange(_message.Message):
     def __init__(self, after: _Optional[_Union[PartitionCut, _Mapping]] = ..., last_index: _Optional[int] = ...) -> None: ...
 
 class RecordContinuousBackup(_message.Message):
-    __slots__ = ("restorable_ms",)
+    __slots__ = ("restorable_ms", "report")
     RESTORABLE_MS_FIELD_NUMBER: _ClassVar[int]
+    REPORT_FIELD_NUMBER: _ClassVar[int]
     restorable_ms: int
-    def __init__(self, restorable_ms: _Optional[int] = ...) -> None: ...
+    report: BackupReport
+    def __init__(self, restorable_ms: _Optional[int] = ..., report: _Optional[_Union[BackupReport, _Mapping]] = ...) -> None: ...
+
+class BackupReport(_message.Message):
+    __slots__ = ("destination", "kind", "restorable_ms", "problem")
+    class Kind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        SINGLE: _ClassVar[BackupReport.Kind]
+        CONTINUOUS: _ClassVar[BackupReport.Kind]
+        VERIFICATION: _ClassVar[BackupReport.Kind]
+    SINGLE: BackupReport.Kind
+    CONTINUOUS: BackupReport.Kind
+    VERIFICATION: BackupReport.Kind
+    DESTINATION_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    RESTORABLE_MS_FIELD_NUMBER: _ClassVar[int]
+    PROBLEM_FIELD_NUMBER: _ClassVar[int]
+    destination: str
+    kind: BackupReport.Kind
+    restorable_ms: int
+    problem: str
+    def __init__(self, destination: _Optional[str] = ..., kind: _Optional[_Union[BackupReport.Kind, str]] = ..., restorable_ms: _Optional[int] = ..., problem: _Optional[str] = ...) -> None: ...
+
+class BackupRecord(_message.Message):
+    __slots__ = ("destination", "kind", "restorable_ms", "problem", "first_ms", "reported_ms", "interval_ms")
+    DESTINATION_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    RESTORABLE_MS_FIELD_NUMBER: _ClassVar[int]
+    PROBLEM_FIELD_NUMBER: _ClassVar[int]
+    FIRST_MS_FIELD_NUMBER: _ClassVar[int]
+    REPORTED_MS_FIELD_NUMBER: _ClassVar[int]
+    INTERVAL_MS_FIELD_NUMBER: _ClassVar[int]
+    destination: str
+    kind: BackupReport.Kind
+    restorable_ms: int
+    problem: str
+    first_ms: int
+    reported_ms: int
+    interval_ms: int
+    def __init__(self, destination: _Optional[str] = ..., kind: _Optional[_Union[BackupReport.Kind, str]] = ..., restorable_ms: _Optional[int] = ..., problem: _Optional[str] = ..., first_ms: _Optional[int] = ..., reported_ms: _Optional[int] = ..., interval_ms: _Optional[int] = ...) -> None: ...
+
+class BackupRecords(_message.Message):
+    __slots__ = ("records",)
+    RECORDS_FIELD_NUMBER: _ClassVar[int]
+    records: _containers.RepeatedCompositeFieldContainer[BackupRecord]
+    def __init__(self, records: _Optional[_Iterable[_Union[BackupRecord, _Mapping]]] = ...) -> None: ...
 
 class ForgetContinuousBackupRequest(_message.Message):
-    __slots__ = ()
-    def __init__(self) -> None: ...
+    __slots__ = ("destination",)
+    DESTINATION_FIELD_NUMBER: _ClassVar[int]
+    destination: str
+    def __init__(self, destination: _Optional[str] = ...) -> None: ...
 
 class ResumeClusterRequest(_message.Message):
     __slots__ = ()

@@ -11,6 +11,7 @@ from google.protobuf.message import Message
 from konik.api.pb import cluster_pb2, splits_pb2
 from konik.api.pb.cluster_pb2 import AuditPart, AuditRequest, BackupPart, BackupRequest, NodeStatus
 from konik.api.pb.continuous_backup_pb2 import (
+    BackupReport,
     ForgetContinuousBackupRequest,
     ReadSegmentRequest,
     ResumeClusterRequest,
@@ -122,7 +123,7 @@ class Administration:
             self._downloads.require(request.resume_id)
             is_taken = request.offset == self._downloads.size
             self._downloads.release()
-            if is_taken:
+            if is_taken and not request.will_report:
                 await self._record_backup()
             return
         own, count = self._partitions.replica(DEFINITIONS, self._config.node), len(self._partitions.routing.partitions)
@@ -144,7 +145,19 @@ class Administration:
         async with aclosing(parts):
             async for part in parts:
                 yield part
-        await self._record_backup()
+        if not request.will_report:
+            await self._record_backup()
+
+    async def report_backup(self, report: BackupReport) -> Result:
+        """Until the version with reports is active, only this node remembers a backup, and only its time."""
+        if report.kind == BackupReport.SINGLE and not report.problem:
+            await self._record_backup()
+        try:
+            await run_internal(self._partitions[DEFINITIONS], report)
+        except Rejection as rejection:
+            if rejection.code is not Code.UNIMPLEMENTED:
+                raise
+        return ok()
 
     async def _record_backup(self) -> None:
         own = self._partitions.replica(DEFINITIONS, self._config.node)

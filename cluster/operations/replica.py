@@ -21,8 +21,9 @@ from konik.cluster.recovery.backup import Backup, Backups
 from konik.cluster.replica.backlog_metrics import BacklogMetrics
 from konik.cluster.replica.metrics import Measurements
 from konik.cluster.replica.reserve import reserve_bytes
+from konik.statemachine import version
 from konik.statemachine.entry import Result, ok
-from konik.statemachine.partitions import backups, definitions, restores
+from konik.statemachine.partitions import backup_records, backups, definitions, restores
 from konik.statemachine.runs import deliveries
 from konik.statemachine.splits import plans
 from konik.statemachine.storage import keys
@@ -82,6 +83,9 @@ class _Operations:
         status.disk_reserve_bytes = reserve_bytes(self._replica.config)
         status.has_suspended_keys = self._replica.store.get(deliveries.SUSPENDED_KEY) is not None
         status.restorable_ms = backups.restorable_ms(self._replica.store)
+        if version.BACKUP_REPORTS.is_active(self._replica.store):
+            status.backups.CopyFrom(backup_records.stored(self._replica.store))
+            status.is_restored = bool(restores.origin(self._replica.store))
         status.is_paused = restores.is_paused(self._replica.store)
         return ok(status.SerializeToString())
 

@@ -58,7 +58,9 @@ async def _cut(partitions: Partitions, request: ReadSegmentRequest) -> Cut | Non
     numbers, applied = zip(*map(LOG_POSITION_FORMAT.unpack, answers), strict=True)
     if not request.even_if_idle and applied == tuple(each.index for each in request.after.partitions):
         return None
-    await run_internal(replicas[DEFINITIONS], RecordContinuousBackup(restorable_ms=request.restorable_ms))
+    report = request.report if request.HasField("report") else None
+    progress = RecordContinuousBackup(restorable_ms=request.restorable_ms, report=report)
+    await run_internal(replicas[DEFINITIONS], progress)
     if min(numbers) < (latest := max(numbers)):
         await from_each(begin(each, latest) for each in replicas)
     async with AsyncExitStack() as opened:

@@ -29,7 +29,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.entry import Process, ProcessLost
 from konik.statemachine.limits import ENDED_PROCESS_KEPT_MS
 from konik.statemachine.metrics import counters
-from konik.statemachine.partitions import restores
+from konik.statemachine.partitions import backup_records, restores
 from konik.statemachine.registry import internal
 from konik.statemachine.rejection import invalid
 from konik.statemachine.runs import ids
@@ -99,6 +99,7 @@ def record_founding(context: Context, request: Founding) -> Empty:
         origin = Founding.RESTORED if stored.id else request.origin
         founding = Founding(id=request.id, name=request.name, origin=origin, predecessor=stored.id)
         context.txn.put(meta.FOUNDING_KEY, founding.SerializeToString(deterministic=True))
+        context.txn.delete(backup_records.KEY)  # The predecessor's backups do not protect this cluster.
     return Empty()
 
 

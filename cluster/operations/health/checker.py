@@ -14,7 +14,7 @@ from typing import Final
 
 from konik.api.pb.cluster_pb2 import HealthReport, Problem
 from konik.cluster.config import Config
-from konik.cluster.operations.health import rules, transfers
+from konik.cluster.operations.health import backups, rules, transfers
 from konik.cluster.operations.health.facts import Survey
 
 LASTING_SECONDS_MIN: Final = 3.0
@@ -32,7 +32,7 @@ CONFIRMED_SECONDS_MAX: Final = 60.0
 RECENT_SECONDS_MAX: Final = 360.0
 """How long a report may stand in for a running check. Prometheus expects a scrape at least every five minutes."""
 
-_Key = tuple[str, int | None, tuple[str, ...]]
+_Key = tuple[str, int | None, tuple[str, ...], str]
 
 
 class Checker:
@@ -94,6 +94,7 @@ class Checker:
             restarting=sorted(survey.restarting),
             answered=list(survey.facts),
             transfers=list(transfers.describe(survey)),
+            backups=backups.destinations(survey),
         )
         return self._report
 
@@ -104,4 +105,5 @@ class Checker:
 
 def _key(problem: Problem) -> _Key:
     """Identifies a problem across surveys, in which its message may change."""
-    return problem.kind, problem.partition if problem.HasField("partition") else None, tuple(problem.nodes)
+    partition = problem.partition if problem.HasField("partition") else None
+    return problem.kind, partition, tuple(problem.nodes), problem.subject

@@ -12,7 +12,9 @@ class ProblemKind(NamedTuple):
     severity: "Problem.Severity"
     runbook: str
 
-    def __call__(self, message: str, *nodes: str, partition: int | None = None, runbook: str = "") -> Problem:
+    def __call__(
+        self, message: str, *nodes: str, partition: int | None = None, runbook: str = "", subject: str = ""
+    ) -> Problem:
         """Returns a problem of this kind. `runbook` replaces the kind's own if the cause has a better one."""
         return Problem(
             kind=self.name,
@@ -21,6 +23,7 @@ class ProblemKind(NamedTuple):
             nodes=nodes,
             partition=partition,
             runbook=runbook or self.runbook,
+            subject=subject,
         )
 
 
@@ -45,6 +48,8 @@ TIME_OFFSET: Final = ProblemKind("time-offset", Problem.WARNING, "wrong-clock")
 CERTIFICATE_EXPIRES: Final = ProblemKind("certificate-expires", Problem.WARNING, "expired-certificate")
 BACKUP_OLD: Final = ProblemKind("backup-old", Problem.WARNING, "backup")
 BACKUP_LAGS: Final = ProblemKind("backup-lags", Problem.WARNING, "backup")
+BACKUP_BLOCKED: Final = ProblemKind("backup-blocked", Problem.WARNING, "backup")
+BACKUP_UNVERIFIED: Final = ProblemKind("backup-unverified", Problem.WARNING, "backup")
 CLUSTER_PAUSED: Final = ProblemKind("cluster-paused", Problem.WARNING, "backup")
 MIXED_VERSIONS: Final = ProblemKind("mixed-versions", Problem.WARNING, "upgrade")
 VERSION_NOT_HELD: Final = ProblemKind("version-not-held", Problem.WARNING, "upgrade")

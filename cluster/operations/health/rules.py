@@ -1,7 +1,6 @@
-"""Derives all problems from a survey, and has the rules that are not about replication."""
+"""Derives all problems from a survey, and has the rules that are not about replication or backups."""
 
 from collections.abc import Iterator
-from datetime import UTC, datetime
 from math import inf
 from statistics import median
 from typing import Final
@@ -9,8 +8,9 @@ from typing import Final
 from konik.api.pb.cluster_pb2 import NodeStatus, Problem, StateGrowth
 from konik.cluster.clock import MARGIN_MS, LeaderClock
 from konik.cluster.maintenance.clock_offsets import OFF_SECONDS
-from konik.cluster.operations.health import crashes, kinds, replication
+from konik.cluster.operations.health import backups, crashes, kinds, replication
 from konik.cluster.operations.health.facts import Survey
+from konik.cluster.operations.health.wording import duration, timestamp
 from konik.cluster.replica import growth
 from konik.statemachine.topology.routing import DEFINITIONS
 
@@ -25,9 +25,6 @@ SYNC_MS_MAX: Final = 100.0
 ROUND_TRIP_SHARE_MAX: Final = 1 / 3
 """A share of the shortest election timeout. On a slower link, a single lost packet can start an election."""
 CERTIFICATE_SECONDS_MIN: Final = 14 * DAY_SECONDS
-BACKUP_SECONDS_MAX: Final = 2 * DAY_SECONDS
-BACKUP_LAG_SECONDS_MAX: Final = 60
-"""An idle cluster gets a cut about every 20 s, and learns only with the next one that it was stored."""
 UPGRADE_PAUSE_SECONDS_MAX: Final = 3_600
 """An upgrade has stalled if no node has been restarted for this long."""
 
@@ -44,8 +41,7 @@ def problems(survey: Survey, min_election_timeout_s: float) -> list[Problem]:
         *_clocks(survey),
         *_time_offsets(survey),
         *_certificates(survey),
-        *_backups(survey),
-        *_continuous_backup(survey),
+        *backups.problems(survey),
         *_paused(survey),
         *_versions(survey),
         *_late_holds(survey),
@@ -155,8 +151,8 @@ def _time_offsets(survey: Survey) -> Iterator[Problem]:
             seconds, slew = abs(offset_ms) / 1000, LeaderClock.SLEW_MAX
             direction, pace = ("ahead of", "slower") if offset_ms > 0 else ("behind", "faster")
             yield kinds.TIME_OFFSET(
-                f"the time of partition {number} is {_duration(seconds)} {direction} the nodes' clocks; it runs "
-                f"{slew:.0%} {pace} until they agree, in about {_duration(seconds / slew)}",
+                f"the time of partition {number} is {duration(seconds)} {direction} the nodes' clocks; it runs "
+                f"{slew:.0%} {pace} until they agree, in about {duration(seconds / slew)}",
                 partition=number,
             )
 
@@ -165,28 +161,8 @@ def _certificates(survey: Survey) -> Iterator[Problem]:
     for node, facts in survey.facts.items():
         left_s = (facts.certificate_expires_ms - survey.time_ms) / 1000
         if facts.certificate and left_s < CERTIFICATE_SECONDS_MIN:
-            when = f"{'expires' if left_s > 0 else 'expired'} at {_time(facts.certificate_expires_ms)}"
+            when = f"{'expires' if left_s > 0 else 'expired'} at {timestamp(facts.certificate_expires_ms)}"
             yield kinds.CERTIFICATE_EXPIRES(f"the certificate {facts.certificate} of {node} {when}", node)
-
-
-def _backups(survey: Survey) -> Iterator[Problem]:
-    """Only the node that served a backup knows of it, so the rule needs the word of every node."""
-    statuses = _statuses(survey).values()
-    if len(statuses) < len(survey.members) or not all(each.HasField("last_backup_ms") for each in statuses):
-        return
-    if last_ms := max(each.last_backup_ms for each in statuses):
-        if survey.time_ms - last_ms > 1000 * BACKUP_SECONDS_MAX:
-            yield kinds.BACKUP_OLD(f"the last backup was taken at {_time(last_ms)}")
-    elif (seconds := max(each.uptime_s for each in statuses)) > BACKUP_SECONDS_MAX:
-        yield kinds.BACKUP_OLD(f"the cluster has run for {seconds // DAY_SECONDS:.0f} days without a backup")
-
-
-def _continuous_backup(survey: Survey) -> Iterator[Problem]:
-    for status in (each.status for each in survey.replicas(DEFINITIONS).values() if each.is_current):
-        lag_s = (survey.time_ms + status.time_offset_ms - status.restorable_ms) / 1000
-        if status.leader == status.node and status.restorable_ms and lag_s > BACKUP_LAG_SECONDS_MAX:
-            since = _time(status.restorable_ms)
-            yield kinds.BACKUP_LAGS(f"the continuous backup can restore nothing after {since}, {_duration(lag_s)} ago")
 
 
 def _paused(survey: Survey) -> Iterator[Problem]:
@@ -219,13 +195,3 @@ def _late_holds(survey: Survey) -> Iterator[Problem]:
                 "active; remove the setting, or restore a backup to return to an earlier release",
                 node,
             )
-
-
-def _duration(seconds: float) -> str:
-    if seconds >= 3_600:
-        return f"{seconds / 3_600:,.1f} h"
-    return f"{seconds / 60:.0f} min" if seconds >= 120 else f"{seconds:.0f} s"
-
-
-def _time(ms: int) -> str:
-    return f"{datetime.fromtimestamp(ms / 1000, UTC):%Y-%m-%d %H:%M} UTC"

@@ -1,0 +1,66 @@
+"""Tells a cluster what was stored or verified. The nodes never see a destination, so their health depends on this."""
+
+import os
+import re
+from collections.abc import Callable
+from typing import Final
+
+import grpc
+import grpc.aio
+
+from konik.api.pb.continuous_backup_pb2 import BackupReport
+from konik.sdk.client.async_client import Client
+from konik.sdk.errors import KonikError
+from konik.sdk.transport.buckets import local_path
+
+REPORT_BACKUP: Final = "/konik.v1.Cluster/ReportBackup"
+CALL_S: Final = 10.0
+TEXT_BYTES_MAX: Final = 1_024
+"""The cluster's limit for a destination and for a problem."""
+
+_URL: Final = re.compile(r"://(?:[^\s/]*@|[^\s/]*:\S*@)?(?P<location>[^\s?#]*)\S*")
+"""A password may contain a slash, as AWS's secret keys do."""
+
+
+def destination_name(written: str) -> str:
+    """Returns the name by which the cluster knows a destination: an absolute path, or a URL without credentials."""
+    path = local_path(written)
+    return _shortened(_without_credentials(written).rstrip("/") if path is None else os.path.abspath(path))
+
+
+def backup_report(
+    kind: "BackupReport.Kind", destination: str, *, restorable_ms: int = 0, problem: str = ""
+) -> BackupReport:
+    """Builds a report that every caller of the cluster may read. `destination` is as the user wrote it, or empty."""
+    return BackupReport(
+        kind=kind,
+        destination=destination and destination_name(destination),
+        restorable_ms=restorable_ms,
+        problem=_shortened(_without_credentials(problem)),
+    )
+
+
+async def send_report(client: Client, report: BackupReport, note: Callable[[str], None]) -> None:
+    """Sends the report to the first server that takes it. A failure goes to `note`, because it harms no backup."""
+    failure = None
+    for address in client.servers.addresses:
+        try:
+            method = client.channel(address).unary_unary(REPORT_BACKUP, BackupReport.SerializeToString, None)
+            await method(report, timeout=CALL_S, metadata=await client.metadata())
+            return
+        except grpc.aio.AioRpcError as error:
+            if error.code() is not grpc.StatusCode.UNIMPLEMENTED:  # An earlier release expects no report.
+                failure = f"{address}: {error.details()}"
+        except KonikError as error:
+            failure = str(error)
+    if failure is not None:
+        note(f"the result was not reported to the cluster, so `konik health` will not show it: {failure}")
+
+
+def _without_credentials(text: str) -> str:
+    """Removes the user, the password, the query and the fragment of each URL."""
+    return _URL.sub(r"://\g<location>", text)
+
+
+def _shortened(text: str) -> str:
+    return text.encode(errors="replace")[:TEXT_BYTES_MAX].decode(errors="ignore")
