@@ -1,5 +1,6 @@
 """The layout of a node's data directory, and its creation."""
 
+import os
 import secrets
 from enum import Enum
 from pathlib import Path
@@ -15,6 +16,8 @@ STATE_DIRECTORY = "state.lmdb"
 RESTORED_DIRECTORY = STATE_DIRECTORY + ".restored"
 """Where a restore builds the state. It is renamed to STATE_DIRECTORY when it is complete."""
 AUDIT_DIRECTORY = "audit.lmdb"
+RESTORED_FROM_FILE = "restored-from"
+"""The `cluster_id` of a restored backup that had no founding. The state cannot hold it before version 6."""
 
 
 class BootstrapMode(Enum):
@@ -43,6 +46,20 @@ def make_data_directory(config: Config, mode: BootstrapMode = BootstrapMode.TOGE
     path = str(config.data_dir / LOG_DIRECTORY)
     bootstrap(path, identity, listed, before=lambda: _refuse_existing_state(config.data_dir))
     sync_directory(config.data_dir.absolute().parent)
+
+
+def note_restored_from(config: Config, cluster_id: str) -> None:
+    with (config.data_dir / RESTORED_FROM_FILE).open("wb", buffering=0) as file:
+        file.write(cluster_id.encode())
+        os.fsync(file.fileno())
+
+
+def restored_from(config: Config) -> str:
+    """Returns what `note_restored_from` has stored, or ""."""
+    try:
+        return (config.data_dir / RESTORED_FROM_FILE).read_bytes().decode(errors="replace")
+    except FileNotFoundError:
+        return ""
 
 
 def founders(config: Config) -> Membership:

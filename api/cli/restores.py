@@ -19,9 +19,9 @@ from konik.cluster.recovery.restore import restore_data_directory
 from konik.cluster.recovery.trial import try_restore
 from konik.cluster.store.errors import StoreError
 from konik.sdk.admin.backup_locations import Directory, Place, place
+from konik.sdk.admin.continuous_backup import owners
 from konik.sdk.admin.continuous_backup.catalogue import (
     CUTS_APART_MS_MAX,
-    NAMES,
     Catalogue,
     NotRestorable,
     base_name,
@@ -142,11 +142,13 @@ def _from_continuous_backup(
 
 def _select(kept: Place, to: str | None, members: int) -> tuple[Place, Catalogue, int]:
     """Returns the location and the catalogue of the files that `to` needs, and the time that it means."""
-    catalogue = Catalogue.of(kept.names(NAMES))
+    owner, catalogue = owners.select(kept)
     if to is None or not catalogue.bases:
-        return kept, catalogue, catalogue.end_ms
+        return owner, catalogue, catalogue.end_ms
     until_ms = _time(to, members, catalogue)
-    return kept, catalogue, until_ms
+    if until_ms < catalogue.bases[0]:
+        owner, catalogue = owners.select(kept, until_ms)
+    return owner, catalogue, until_ms
 
 
 @contextmanager

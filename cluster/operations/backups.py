@@ -107,6 +107,7 @@ def _enclosing(snapshots: Sequence[BackupDescription], config: Config) -> Backup
         size=sum(each.size for each in snapshots),
         partitions=snapshots,
         is_compressed=snapshots[0].is_compressed,
+        founding=snapshots[0].founding if snapshots[0].founding.id else None,
     )
 
 

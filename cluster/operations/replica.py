@@ -21,7 +21,7 @@ from konik.cluster.recovery.backup import Backup, Backups
 from konik.cluster.replica.backlog_metrics import BacklogMetrics
 from konik.cluster.replica.metrics import Measurements
 from konik.cluster.replica.reserve import reserve_bytes
-from konik.statemachine import version
+from konik.statemachine import meta, version
 from konik.statemachine.entry import Result, ok
 from konik.statemachine.partitions import backup_records, backups, definitions, restores
 from konik.statemachine.runs import deliveries
@@ -151,7 +151,8 @@ class _Operations:
         if not await self._frontend.is_current(HOLD_SECONDS_MAX):
             return NO_LEADER
         replica = self._replica
-        return ok(requests.LOG_POSITION_FORMAT.pack(backups.number(replica.store), replica.services.applier.applied))
+        position = requests.LOG_POSITION_FORMAT.pack(backups.number(replica.store), replica.services.applier.applied)
+        return ok(position + meta.founding(replica.store).SerializeToString())
 
     async def describe_cut(self, stream: Stream, number: bytes) -> None:
         """Writes an empty message once the replica waits for the cut of that backup number, and then a PartitionCut."""

@@ -37,7 +37,7 @@ DESCRIBE_CUT: Final = "describe_cut"
 LOG_ENTRIES: Final = "log_entries"
 
 LOG_POSITION_FORMAT: Final = Struct(">QQ")
-"""The backup number and the applied index."""
+"""The backup number and the applied index. From version 6 on, the stored `Founding` follows them."""
 
 
 async def ask(replica: Partition, name: str, request: bytes = b"", *, seconds: float) -> bytes:

@@ -9,6 +9,7 @@ from collections.abc import AsyncGenerator
 from contextlib import AsyncExitStack, aclosing
 from typing import Final
 
+from konik.api.inputs import foundings
 from konik.api.pb.continuous_backup_pb2 import (
     Cut,
     LogEntries,
@@ -18,12 +19,14 @@ from konik.api.pb.continuous_backup_pb2 import (
     RecordContinuousBackup,
     SegmentPart,
 )
+from konik.api.pb.founding_pb2 import Founding
 from konik.cluster.config import Config
+from konik.cluster.data_directory import restored_from
 from konik.cluster.operations import requests
 from konik.cluster.operations.backups import ANSWER_SECONDS_MAX, begin, from_each
 from konik.cluster.operations.requests import LOG_POSITION_FORMAT, ask, received, run_internal
 from konik.cluster.partitions.interface import Partitions
-from konik.statemachine.rejection import Code, Rejection, failed_precondition
+from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.storage import keys
 from konik.statemachine.topology.routing import DEFINITIONS
 
@@ -34,14 +37,10 @@ SILENCE_SECONDS_MAX: Final = 10.0
 async def read(partitions: Partitions, config: Config, request: ReadSegmentRequest) -> AsyncGenerator[SegmentPart]:
     """Serves ReadSegment. Raises Rejection."""
     after = request.after
-    if after.partitions and after.cluster_id != config.cluster_id:
-        raise failed_precondition(
-            f"the destination holds the backup of cluster {after.cluster_id!r}, and this is cluster "
-            f"{config.cluster_id!r}: give each cluster its own destination"
-        )
-    if (cut := await _cut(partitions, request)) is None:
+    if (cut := await _cut(partitions, config, request)) is None:
         return
-    cut.cluster_id = config.cluster_id
+    if cut.founding.origin == Founding.UPGRADED and not after.partitions:
+        cut.restored_from = restored_from(config)
     ranges = _ranges(after, cut) if after.partitions else []
     yield SegmentPart(cut=cut)
     for number, wanted in enumerate(ranges):
@@ -50,12 +49,29 @@ async def read(partitions: Partitions, config: Config, request: ReadSegmentReque
                 yield SegmentPart(entries=part)
 
 
-async def _cut(partitions: Partitions, request: ReadSegmentRequest) -> Cut | None:
+def check_continuation(request: ReadSegmentRequest, own: Cut) -> None:
+    """Raises Rejection if the log that the client continues is another cluster's."""
+    if request.after.partitions and not foundings.is_same_cluster(request.after, own):
+        code = Code.ALREADY_EXISTS if request.checks_founding and own.founding.id else Code.FAILED_PRECONDITION
+        raise Rejection(code, foundings.refusal(request.after, own))
+
+
+def _labelled(config: Config, position: bytes) -> Cut:
+    """Returns a cut that only names the cluster, from partition 0's answer to LOG_POSITION."""
+    founding = Founding.FromString(position[LOG_POSITION_FORMAT.size :])
+    if founding.id and founding.name != config.cluster_id:
+        raise Rejection(Code.UNAVAILABLE, "the restored cluster has no id of its own yet; try again")
+    return Cut(cluster_id=config.cluster_id, founding=founding if founding.id else None)
+
+
+async def _cut(partitions: Partitions, config: Config, request: ReadSegmentRequest) -> Cut | None:
     """Returns a new cut, or None if none is needed."""
     routing = partitions.routing
     replicas = [partitions[number] for number in routing.partitions]
     answers = await from_each(ask(each, requests.LOG_POSITION, seconds=ANSWER_SECONDS_MAX) for each in replicas)
-    numbers, applied = zip(*map(LOG_POSITION_FORMAT.unpack, answers), strict=True)
+    numbers, applied = zip(*map(LOG_POSITION_FORMAT.unpack_from, answers), strict=True)
+    # This comes first, so that another cluster's progress is never recorded.
+    check_continuation(request, cut := _labelled(config, answers[DEFINITIONS]))
     if not request.even_if_idle and applied == tuple(each.index for each in request.after.partitions):
         return None
     report = request.report if request.HasField("report") else None
@@ -73,7 +89,11 @@ async def _cut(partitions: Partitions, request: ReadSegmentRequest) -> Cut | Non
         described = [PartitionCut.FromString(each) for each in await from_each(map(anext, streams))]
     if any(each.routing_version != routing.version for each in described):
         raise Rejection(Code.UNAVAILABLE, "the routing table changed during the cut; try again")
-    return Cut(partitions=described, time_ms=max(each.time_ms for each in described))
+    if not cut.founding.id:  # A new cluster may have got its id during the cut.
+        position = await ask(replicas[DEFINITIONS], requests.LOG_POSITION, seconds=ANSWER_SECONDS_MAX)
+        check_continuation(request, cut := _labelled(config, position))
+    cut.MergeFrom(Cut(partitions=described, time_ms=max(each.time_ms for each in described)))
+    return cut
 
 
 def _ranges(after: Cut, cut: Cut) -> list[LogRange]:

@@ -208,7 +208,10 @@ class Backups:
         """Describes the last checkpoint, which is about to be copied."""
         replica = self._replica
         store = replica.store
+        founding = meta.founding(store.image)
+        is_own = founding.name == replica.config.cluster_id and routing.own_number(store.image) == routing.DEFINITIONS
         return BackupDescription(
+            founding=founding if is_own else None,
             cluster_id=replica.config.cluster_id,
             node=replica.config.node,
             index=store.checkpoint.index,

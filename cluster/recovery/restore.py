@@ -15,7 +15,6 @@ import secrets
 import shutil
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, closing
-from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -29,6 +28,7 @@ from konik.cluster.data_directory import (
     RESTORED_DIRECTORY,
     STATE_DIRECTORY,
     founders,
+    note_restored_from,
     refuse_an_audit_trail,
 )
 from konik.cluster.files import sync_directory
@@ -84,7 +84,13 @@ def restore_data_directory(
         backup_file.verify(file, description, phases("checking the file", True))
         config.data_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
         source = RestoreSource(path, description, segments, phases)
-        place = partial(_place_states, config, source, paused, new_id)
+
+        def place() -> None:
+            _place_states(config, source, paused, new_id)
+            if not version.FOUNDINGS.is_in(description.machine_version):
+                note_restored_from(config, description.cluster_id)
+                sync_directory(config.data_dir)
+
         try:
             _create_log(config, config.data_dir, source.last_entries[DEFINITIONS], new_id, place)
         except WrongDirectory:

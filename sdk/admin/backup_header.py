@@ -11,11 +11,11 @@ _PREFIX: Final = Struct(">12xI")  # The description's size follows the magic and
 HEADER_BYTES_MAX: Final = _PREFIX.size + (64 << 10) + CHECKSUM_BYTES
 
 
-def cluster_of(start: bytes) -> str | None:
-    """Returns the cluster's id from the first bytes of a file, or None if they have no intact header."""
+def description_of(start: bytes) -> BackupDescription | None:
+    """Returns the description from the first bytes of a file, or None if they have no intact header."""
     if len(start) < _PREFIX.size:
         return None
     end = _PREFIX.size + _PREFIX.unpack_from(start)[0]
     if start[end : end + CHECKSUM_BYTES] != hashlib.blake2b(start[:end], digest_size=CHECKSUM_BYTES).digest():
         return None
-    return BackupDescription.FromString(start[_PREFIX.size : end]).cluster_id
+    return BackupDescription.FromString(start[_PREFIX.size : end])

@@ -1,33 +1,43 @@
 """Keeps a destination a few seconds behind a cluster.
 
-One task stores segments, and another takes bases and prunes, so a long transfer never delays the log. All state is in
-the destination, and a file appears there only when it is complete. The process may therefore be killed at any time.
+One task stores segments, one takes bases and prunes, and one watches for other clusters, so a long transfer never
+delays the log. All state is in the destination, and a file appears there only when it is complete. The process may
+therefore be killed at any time.
 """
 
 import asyncio
-import tempfile
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from pathlib import Path
+from io import BytesIO
+from math import inf
 from time import monotonic
-from typing import Final, NoReturn
+from typing import BinaryIO, Final, NoReturn
 
-from konik.api.pb.continuous_backup_pb2 import Cut, ReadSegmentRequest
+from konik.api.inputs.foundings import is_same_cluster
+from konik.api.pb.continuous_backup_pb2 import BackupReport, Cut, ReadSegmentRequest
 from konik.sdk.admin.backup import OnProgress, no_progress, write_backup
+from konik.sdk.admin.backup_header import HEADER_BYTES_MAX
 from konik.sdk.admin.backup_locations import NotStored, Place
+from konik.sdk.admin.backup_reports import backup_report, send_report
+from konik.sdk.admin.continuous_backup import owners
 from konik.sdk.admin.continuous_backup.calls import reachable_servers, read_segment
-from konik.sdk.admin.continuous_backup.catalogue import NAMES, Catalogue, Span, base_name, shown
-from konik.sdk.admin.continuous_backup.retrieval import fetch_segment
+from konik.sdk.admin.continuous_backup.catalogue import NAMES, Span, base_name, shown
+from konik.sdk.admin.continuous_backup.listing import Listing, listing, stored_cut
+from konik.sdk.admin.continuous_backup.owners import TOP, Folder, Refused
+from konik.sdk.admin.continuous_backup.watch import LOOK_EVERY_S, QUIET_S, Watch
+from konik.sdk.admin.encryption import is_encrypted_to
 from konik.sdk.client.async_client import Client
-from konik.sdk.errors import KonikError, NotFound, RequestError
+from konik.sdk.errors import AlreadyExists, KonikError, NotFound, RequestError
 from konik.sdk.transport.failover import ELSEWHERE
 
 CUT_EVERY_S = 3.0
 IDLE_CUT_EVERY_S: Final = 20.0
 """An idle cluster gets cuts too. Otherwise neither the health check nor a listing could tell it from a dead backup."""
 RETRY_S = 0.5
+RETRY_S_MAX: Final = 20.0
+"""The pause doubles while the destination fails. It stays well below `QUIET_S`."""
 SILENCE_S_MIN, SILENCE_S_MAX = 4.0, 64.0
 """How long a server may send nothing. It starts short to leave a frozen node, and doubles for a slow cluster."""
 FINISH_S: Final = 6.0
@@ -41,6 +51,11 @@ REPLAYED_ENTRIES_MAX: Final = 2_000_000
 REPEATED_ERRORS_MS: Final = 600_000
 """Internal errors that keep occurring cause one base in this time."""
 REPORT_EVERY_S: Final = 10.0
+
+WAITING: Final = (
+    "this cluster was restored from the destination, and takes it over once no other cluster has written to it for "
+    f"{QUIET_S:g} s. If the old cluster stays in use, give this one its own destination"
+)
 
 _FAILURES: Final = (KonikError, OSError)
 
@@ -72,6 +87,32 @@ class _Log:
     """The last cut before the latest base, or None if no base leads to `latest`."""
 
 
+@dataclass(slots=True)
+class _Target:
+    """The folder that the follower writes to."""
+
+    folder: Folder
+    place: Place
+    watch: Watch
+    is_claim: bool
+    """True for a successor until its first base."""
+    is_empty: bool
+    log: _Log | None
+    """None at the start of a backup, and after a gap."""
+
+    @property
+    def must_wait(self) -> bool:
+        return self.is_claim and not self.watch.is_quiet
+
+    @property
+    def problem(self) -> str:
+        return WAITING if self.must_wait else self.watch.conflict
+
+    @property
+    def may_prune(self) -> bool:
+        return not self.is_claim and self.watch.is_quiet and not self.watch.conflict
+
+
 class Archiver:
     """The continuous backup of one cluster. `on_stored` gets a line for each base, and `note` all other news."""
 
@@ -80,19 +121,27 @@ class Archiver:
         client: Client,
         place: Place,
         *,
+        destination: str,
         keep_s: float,
         base_every_s: float,
         on_stored: Callable[[str], None],
         note: Callable[[str], None],
+        recipients: Sequence[str] = (),
     ) -> None:
+        """`destination` is the name of `place` in reports, and `recipients` are the public keys to encrypt to."""
         self._client, self._place, self._keep_s, self._base_every_s = client, place, keep_s, base_every_s
-        self._on_stored, self._note = on_stored, note
-        self._log: _Log | None = None
-        """None at the start of a backup, and after a gap."""
+        self._destination, self._recipients, self._on_stored, self._note = destination, recipients, on_stored, note
+        self._target: _Target
+        """At first that of the current owner. The server says if its log is another cluster's."""
+        self._refusal = ""
+        """Why the cluster was last refused, until one is admitted."""
         self._stored_at: float | None = None
         """When this process last stored a segment."""
         self._stored_from: str | None = None
         """The server that provided that segment."""
+        self._failure_noted_at: float | None = None
+        """None while segments are being stored."""
+        self._prune_at = -inf
         self._restorable_ms = 0
         """The latest restorable time that this process has stored, or 0."""
         self._has_new_segment = asyncio.Event()
@@ -101,11 +150,12 @@ class Archiver:
     async def run(self) -> None:
         """Runs until it is cancelled. A refusal is raised only before the first segment, and retried afterwards."""
         self._client.servers.add(await reachable_servers(self._client))
-        self._log = await asyncio.to_thread(self._stored_log)
+        self._target = await asyncio.to_thread(lambda: self._open(owners.owners(self._place)[-1]))
         try:
             async with asyncio.TaskGroup() as group:
                 group.create_task(self._store_segments())
                 group.create_task(self._maintain())
+                group.create_task(self._watch())
         except ExceptionGroup as failures:
             raise failures.exceptions[0] from None
         finally:
@@ -125,36 +175,65 @@ class Archiver:
 
     # -- the destination --------------------------------------------------------------------------------------------
 
-    def _stored_log(self) -> _Log | None:
+    def _open(self, folder: Folder) -> _Target:
         """Continues after the last intact segment, so that the next one covers any damaged ones."""
-        catalogue = Catalogue.of(self._place.names(NAMES))
-        latest = next(filter(None, map(self._cut_of, reversed(catalogue.segments))), None)
-        return None if latest is None else _Log(latest, self._base_of(catalogue, latest))
+        place, watch = folder.of(self._place), Watch(self._place, folder, monotonic)
+        with listing(place) as files:
+            latest = next(filter(None, (self._cut_of(place, each) for each in files.segments())), None)
+            log = None if latest is None else _Log(latest, self._base_of(place, files, latest))
+            is_claim, is_empty = folder != TOP and not any(files.bases()), not files.end_ms
+        watch.look()
+        return _Target(folder, place, watch, is_claim, is_empty, log)
 
-    def _base_of(self, catalogue: Catalogue, latest: Cut) -> Cut | None:
-        chain = catalogue.chain(catalogue.end_ms)
-        if chain is None or chain.end_ms < latest.time_ms:
+    def _base_of(self, place: Place, files: Listing, latest: Cut) -> Cut | None:
+        base_ms = next(files.bases(), None)
+        if base_ms is None or files.reach_ms(base_ms) < latest.time_ms:
             return None
-        before = catalogue.segment_before(chain.base_ms + 1)
-        return None if before is None else self._cut_of(before)
+        if not is_encrypted_to(place.first_bytes(base_name(base_ms), HEADER_BYTES_MAX), self._recipients):
+            return None
+        before = next(files.segments(base_ms), None)
+        return None if before is None else self._cut_of(place, before)
 
-    def _cut_of(self, span: Span) -> Cut | None:
-        with tempfile.TemporaryDirectory() as directory:
-            if (file := fetch_segment(self._place, Path(directory), span)) is not None:
-                return file.cut
-        self._note(f"{span.name} is damaged")
-        return None
+    def _cut_of(self, place: Place, span: Span) -> Cut | None:
+        if (cut := stored_cut(place, span)) is None:
+            self._note(f"{span.name} is damaged")
+        return cut
 
-    def _prune(self, log: _Log) -> None:
-        """Deletes the expired files. It also notices if a file is gone that the log needs."""
+    def _check_files(self, place: Place, log: _Log) -> None:
+        """Notices if a file is gone that the log needs."""
         latest = log.latest
-        catalogue = Catalogue.of(self._place.names(NAMES))
-        log.base = self._base_of(catalogue, latest)
-        expired, progress = catalogue.expired(latest.time_ms - int(1000 * self._keep_s)), self._progress("pruning")
-        for done, name in enumerate(expired):
-            progress(done, len(expired))
-            self._place.remove(name)
-        self._place.remove_abandoned(NAMES)
+        with listing(place) as files:
+            log.base = self._base_of(place, files, latest)
+
+    async def _prune(self, target: _Target, now_ms: int) -> None:
+        if target.may_prune and monotonic() >= self._prune_at:
+            self._prune_at = monotonic() + min(PRUNE_EVERY_S, self._keep_s)
+            try:
+                await asyncio.to_thread(self._delete_expired, target, now_ms - int(1000 * self._keep_s))
+            except _FAILURES as error:
+                self._note(f"expired files were not deleted: {error}")
+
+    def _delete_expired(self, target: _Target, oldest_ms: int) -> None:
+        noted_at = monotonic()
+        for done, (place, name) in enumerate(owners.expired(self._place, target.folder, oldest_ms)):
+            if self._is_stopping.is_set() or not target.may_prune:
+                return
+            if monotonic() - noted_at >= REPORT_EVERY_S:
+                noted_at = monotonic()
+                self._note(f"pruning: {done:,} files deleted")
+            place.remove(name)
+        for folder in owners.folders(self._place):
+            folder.of(self._place).remove_abandoned(NAMES)
+
+    async def _free_space(self, address: str) -> None:
+        """Prunes without a new segment, or a full destination would stay full. A cut proves that this is the owner."""
+        target = self._target
+        if (log := target.log) is not None and target.may_prune and monotonic() >= self._prune_at:
+            with suppress(KonikError):
+                request = ReadSegmentRequest(even_if_idle=True, report=self._report())
+                cut = await read_segment(self._client, address, request, BytesIO(), SILENCE_S_MIN)
+                if cut is not None and is_same_cluster(log.latest, cut):
+                    await self._prune(target, cut.time_ms)
 
     def _progress(self, activity: str) -> OnProgress:
         """Returns a callback that reports a long activity. It also ends its thread, which cancellation cannot do."""
@@ -170,32 +249,80 @@ class Archiver:
 
         return on_progress
 
+    # -- other clusters ---------------------------------------------------------------------------------------------
+
+    async def _watch(self) -> NoReturn:
+        noted = ""
+        while True:
+            await asyncio.sleep(LOOK_EVERY_S)
+            try:
+                await asyncio.to_thread(self._target.watch.look)
+                news = "" if self._target.is_claim else self._target.watch.conflict
+            except _FAILURES:
+                news = "the destination cannot be listed, so the backup does not count until that works again"
+            if news and news != noted:
+                self._note(news)
+            noted = news
+
+    async def _admit(self, cut: Cut) -> bool:
+        """Turns to the folder of a cut's cluster, and returns whether the cut starts a log in it. Raises Refused."""
+        folder = await asyncio.to_thread(owners.folder_for, self._place, cut)
+        self._refusal = ""
+        if folder != self._target.folder:
+            self._target, self._restorable_ms = await asyncio.to_thread(self._open, folder), 0
+        return self._target.log is None and not self._target.must_wait
+
+    async def _wait_for_takeover(self) -> None:
+        self._note(WAITING)
+        self._target.log = None  # The next cut is admitted again, because the owner may change meanwhile.
+        while self._target.must_wait:
+            await send_report(self._client, self._report(), self._note)
+            await asyncio.sleep(CUT_EVERY_S)
+
+    def _report(self, restorable_ms: int = 0) -> BackupReport:
+        problem = self._refusal or self._target.problem
+        return backup_report(BackupReport.CONTINUOUS, self._destination, restorable_ms=restorable_ms, problem=problem)
+
     # -- segments ---------------------------------------------------------------------------------------------------
 
     async def _store_segments(self) -> NoReturn:
-        servers, silence_s, reported_at = self._client.servers, SILENCE_S_MIN, None
+        servers, silence_s, backoff_s = self._client.servers, SILENCE_S_MIN, CUT_EVERY_S
         address = servers.addresses[0]
         while True:
-            started = monotonic()
+            if self._target.must_wait:
+                await self._wait_for_takeover()
+            started, pause_s = monotonic(), RETRY_S
             try:
                 await self._store_segment(address, silence_s, self._progress("storing a segment"))
             except NotFound as gap:
                 self._note(f"the log has a gap, and starts again: {gap.message}")
-                self._log, pause_s = None, RETRY_S
+                self._target.log = None
+            except AlreadyExists:  # The log is another cluster's.
+                self._target.log = None
             except _FAILURES as error:
+                if isinstance(error, Refused):
+                    self._refusal = str(error)
+                    await send_report(self._client, self._report(), self._note)
+                if not isinstance(error, RequestError):
+                    await self._free_space(address)
+                    pause_s, backoff_s = backoff_s, min(2 * backoff_s, RETRY_S_MAX)
                 if self._stored_at is None and not (isinstance(error, RequestError) and error.code in ELSEWHERE):
                     raise
-                if reported_at is None or started - reported_at >= REPORT_EVERY_S:
-                    reported_at = started
-                    self._note(f"a segment was not stored, and is tried again: {error}")
+                self._note_failure(error)
                 if monotonic() - started >= silence_s:
                     silence_s = min(2 * silence_s, SILENCE_S_MAX)
-                address, pause_s = (*servers.order(address), address)[1], RETRY_S
+                address = (*servers.order(address), address)[1]
             else:
-                if reported_at is not None:
+                if self._failure_noted_at is not None and self._target.log is not None:
                     self._note("the log is up to date again")
-                silence_s, reported_at, pause_s = SILENCE_S_MIN, None, started + CUT_EVERY_S - monotonic()
+                silence_s, backoff_s, self._failure_noted_at = SILENCE_S_MIN, CUT_EVERY_S, None
+                pause_s = started + CUT_EVERY_S - monotonic()
             await asyncio.sleep(pause_s)
+
+    def _note_failure(self, error: Exception) -> None:
+        if self._failure_noted_at is None or monotonic() - self._failure_noted_at >= REPORT_EVERY_S:
+            self._failure_noted_at = monotonic()
+            self._note(f"a segment was not stored, and is tried again: {error}")
 
     async def _store_final_segment(self, first: str) -> str | None:
         """Asks each server once. Returns the reason if it fails."""
@@ -211,54 +338,81 @@ class Archiver:
         return failure
 
     async def _store_segment(self, address: str, silence_s: float, progress: OnProgress) -> None:
-        log = self._log
+        log = self._target.log
+        restorable_ms = (
+            0 if log is None or log.base is None or not self._target.watch.is_current else log.latest.time_ms
+        )
         request = ReadSegmentRequest(
             after=None if log is None else log.latest,
-            restorable_ms=0 if log is None or log.base is None else log.latest.time_ms,
+            restorable_ms=restorable_ms,
             even_if_idle=self._stored_at is None or monotonic() - self._stored_at >= IDLE_CUT_EVERY_S,
+            checks_founding=True,
+            report=self._report(restorable_ms),
         )
         with self._place.scratch() as file:
-            cut = await read_segment(self._client, address, request, file, silence_s)
+            cut = await read_segment(self._client, address, request, file, silence_s, self._recipients)
             # The names order the cuts by time, so a second one in a millisecond is left to the next segment.
-            if cut is None or cut.time_ms <= request.after.time_ms:
+            if cut is None or cut.time_ms <= request.after.time_ms or (log is None and not await self._admit(cut)):
                 return
-            name = Span(request.after.time_ms or cut.time_ms, cut.time_ms).name
-            await asyncio.to_thread(self._place.put, name, file, progress)
-        if self._stored_at is None:
+            target, started = self._target, monotonic()
+            await self._put(Span(request.after.time_ms or cut.time_ms, cut.time_ms).name, file, progress, address)
+        if log is None and monotonic() - started > LOOK_EVERY_S:
+            target.watch.restart()  # A store that takes no writes silences the owner too.
+        if target.is_empty and target.folder == TOP and cut.founding.id:
+            await asyncio.to_thread(owners.confirm_first, self._place, cut)
+        if self._stored_at is None or target.is_empty:
             self._note(f"following cluster {cut.cluster_id}; the log is stored up to {shown(cut.time_ms)}")
-        self._log = log or _Log(cut)
-        self._log.latest, self._stored_at, self._stored_from = cut, monotonic(), address
-        if self._log.base is not None:
+        target.log, target.is_empty = log or _Log(cut), False
+        target.log.latest, self._stored_at, self._stored_from = cut, monotonic(), address
+        if target.log.base is not None:
             self._restorable_ms = max(self._restorable_ms, cut.time_ms)
         self._has_new_segment.set()
+
+    async def _put(self, name: str, file: BinaryIO, progress: OnProgress, address: str) -> None:
+        """Retries with the same file, so that an outage does not make the cluster send its backlog again and again."""
+        target, pause_s = self._target, RETRY_S
+        while True:
+            try:
+                return await asyncio.to_thread(target.place.put, name, file, progress)
+            except _FAILURES as error:
+                if target.is_claim:
+                    target.watch.restart()
+                # A cut that starts a log has no entries, and its admission must be recent.
+                if self._stored_at is None or self._is_stopping.is_set() or target.log is None:
+                    raise
+                self._note_failure(error)
+            await self._free_space(address)
+            await asyncio.sleep(pause_s)
+            pause_s = min(2 * pause_s, RETRY_S_MAX)
 
     # -- bases ------------------------------------------------------------------------------------------------------
 
     async def _maintain(self) -> NoReturn:
         """Acts only after a segment, so that each base lies within a log."""
-        prune_at, pause_s = monotonic(), BASE_PAUSE_S
+        check_at, pause_s = monotonic() + min(PRUNE_EVERY_S, self._keep_s), BASE_PAUSE_S
         while True:
             await self._has_new_segment.wait()
             self._has_new_segment.clear()
-            if (log := self._log) is None:
+            if (log := (target := self._target).log) is None or target.must_wait:
                 continue
-            if monotonic() >= prune_at:
-                prune_at = monotonic() + min(PRUNE_EVERY_S, self._keep_s)
+            if monotonic() >= check_at:
+                check_at = monotonic() + min(PRUNE_EVERY_S, self._keep_s)
                 try:
-                    await asyncio.to_thread(self._prune, log)
+                    await asyncio.to_thread(self._check_files, target.place, log)
                 except _FAILURES as error:
-                    self._note(f"expired files were not deleted: {error}")
+                    self._note(f"the backup was not checked for missing files: {error}")
+            await self._prune(target, log.latest.time_ms)
             if (reason := reason_for_base(log.base, log.latest, self._base_every_s)) is not None:
                 self._note(f"taking a base, because {reason}")
                 try:
-                    await self._store_base(log)
+                    await self._store_base(target, log)
                     pause_s = BASE_PAUSE_S
                 except _FAILURES as error:
                     pause_s = min(2 * pause_s, BASE_PAUSE_S_MAX)
                     self._note(f"the base was not stored, and is tried again in {pause_s:g} s: {error}")
                 await asyncio.sleep(pause_s)
 
-    async def _store_base(self, log: _Log) -> None:
+    async def _store_base(self, target: _Target, log: _Log) -> None:
         before = log.latest
         with self._place.scratch() as file:
             taken = await write_backup(
@@ -267,13 +421,17 @@ class Archiver:
                 self._progress("receiving the base"),
                 self._note,
                 self._progress("copying the state"),
+                recipients=self._recipients,
             )
-            if taken.cluster_id != before.cluster_id:
-                raise NotStored(f"{taken.node} belongs to cluster {taken.cluster_id}, not to {before.cluster_id}")
+            if not is_same_cluster(before, taken):
+                raise NotStored(f"{taken.node} of cluster {taken.cluster_id} does not belong to the log's cluster")
+            if target.is_claim and (target.must_wait or target.log is not log):
+                raise NotStored("the takeover of the destination was interrupted")
             name = base_name(taken.time_ms)
-            await asyncio.to_thread(self._place.put, name, file, self._progress("storing the base"))
-        log.base = before
+            await asyncio.to_thread(target.place.put, name, file, self._progress("storing the base"))
+        log.base, target.is_claim = before, False
         self._restorable_ms = max(taken.time_ms, log.latest.time_ms)
         self._on_stored(f"{name}: times from {shown(taken.time_ms)} on can be restored")
+        await send_report(self._client, backup_report(BackupReport.SINGLE, "", restorable_ms=taken.time_ms), self._note)
         with suppress(KonikError):  # Members may have been replaced since the start.
             self._client.servers.add(await reachable_servers(self._client))

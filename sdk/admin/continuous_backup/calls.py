@@ -1,6 +1,7 @@
 """The calls of the admin service that belong to continuous backups. Each raises a `RequestError` if it fails."""
 
 import asyncio
+from collections.abc import Sequence
 from contextlib import closing
 from typing import BinaryIO, Final
 
@@ -19,7 +20,12 @@ CALL_S: Final = 20.0
 
 
 async def read_segment(
-    client: Client, address: str, request: ReadSegmentRequest, file: BinaryIO, silence_s: float
+    client: Client,
+    address: str,
+    request: ReadSegmentRequest,
+    file: BinaryIO,
+    silence_s: float,
+    recipients: Sequence[str] = (),
 ) -> Cut | None:
     """Writes the next segment into the file, and returns its cut. Returns None if the cluster is idle."""
     method = client.channel(address).unary_stream(
@@ -27,7 +33,7 @@ async def read_segment(
     )
     call, cut = method(request, metadata=await client.metadata()), None
     try:
-        with closing(SegmentWriter(file)) as writer:
+        with closing(SegmentWriter(file, recipients)) as writer:
             while True:
                 async with asyncio.timeout(silence_s):
                     part = await call.read()

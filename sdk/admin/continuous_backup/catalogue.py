@@ -6,7 +6,7 @@ empty, and has one time twice.
 """
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Final, NamedTuple, Self
@@ -14,7 +14,9 @@ from typing import Final, NamedTuple, Self
 from konik.sdk.errors import KonikError
 
 _TIME: Final = r"(\d{8}T\d{6}\.\d{3}Z)"
-NAMES: Final = re.compile(rf"base-{_TIME}\.backup|log-{_TIME}-{_TIME}\.segment")
+BASES: Final = re.compile(rf"base-{_TIME}\.backup")
+SEGMENTS: Final = re.compile(rf"log-{_TIME}-{_TIME}\.segment")
+NAMES: Final = re.compile(f"{BASES.pattern}|{SEGMENTS.pattern}")
 
 CUTS_APART_MS_MAX: Final = 60_000
 """A longer segment spans an outage, and the times within it do not count as restorable."""
@@ -42,6 +44,12 @@ def _in_name(time_ms: int) -> str:
 
 def base_name(time_ms: int) -> str:
     return f"base-{_in_name(time_ms)}.backup"
+
+
+def times_in(names: Iterable[str]) -> Iterator[list[int]]:
+    """Yields one time for each base and two for each segment. Other names are skipped."""
+    for match in filter(None, map(NAMES.fullmatch, names)):
+        yield [milliseconds(datetime.fromisoformat(each)) for each in match.groups() if each]
 
 
 class Span(NamedTuple):
@@ -77,13 +85,12 @@ class Catalogue:
     @classmethod
     def of(cls, names: Iterable[str]) -> Self:
         bases, segments = list[int](), list[Span]()
-        for match in filter(None, map(NAMES.fullmatch, names)):
-            times = [milliseconds(datetime.fromisoformat(each)) for each in match.groups() if each]
-            if match[1]:
+        for times in times_in(names):
+            if len(times) == 1:
                 bases += times
             else:
                 segments.append(Span(*times))
-        return cls(sorted(bases), sorted(segments, key=lambda each: each.end_ms))
+        return cls(sorted(bases), sorted(segments, key=lambda each: (each.end_ms, each.start_ms)))
 
     @property
     def end_ms(self) -> int:
@@ -127,11 +134,7 @@ class Catalogue:
     def segment_before(self, time_ms: int) -> Span | None:
         return next((each for each in reversed(self.segments) if each.end_ms < time_ms), None)
 
-    def expired(self, oldest_ms: int) -> list[str]:
-        """Returns the files that no time from `oldest_ms` on needs. Bases come first, so that none loses its log.
-
-        The segment before a base stays, because its cut describes the cluster at the base's start.
-        """
-        base_ms = max((each for each in self.bases if each <= oldest_ms), default=min([oldest_ms, *self.bases]))
-        segments = [each.name for each in self.segments if each.end_ms < base_ms]
-        return [base_name(each) for each in self.bases if each < base_ms] + segments[:-1]
+    def before(self, time_ms: int) -> "Catalogue":
+        """Returns the files that end before a time."""
+        bases = [each for each in self.bases if each < time_ms]
+        return Catalogue(bases, [each for each in self.segments if each.end_ms < time_ms])

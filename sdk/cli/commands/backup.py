@@ -4,6 +4,7 @@ import asyncio
 import os
 import signal
 import threading
+from collections.abc import Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
@@ -19,12 +20,13 @@ from rich.text import Text
 from konik.api.pb.cluster_pb2 import BackupDescription
 from konik.sdk.admin import backup_locations
 from konik.sdk.admin.backup import OnProgress, take_backup
-from konik.sdk.admin.backup_header import HEADER_BYTES_MAX, cluster_of
+from konik.sdk.admin.continuous_backup import owners
 from konik.sdk.admin.continuous_backup.archiver import Archiver
 from konik.sdk.admin.continuous_backup.calls import forget_continuous_backup
-from konik.sdk.admin.continuous_backup.catalogue import NAMES, Catalogue, shown
+from konik.sdk.admin.continuous_backup.catalogue import NAMES, shown
 from konik.sdk.admin.continuous_backup.retrieval import missing_parts
 from konik.sdk.admin.encryption import public_keys
+from konik.sdk.admin.single_backups import own_backups, refusal_of
 from konik.sdk.cli.arguments import duration
 from konik.sdk.cli.backup_keys import EncryptTo, keygen
 from konik.sdk.cli.backup_verification import verify
@@ -90,7 +92,11 @@ def backup(
         if force:
             raise UsageError("--force replaces a single file, and cannot be combined with --follow")
         kept = backup_locations.place(destination)
-        ask(server, certificates, partial(_follow, kept, keep or 7 * DAY_S, base_every or DAY_S))
+        ask(
+            server,
+            certificates,
+            partial(_follow, kept, destination, recipients, keep or 7 * DAY_S, base_every or DAY_S),
+        )
         return
     if keep or base_every:
         raise UsageError("--keep and --base-every need --follow")
@@ -121,11 +127,27 @@ def backup(
     typer.echo(f"{file}: {describe_backup(taken)}, {decimal(file.stat().st_size)}")
 
 
-async def _follow(place: backup_locations.Place, keep_s: float, base_every_s: float, client: Client) -> None:
+async def _follow(
+    place: backup_locations.Place,
+    destination: str,
+    recipients: Sequence[str],
+    keep_s: float,
+    base_every_s: float,
+    client: Client,
+) -> None:
     def note(line: str) -> None:
         typer.echo(printable(line), err=True)
 
-    archiver = Archiver(client, place, keep_s=keep_s, base_every_s=base_every_s, on_stored=typer.echo, note=note)
+    archiver = Archiver(
+        client,
+        place,
+        destination=destination,
+        recipients=recipients,
+        keep_s=keep_s,
+        base_every_s=base_every_s,
+        on_stored=typer.echo,
+        note=note,
+    )
     running = asyncio.create_task(archiver.run())
     with suppress(NotImplementedError):  # Windows has no such handlers.
         asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, running.cancel)
@@ -166,44 +188,36 @@ def take(
                 client, file, progress=receiving, on_failover=transfers.note, copying=copying, recipients=recipients
             ),
         )
+        if (refusal := refusal_of(kept, name, taken)) is not None:
+            file.unlink()
+            raise backup_locations.NotStored(refusal)
         size = decimal(file.stat().st_size)
     typer.echo(f"{name}: {describe_backup(taken)}, {size}")
     # The new backup always stays, even if a wrong clock has given others later names.
     others = [other for other in kept.names() if other != name]
     if len(others) < keep:
         return
-    for old in backup_locations.too_many(_own_backups(kept, others, taken.cluster_id), keep - 1):
+    for old in backup_locations.too_many(list(own_backups(kept, others, taken, transfers.note)), keep - 1):
         kept.remove(old)
         typer.echo(f"{old}: deleted")
-
-
-def _own_backups(place: backup_locations.Place, names: list[str], cluster_id: str) -> list[str]:
-    """Returns the backups whose headers name the cluster, and reports the rest."""
-    own: list[str] = []
-    for name in names:
-        try:
-            owner = cluster_of(place.first_bytes(name, HEADER_BYTES_MAX))
-            reason = "its header is damaged" if owner is None else f"it belongs to cluster {owner}"
-        except (backup_locations.NotStored, OSError) as error:
-            owner, reason = None, f"it cannot be read: {error}"
-        if owner == cluster_id:
-            own.append(name)
-        else:
-            typer.echo(printable(f"{name}: kept, because {reason}"), err=True)
-    return own
 
 
 @app.command(name="list")
 def list_backups(place: Place, output: Output = Format.TABLE) -> None:
     """List the backups, and the times that a continuous backup can restore, oldest first."""
     kept = backup_locations.place(place)
-    catalogue = Catalogue.of(kept.names(NAMES))
+    tenures = list(owners.tenures(kept))
     found = [{"name": name} for name in kept.names()]
-    found += [{"from": shown(start), "to": shown(end)} for start, end in catalogue.periods()]
-    for line in missing_parts(catalogue):
-        typer.echo(line, err=True)
+    for folder, catalogue, periods in reversed(tenures):
+        found += [{"from": shown(start), "to": shown(end)} for start, end in periods]
+        if folder != owners.TOP and catalogue.bases:
+            typer.echo(
+                f"times from {shown(catalogue.bases[0])} on are those of a restored cluster, in {folder}", err=True
+            )
+        for line in missing_parts(catalogue):
+            typer.echo(line, err=True)
     if not found:
-        if not catalogue.segments:
+        if not tenures[0].catalogue.segments:
             typer.echo(f"there are no backups in {place}", err=True)
         return
     lines = (each.get("name") or f"restorable from {each['from']} to {each['to']}" for each in found)
@@ -227,7 +241,7 @@ def fetch(
     transfers = Transfers("the first bytes")
     kept = backup_locations.place(place, transfers.note)
     names = kept.names()
-    if (not names or NAMES.fullmatch(name or "")) and kept.names(NAMES):
+    if (not names or NAMES.fullmatch(name or "")) and owners.select(kept)[1].end_ms:
         raise backup_locations.NotStored(
             f"{place} has a continuous backup, which needs no fetching; run `konik restore {place}` on each node"
         )

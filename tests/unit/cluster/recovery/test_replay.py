@@ -54,12 +54,12 @@ async def segment(replicas, request: ReadSegmentRequest):
 async def following(replicas, folder: Path, before_base=lambda: asyncio.sleep(0), keep_s=60, base_every_s=60):
     """Runs an archiver, and yields its notes."""
 
-    async def read_segment(client, address, request, file, silence_s):
+    async def read_segment(client, address, request, file, silence_s, recipients=()):
         try:
             parts = await segment(replicas, request)
         except Rejection as refusal:
             raise from_status("ReadSegment", grpc.StatusCode[refusal.code.name], refusal.message) from None
-        with closing(SegmentWriter(file)) as writer:
+        with closing(SegmentWriter(file, recipients)) as writer:
             for part in parts:
                 writer.add(part)
         return parts[0].cut
@@ -75,10 +75,13 @@ async def following(replicas, folder: Path, before_base=lambda: asyncio.sleep(0)
         patch.setattr(archiver, "read_segment", read_segment)
         patch.setattr(archiver, "write_backup", write_backup)
         patch.setattr(archiver, "reachable_servers", lambda client: asyncio.sleep(0, []))
+        patch.setattr(archiver, "send_report", lambda *_: asyncio.sleep(0))
         for name in ("CUT_EVERY_S", "IDLE_CUT_EVERY_S", "RETRY_S", "BASE_PAUSE_S"):
             patch.setattr(archiver, name, 0)
         options = {"keep_s": keep_s, "base_every_s": base_every_s, "on_stored": notes.append, "note": notes.append}
-        task = asyncio.create_task(archiver.Archiver(client, Directory(folder), **options).run())
+        task = asyncio.create_task(
+            archiver.Archiver(client, Directory(folder), destination=str(folder), **options).run()
+        )
         try:
             yield notes
         finally:

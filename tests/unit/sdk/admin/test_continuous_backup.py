@@ -2,6 +2,7 @@
 
 import random
 from contextlib import closing
+from types import SimpleNamespace
 
 import pytest
 
@@ -9,6 +10,7 @@ from konik.api.pb.continuous_backup_pb2 import Cut, LogEntries, PartitionCut, Se
 from konik.sdk.admin.backup_locations import Directory
 from konik.sdk.admin.continuous_backup.archiver import REPLAYED_ENTRIES_MAX, reason_for_base
 from konik.sdk.admin.continuous_backup.catalogue import NAMES, Catalogue, NotRestorable, Span, base_name, shown
+from konik.sdk.admin.continuous_backup.listing import listing
 from konik.sdk.admin.continuous_backup.retrieval import retrieve
 from konik.sdk.admin.continuous_backup.segment_file import SegmentFile, SegmentWriter
 
@@ -92,7 +94,9 @@ def test_pruning_changes_no_restore_within_the_kept_period():
         segments = [each for each in log(*sorted(chance.sample(range(1, 60), 20))) if chance.random() < 0.9]
         stored, oldest_ms = names(chance.sample(range(1, 60), 3), segments), chance.randrange(70)
         before = Catalogue.of(stored)
-        after = Catalogue.of(set(stored) - set(before.expired(oldest_ms)))
+        with listing(SimpleNamespace(scan=lambda _, stored=stored: stored)) as files:
+            after = Catalogue.of(set(stored) - set(files.expired(oldest_ms)))
+            assert files.reach_ms(before.bases[-1]) == before.chain(70).end_ms
         assert all(after.chain(each) == before.chain(each) for each in range(oldest_ms, 71))
         assert sum(each <= oldest_ms for each in after.bases) <= 1
         assert sum(each.end_ms < min(oldest_ms, after.bases[0]) for each in after.segments) <= 1
