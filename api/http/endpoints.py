@@ -15,6 +15,7 @@ from starlette.responses import JSONResponse, PlainTextResponse, Response
 from starlette.routing import BaseRoute, Route
 
 from konik.api.pb.cluster_pb2 import HealthReport, Problem
+from konik.api.pb.continuous_backup_pb2 import BackupRecord, BackupReport
 from konik.api.telemetry.metrics import NodeCollector, Scrape, registry
 from konik.cluster.operations.certificates import Expiry
 from konik.cluster.operations.monitoring import Monitoring
@@ -51,6 +52,7 @@ def measured(monitoring: Monitoring) -> Scrape:
         figures, labelled = {"partitions": count}, expiry.figures()
         if report is not None:
             figures["health_nodes_answered"], labelled["problem"] = len(report.answered), _problems(report, count)
+            labelled |= _backups(report)
         answered = {number: each for number, each in replicas.items() if each is not None}
         if count == 1:
             only = answered.get(0, Measurements({}, {}))
@@ -68,10 +70,24 @@ def _problems(report: HealthReport, partitions: int) -> Labelled:
     def labels(problem: Problem) -> tuple[str, ...]:
         partition = str(problem.partition) if problem.HasField("partition") and partitions > 1 else ""
         severity = Problem.Severity.Name(problem.severity).lower()
-        return problem.kind, severity, problem.runbook, ",".join(problem.nodes), partition
+        return problem.kind, severity, problem.runbook, problem.subject or ",".join(problem.nodes), partition
 
     names = "kind", "severity", "runbook", "subject", "partition"
     return Labelled(names, dict.fromkeys(map(labels, report.problems), 1))
+
+
+def _backups(report: HealthReport) -> dict[str, Labelled]:
+    kinds = {number: name.lower() for name, number in BackupReport.Kind.items()}
+    records = {(each.destination, kinds[each.kind]): each for each in report.backups if each.kind in kinds}
+
+    def metric(value: Callable[[BackupRecord], float]) -> Labelled:
+        return Labelled(("destination", "kind"), {labels: value(each) for labels, each in records.items()})
+
+    return {
+        "backup_restorable_timestamp_seconds": metric(lambda each: each.restorable_ms / 1000),
+        "backup_reported_timestamp_seconds": metric(lambda each: each.reported_ms / 1000),
+        "backup_failed": metric(lambda each: bool(each.problem)),
+    }
 
 
 def node_pages(monitoring: Monitoring, scrape: Scrape) -> Pages:

@@ -80,6 +80,11 @@ def parse_seconds(text: str) -> float:
     return _finite(seconds, text)
 
 
+def has_unit(duration: str) -> bool:
+    """Whether a valid duration is more than a bare number."""
+    return _SIGNED.fullmatch(duration.strip()) is None
+
+
 def parse_bytes(text: str) -> int:
     """Returns a size in bytes. Accepts `1024`, `1GiB` and `1Gi` (powers of 1024), and `1.5 GB` (powers of 1000)."""
     if match := re.fullmatch(rf"({_NUMBER})\s*([A-Za-z]+)", text.strip()):

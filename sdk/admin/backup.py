@@ -16,6 +16,8 @@ import grpc
 import grpc.aio
 
 from konik.api.pb.cluster_pb2 import BackupDescription, BackupPart, BackupRequest
+from konik.api.pb.continuous_backup_pb2 import BackupReport
+from konik.sdk.admin.backup_reports import backup_report, send_report
 from konik.sdk.admin.encryption import Writer, encrypting
 from konik.sdk.admin.status import cluster_status
 from konik.sdk.client.async_client import Client
@@ -101,17 +103,22 @@ async def take_backup(
     on_failover: Callable[[str], None] = lambda _: None,
     copying: OnProgress = no_progress,
     recipients: Sequence[str] = (),
+    report: bool = True,
 ) -> BackupDescription:
     """Takes a backup from the first of the client's servers that can make one, and returns its description.
 
-    The file is encrypted to the public keys in `recipients`, if there are any.
+    The file is encrypted to the public keys in `recipients`, if there are any. Once it is written, the cluster is
+    told that it has a backup. A caller that has yet to upload the file turns `report` off, and calls `send_report`.
 
     `copying` receives the progress of the node's copy of its state, and then `progress` that of the download.
     `on_failover` receives the reason whenever a download resumes, or the next server is tried. An existing file is an
     error unless `replace` is set. Raises NotBackedUp, or the `RequestError` of the last server.
     """
     with atomic_file(file, replace=replace) as output:
-        return await write_backup(client, output, progress, on_failover, copying, recipients)
+        taken = await write_backup(client, output, progress, on_failover, copying, recipients)
+    if report:
+        await send_report(client, backup_report(BackupReport.SINGLE, "", restorable_ms=taken.time_ms), on_failover)
+    return taken
 
 
 async def write_backup(
@@ -122,7 +129,7 @@ async def write_backup(
     copying: OnProgress = no_progress,
     recipients: Sequence[str] = (),
 ) -> BackupDescription:
-    """Like `take_backup`, but replaces the content of an open file."""
+    """Like `take_backup`, but replaces the content of an open file, and leaves the report to the caller."""
     last: RequestError | None = None
     for address in client.servers.addresses:
         if last is not None:
@@ -152,7 +159,7 @@ class _Download:
     async def write(
         self, output: BinaryIO, progress: OnProgress, copying: OnProgress, recipients: Sequence[str]
     ) -> BackupDescription:
-        await self._start(BackupRequest(accepts_partitions=True, accepts_compression=True))
+        await self._start(BackupRequest(accepts_partitions=True, accepts_compression=True, will_report=True))
         is_stored = False
         try:
             while (first := await self._read()) is not None and first.HasField("progress"):
@@ -208,7 +215,8 @@ class _Download:
         """Lets the node delete its copy now. Otherwise it does so after a few minutes."""
         if id := self._rest.resume_id:
             with suppress(KonikError):
-                request = BackupRequest(resume_id=id, offset=self._rest.offset if is_stored else 0, release=True)
+                offset = self._rest.offset if is_stored else 0  # A node of 0.5.0 counts the backup by this.
+                request = BackupRequest(resume_id=id, offset=offset, release=True, will_report=True)
                 await self._start(request, RELEASE_MAX_S)
                 await self._read()
 

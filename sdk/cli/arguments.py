@@ -10,7 +10,7 @@ from typing import Annotated, Any
 import typer
 from typer.core import TyperGroup
 
-from konik.api.inputs.quantities import parse_seconds
+from konik.api.inputs.quantities import has_unit, parse_seconds
 from konik.sdk.cli.errors import UsageError
 
 _YES = ("--yes", "-y")
@@ -92,14 +92,19 @@ def _is_path(command: Any, parameter: Any) -> bool:
     return Path in (annotation, *typing.get_args(annotation)) or parameter.metavar == "PLACE"
 
 
-def duration(*flags: str, help: str, least_s: float = 0) -> Any:
-    """Declares an option that takes seconds or a duration such as `1h30m`: `Annotated[float, duration(help=…)]`."""
+def duration(*flags: str, help: str, least_s: float = 0, least_bare_s: float = 0) -> Any:
+    """Declares an option that takes seconds or a duration such as `1h30m`: `Annotated[float, duration(help=…)]`.
+
+    A number below `least_bare_s` needs a unit.
+    """
 
     def parse(given: str | float) -> float:
         try:
             seconds = parse_seconds(str(given))
         except ValueError as error:
             raise typer.BadParameter(str(error)) from None
+        if seconds < least_bare_s and not has_unit(str(given)):
+            raise typer.BadParameter(f"{given} has no unit; write {seconds:g}d for days, or use h, m or s")
         if seconds < least_s:
             raise typer.BadParameter(f"{given} is less than {least_s:g} s")
         return seconds

@@ -76,10 +76,11 @@ def _of_follower(record: BackupRecord, now_ms: int) -> Iterator[Problem]:
 
 
 def _of_single_backups(record: BackupRecord, now_ms: int) -> Iterator[Problem]:
-    name, since_ms = record.destination, record.restorable_ms or record.first_ms
-    if _is_overdue(record, now_ms - since_ms):
+    name, age_ms = record.destination, now_ms - record.restorable_ms
+    if _is_overdue(record, age_ms) or (record.problem and age_ms > AGE_MS_MAX):
+        since = f" since {timestamp(record.restorable_ms)}" if record.restorable_ms else ""
         reason = record.problem and f"; the last attempt failed: {record.problem}"
-        yield kinds.BACKUP_OLD(f"no backup has been stored in {name} since {timestamp(since_ms)}{reason}", subject=name)
+        yield kinds.BACKUP_OLD(f"the cluster has stored no backup in {name}{since}{reason}", subject=name)
 
 
 def _of_verification(record: BackupRecord, now_ms: int) -> Iterator[Problem]:
@@ -92,4 +93,4 @@ def _of_verification(record: BackupRecord, now_ms: int) -> Iterator[Problem]:
 
 def _is_overdue(record: BackupRecord, age_ms: int) -> bool:
     """A command that ran once is not expected again, and one that succeeds weekly is not expected daily."""
-    return record.interval_ms > 0 and age_ms > max(AGE_MS_MAX, 0 if record.problem else 2 * record.interval_ms)
+    return record.interval_ms > 0 and age_ms > max(AGE_MS_MAX, 2 * record.interval_ms)

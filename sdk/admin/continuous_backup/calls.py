@@ -8,7 +8,13 @@ from typing import BinaryIO, Final
 import grpc
 import grpc.aio
 
-from konik.api.pb.continuous_backup_pb2 import Cut, ReadSegmentRequest, ResumeClusterResponse, SegmentPart
+from konik.api.pb.continuous_backup_pb2 import (
+    Cut,
+    ForgetContinuousBackupRequest,
+    ReadSegmentRequest,
+    ResumeClusterResponse,
+    SegmentPart,
+)
 from konik.sdk.admin.continuous_backup.segment_file import SegmentWriter
 from konik.sdk.admin.status import cluster_status
 from konik.sdk.client.async_client import Client
@@ -50,8 +56,9 @@ async def read_segment(
         call.cancel()
 
 
-async def forget_continuous_backup(client: Client) -> None:
-    await _call(client, "ForgetContinuousBackup")
+async def forget_continuous_backup(client: Client, destination: str = "") -> None:
+    request = ForgetContinuousBackupRequest(destination=destination)
+    await _call(client, "ForgetContinuousBackup", request.SerializeToString())
 
 
 async def resume_cluster(client: Client) -> bool:
@@ -65,11 +72,11 @@ async def reachable_servers(client: Client) -> list[str]:
     return sorted(routes, key=lambda each: each not in client.servers.configured) or list(client.servers.configured)
 
 
-async def _call(client: Client, name: str) -> bytes:
+async def _call(client: Client, name: str, request: bytes = b"") -> bytes:
     address = (await reachable_servers(client))[0]
     method = client.channel(address).unary_unary(SERVICE + name, None, None)
     try:
-        answer: bytes = await method(b"", timeout=CALL_S, metadata=await client.metadata())
+        answer: bytes = await method(request, timeout=CALL_S, metadata=await client.metadata())
     except grpc.aio.AioRpcError as error:
         raise _refusal(name, address, error) from None
     return answer

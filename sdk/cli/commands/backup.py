@@ -4,8 +4,8 @@ import asyncio
 import os
 import signal
 import threading
-from collections.abc import Sequence
-from contextlib import suppress
+from collections.abc import Callable, Generator, Sequence
+from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
@@ -18,8 +18,10 @@ from rich.progress import BarColumn, Progress, TextColumn
 from rich.text import Text
 
 from konik.api.pb.cluster_pb2 import BackupDescription
+from konik.api.pb.continuous_backup_pb2 import BackupReport
 from konik.sdk.admin import backup_locations
-from konik.sdk.admin.backup import OnProgress, take_backup
+from konik.sdk.admin.backup import NotBackedUp, OnProgress, take_backup
+from konik.sdk.admin.backup_reports import backup_report, destination_name, send_report
 from konik.sdk.admin.continuous_backup import owners
 from konik.sdk.admin.continuous_backup.archiver import Archiver
 from konik.sdk.admin.continuous_backup.calls import forget_continuous_backup
@@ -56,7 +58,8 @@ LINE_EVERY_S = 10.0
 
 DAY_S = 86_400
 KEEP_S_MIN = 60
-"""`--keep 14` counts files in `konik backups take`. Here it would delete all but the last 14 seconds."""
+KEEP_BARE_S_MIN = 3_600
+"""`--keep 90` counts files in `konik backups take`. Here it would delete all but the last 90 seconds."""
 
 
 def backup(
@@ -71,7 +74,11 @@ def backup(
     ] = False,
     keep: Annotated[
         float | None,
-        duration(least_s=KEEP_S_MIN, help="With --follow: how far back times stay restorable (default: 7d)."),
+        duration(
+            least_s=KEEP_S_MIN,
+            least_bare_s=KEEP_BARE_S_MIN,
+            help="With --follow: how far back times stay restorable (default: 7d).",
+        ),
     ] = None,
     base_every: Annotated[
         float | None, duration(least_s=10, help="With --follow: the longest time between two bases (default: 1d).")
@@ -176,7 +183,13 @@ def take(
     """Take a backup of a running cluster. An upload to a bucket is read back and compared."""
     recipients, transfers = public_keys(encrypt_to or ()), Transfers("a checkpoint")
     kept, name = backup_locations.place(place, transfers.note), backup_locations.name_at(datetime.now(UTC))
+
+    def report(restorable_ms: int = 0, problem: str = "") -> None:
+        result = backup_report(BackupReport.SINGLE, place, restorable_ms=restorable_ms, problem=problem)
+        ask(server, certificates, lambda client: send_report(client, result, transfers.note))
+
     with (
+        _reporting_failure(lambda problem: report(problem=problem)),
         transfers,
         kept.new(name, transfers.phase("uploading"), transfers.phase("verifying")) as file,
     ):
@@ -185,7 +198,13 @@ def take(
             server,
             certificates,
             lambda client: take_backup(
-                client, file, progress=receiving, on_failover=transfers.note, copying=copying, recipients=recipients
+                client,
+                file,
+                progress=receiving,
+                on_failover=transfers.note,
+                copying=copying,
+                recipients=recipients,
+                report=False,
             ),
         )
         if (refusal := refusal_of(kept, name, taken)) is not None:
@@ -193,6 +212,7 @@ def take(
             raise backup_locations.NotStored(refusal)
         size = decimal(file.stat().st_size)
     typer.echo(f"{name}: {describe_backup(taken)}, {size}")
+    report(taken.time_ms)
     # The new backup always stays, even if a wrong clock has given others later names.
     others = [other for other in kept.names() if other != name]
     if len(others) < keep:
@@ -200,6 +220,16 @@ def take(
     for old in backup_locations.too_many(list(own_backups(kept, others, taken, transfers.note)), keep - 1):
         kept.remove(old)
         typer.echo(f"{old}: deleted")
+
+
+@contextmanager
+def _reporting_failure(report: Callable[[str], None]) -> Generator[None]:
+    """Reports the failures of the destination. A cluster that did not serve the backup would not take a report."""
+    try:
+        yield
+    except (backup_locations.NotStored, NotBackedUp, OSError) as error:
+        report(str(error))
+        raise
 
 
 @app.command(name="list")
@@ -225,9 +255,16 @@ def list_backups(place: Place, output: Output = Format.TABLE) -> None:
 
 
 @app.command()
-def forget(server: Server = None, certificates: Certificates = None) -> None:
-    """Stop `konik health` from expecting a continuous backup that you have ended. No file is deleted."""
-    ask(server, certificates, forget_continuous_backup)
+def forget(
+    place: Annotated[
+        str | None, typer.Argument(help="A destination that `konik health` lists (default: all continuous backups).")
+    ] = None,
+    server: Server = None,
+    certificates: Certificates = None,
+) -> None:
+    """Stop `konik health` from expecting backups that you have ended. No file is deleted."""
+    name = "" if place is None else destination_name(place)
+    ask(server, certificates, lambda client: forget_continuous_backup(client, name))
 
 
 @app.command()

@@ -9,10 +9,12 @@ from rich.table import Table
 from rich.text import Text
 
 from konik.api.pb.cluster_pb2 import HealthReport, Problem
+from konik.api.pb.continuous_backup_pb2 import BackupRecord, BackupReport
+from konik.sdk.admin.continuous_backup.catalogue import shown
 from konik.sdk.admin.health import cluster_health
 from konik.sdk.cli.connection import Certificates, Server, ask
 from konik.sdk.cli.errors import FAILED
-from konik.sdk.cli.output import Format, Output, print_one
+from konik.sdk.cli.output import Format, Output, print_one, printable
 
 RUNBOOKS = "docs/operations/runbooks.md"
 COLOURS = {"critical": "red", "warning": "yellow"}
@@ -36,14 +38,17 @@ def health(
     report = ask(server, certificates, cluster_health)
     problems = [each for each in report.problems if each.kind not in (ignore or ())]
     is_healthy = not problems and not (strict and report.restarting)
-    found = {
+    found: dict[str, Any] = {
         "healthy": is_healthy,
         "checked_by": report.node or None,
         "problems": [as_dict(each) for each in problems],
         "restarting": list(report.restarting),
         "transfers": list(report.transfers),
     }
-    print_one(output, found, lambda: describe(report, problems))
+    backups = [_backup_as_dict(each) for each in report.backups if each.kind in BackupReport.Kind.values()]
+    if backups:
+        found["backups"] = backups
+    print_one(output, found, lambda: Group(describe(report, problems), *map(_backup_line, backups)))
     if not is_healthy:
         raise typer.Exit(FAILED)
 
@@ -58,6 +63,27 @@ def as_dict(problem: Problem) -> dict[str, Any]:
         "partition": problem.partition if problem.HasField("partition") else None,
         "runbook": problem.runbook,
     }
+
+
+def _backup_as_dict(record: BackupRecord) -> dict[str, Any]:
+    return {
+        "destination": record.destination,
+        "kind": BackupReport.Kind.Name(record.kind).lower(),
+        "restorable": shown(record.restorable_ms) if record.restorable_ms else None,
+        "reported": shown(record.reported_ms),
+        "problem": record.problem or None,
+    }
+
+
+def _backup_line(backup: dict[str, Any]) -> Text:
+    if backup["kind"] == "verification":
+        line = f"verification {'failed' if backup['problem'] else 'passed'} at {backup['reported']}"
+    else:
+        stored = f"restorable to {backup['restorable']}" if backup["restorable"] else "nothing stored"
+        line = f"{backup['kind']} backup, {stored}"
+        if backup["problem"] and backup["kind"] == "single":
+            line += f"; an attempt failed at {backup['reported']}"
+    return Text(printable(f"{backup['destination']}: {line}"))
 
 
 def describe(report: HealthReport, problems: Sequence[Problem], healthy: str = "No problems.") -> RenderableType:
@@ -75,5 +101,5 @@ def _table(checked_by: str, problems: Sequence[Problem]) -> Table:
         table.add_column(heading, no_wrap=heading != "problem", overflow="fold")
     for each in map(as_dict, problems):
         severity = Text(each["severity"], COLOURS[each["severity"]])
-        table.add_row(severity, Text(each["kind"]), Text(each["message"]), Text(each["runbook"]))
+        table.add_row(severity, Text(each["kind"]), Text(printable(each["message"])), Text(each["runbook"]))
     return table
