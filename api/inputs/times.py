@@ -18,6 +18,8 @@ _CALENDAR = re.compile(
     r"\s*(?P<zone>Z|UTC|GMT|[-+]\d\d(?::?\d\d)?)?",
     re.IGNORECASE,
 )
+_WESTERN_OFFSET = re.compile(r"-(?:(?:0\d|1[0-2])(?::?00)?|0[2349]:?30)")
+"""The negative offsets that time zones have."""
 
 
 def parse_time(
@@ -95,6 +97,11 @@ def _absolute(given: str, zone: tzinfo | None, is_end: bool) -> datetime | None:
         return None
     clock = re.sub(r"^(\d:)", r"0\1", match["clock"] or "00:00")
     offset = "Z" if (match["zone"] or "").isalpha() else match["zone"] or ""
+    if len(match["clock"] or "") <= len("18") and offset.startswith("-") and not _WESTERN_OFFSET.fullmatch(offset):
+        raise ValueError(f"no time zone has the offset {offset}; write a time of day as in {_iso_date(match)}T18:30")
+    # `fromisoformat` reads a fraction of an hour or of a minute as one of a second.
+    if re.match(r"\d\d(?::?\d\d)?[.,]0*[1-9]", clock):
+        raise ValueError("only seconds can have a fraction; write a time of day with colons, as in 18:30")
     found = datetime.fromisoformat(f"{_iso_date(match)}T{clock}{offset}")
     if match["clock"]:
         return found if found.tzinfo else _in_zone(found, zone)
