@@ -13,8 +13,6 @@ from typing import NamedTuple
 
 import lmdb
 
-from konik.cluster.store.image import PAGE_BYTES
-
 BLOCK_BYTES = 64 << 10
 """The size at which a block is closed. Searching one takes about a millisecond."""
 
@@ -76,7 +74,7 @@ class Archive:
 
     def _add(self, compressed: list[tuple[bytes, bytes]]) -> None:
         stat = self._environment.stat()
-        used = (stat["branch_pages"] + stat["leaf_pages"] + stat["overflow_pages"]) * PAGE_BYTES
+        used = (stat["branch_pages"] + stat["leaf_pages"] + stat["overflow_pages"]) * stat["psize"]
         excess = used + sum(len(block) for _, block in compressed) - self._bytes_max
         with self._environment.begin(write=True) as transaction, transaction.cursor() as cursor:
             while excess > 0 and cursor.first():

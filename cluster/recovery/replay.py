@@ -17,7 +17,7 @@ from konik.cluster.raft.messages import Entry
 from konik.cluster.recovery.backup_file import BackupRefused
 from konik.cluster.recovery.cuts import COMPUTED_BY
 from konik.cluster.store.errors import StoreError
-from konik.cluster.store.image import MAP_BYTES, PAGE_BYTES, Image
+from konik.cluster.store.image import MAP_BYTES, Image
 from konik.cluster.store.state_checksum import Fold
 from konik.cluster.store.store import Store
 from konik.statemachine.entry import Forked
@@ -132,7 +132,9 @@ class _State:
         """Takes a checkpoint. The map costs only address space, so it gets enough for a copy of every page."""
         store, changes = self._store, self._store.live
         checkpoint = replace(store.checkpoint, index=self.index, term=self._term, hash=_sum(store.freeze()))
-        store.image.reserve(store.image.usage().used_bytes + 2 * changes.bytes + (len(changes) + 64) * PAGE_BYTES)
+        store.image.reserve(
+            store.image.usage().used_bytes + 2 * changes.bytes + (len(changes) + 64) * store.image.page_bytes
+        )
         store.image.write(checkpoint, changes.pairs)
         store.settle(checkpoint)
 

@@ -20,7 +20,7 @@ import lmdb
 
 from konik.cluster.clock import Clock, Scheduler
 from konik.cluster.files import is_out_of_space, written_bytes
-from konik.cluster.store.image import PAGE_BYTES, Checkpoint, Image
+from konik.cluster.store.image import Checkpoint, Image
 from konik.cluster.store.overlay import Overlay
 from konik.cluster.store.state_checksum import Fold
 from konik.cluster.store.store import Store
@@ -36,8 +36,8 @@ DRAIN_SLICE_KEYS = 1_000
 BRAKE_MAX = 10.0
 """The highest ratio of the applier's idle time to its working time. It never stops, so callers still get results."""
 
-PAGE_BYTES_PER_KEY_MAX = 2 * PAGE_BYTES
-"""The bytes of pages that an isolated key dirties: a leaf of LMDB's tree, and the branch above it."""
+PAGES_PER_KEY_MAX = 2
+"""The pages that an isolated key dirties: a leaf of LMDB's tree, and the branch above it."""
 
 DISK_SHARE_MAX = 0.25
 DISK_BYTES_MIN = 1 << 20
@@ -125,7 +125,7 @@ class Checkpointer:
         self._begin()
         self._disk_bytes = sys.maxsize
         """How much one checkpoint may write to the disk."""
-        self._page_bytes_per_key = PAGE_BYTES_PER_KEY_MAX
+        self._page_bytes_per_key = PAGES_PER_KEY_MAX * self._image.page_bytes
         """As measured at the last checkpoint. The larger the state, the fewer keys share a page."""
         self._fit()
         self._is_writing = False
@@ -146,7 +146,7 @@ class Checkpointer:
         state_bytes = self._store.image.usage().used_bytes
         self._keys_max = self._keys_that_fit(state_bytes)
         self._bytes_max = min(self._settings.bytes_max, self._disk_bytes)
-        self._deletions_max = _deletion_page_bytes(state_bytes) // PAGE_BYTES
+        self._deletions_max = _deletion_page_bytes(state_bytes) // self._store.image.page_bytes
 
     def _keys_that_fit(self, state_bytes: int) -> int:
         keys_max, page_bytes_max = self._settings.keys_max, min(self._settings.page_bytes_max, self._disk_bytes)
@@ -199,7 +199,7 @@ class Checkpointer:
         live, settings = self._store.live, self._settings
         if self._image is not self._store.image:
             self._begin()  # a snapshot was installed, which is as durable as a checkpoint
-            self._page_bytes_per_key = PAGE_BYTES_PER_KEY_MAX
+            self._page_bytes_per_key = PAGES_PER_KEY_MAX * self._image.page_bytes
             self._fit()
         self._commands += max(commands, 1)
         # A frozen overlay means that a checkpoint is being written.
@@ -277,7 +277,8 @@ class Checkpointer:
 
     def _on_written(self, run: CheckpointRun, page_bytes: int) -> None:
         self._is_writing = False
-        self._page_bytes_per_key = min(page_bytes // max(1, len(run.frozen)), PAGE_BYTES_PER_KEY_MAX)
+        measured = page_bytes // max(1, len(run.frozen))
+        self._page_bytes_per_key = min(measured, PAGES_PER_KEY_MAX * self._image.page_bytes)
         self._fit()
         seconds = self._clock.monotonic() - run.began
         self.statistics = CheckpointStatistics(self.statistics.checkpoints + 1, seconds, len(run.frozen))
@@ -332,5 +333,5 @@ def _map_bytes_needed(store: Store) -> int:
     That is its own size, loosely packed, plus a copy of each page that it touches: one per key, at most all pages.
     """
     occupancy = store.occupancy()
-    touched = min(occupancy.frozen_keys * PAGE_BYTES, occupancy.used_bytes)
-    return 2 * occupancy.frozen_bytes + 64 * occupancy.frozen_keys + touched + 64 * PAGE_BYTES
+    touched = min(occupancy.frozen_keys * store.image.page_bytes, occupancy.used_bytes)
+    return 2 * occupancy.frozen_bytes + 64 * occupancy.frozen_keys + touched + 64 * store.image.page_bytes

@@ -61,6 +61,7 @@ CACHED_VALUES_MAX, CACHED_VALUE_BYTES_MAX = 1_000, 256
 """The limits of the cache of verified values. Every command reads a few small ones, such as its principal."""
 
 PAGE_BYTES = os.sysconf("SC_PAGESIZE")
+"""The page size of this machine, and of the files that it creates. For an existing file, see `Image.page_bytes`."""
 """The size of a page in LMDB, which is that of the machine."""
 
 
@@ -126,6 +127,8 @@ class Image:
             size = _whole_pages(self.map_bytes)
             new: dict[str, Any] = {} if (self.path / DATA_FILE).exists() else {"lib_version": LMDB_MAJOR}
             self._environment = lmdb.open(str(self.path), map_size=size, readahead=False, meminit=False, **new)
+            self.page_bytes: int = self._environment.stat()["psize"]
+            """The page size of the machine that created the file. Snapshots and backups keep it."""
             self._begin_reading()
         except lmdb.Error as error:
             raise StoreError(f"{self.path} cannot be opened: {error}") from error
@@ -306,13 +309,13 @@ class Image:
     def usage(self) -> Usage:
         """How large the map is, and how much of it was used."""
         info = self._environment.info()
-        return Usage(info["map_size"], (info["last_pgno"] + 1) * PAGE_BYTES)
+        return Usage(info["map_size"], (info["last_pgno"] + 1) * self.page_bytes)
 
     @property
     def occupied_bytes(self) -> int:
         """The size of the pages that hold records, which is also that of a `copy`. All others are free for reuse."""
         pages = self._environment.stat()
-        return int(pages["branch_pages"] + pages["leaf_pages"] + pages["overflow_pages"]) * PAGE_BYTES
+        return int(pages["branch_pages"] + pages["leaf_pages"] + pages["overflow_pages"]) * self.page_bytes
 
     @property
     def keys(self) -> int:

@@ -36,7 +36,7 @@ from konik.cluster.store import copier
 from konik.cluster.store.copier import CHECKSUM_BYTES
 from konik.cluster.store.copy_file import Unpacker
 from konik.cluster.store.errors import SnapshotRefused, StoreError
-from konik.cluster.store.image import DATA_FILE, MAP_BYTES, PAGE_BYTES, Checkpoint, Image
+from konik.cluster.store.image import DATA_FILE, MAP_BYTES, Checkpoint, Image
 from konik.cluster.store.pages import PageFile
 from konik.cluster.store.progress import CopyProgress, Purpose
 from konik.cluster.store.reading import BackgroundRead
@@ -232,7 +232,7 @@ def adopt(directory: Path, node: str, check: Callable[[Checkpoint], None]) -> Ch
             raise SnapshotRefused("the snapshot holds no checkpoint")
         check(found)
         adopted = replace(found, node=node)
-        image.reserve(16 * PAGE_BYTES)
+        image.reserve(16 * image.page_bytes)
         image.write(adopted, {})
         return adopted
     finally:

@@ -14,7 +14,7 @@ import zstandard
 from konik.cluster.store import copier, pages, prefetch
 from konik.cluster.store.compaction import Compaction, Phase, compacting_directory
 from konik.cluster.store.errors import CorruptState, ReadStopped
-from konik.cluster.store.image import DATA_FILE, MAP_BYTES, PAGE_BYTES, Image
+from konik.cluster.store.image import DATA_FILE, MAP_BYTES, PAGE_BYTES, Checkpoint, Image
 from konik.cluster.store.snapshot import export
 
 SECRET = b"deleted!"
@@ -208,3 +208,15 @@ def test_the_long_free_list_that_a_copy_leaves_is_read_by_the_next(bench, store)
     with closing(store.image.open_pages()) as file:
         assert file.commit.free_list.depth > 1 and file.commit.free_list.overflow_pages
     check(bench, exported(bench, store), dict(store.scan(b"t", b"u")))
+
+
+@pytest.mark.parametrize("size", [4096, 16384, 32768])
+def test_a_state_from_another_machine_is_measured_in_its_own_pages(tmp_path, size):
+    empty = (pages.MetaPage(number, 2, pages.Tree(size, 8), pages.Tree(0, 0)) for number in range(2))
+    (file := tmp_path / DATA_FILE).write_bytes(b"".join(each.pack().ljust(size, b"\0") for each in empty))
+    with closing(Image(tmp_path, 1 << 20)) as image:
+        for index in range(5):
+            image.reserve(300_000 + 16 * image.page_bytes)
+            image.write(Checkpoint(b"c", "n", index, 1, 0, {}), {b"t%d" % index: bytes(300_000)})
+            image.renew()
+        assert 1_500_000 < image.occupied_bytes < image.usage().used_bytes == file.stat().st_size
