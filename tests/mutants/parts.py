@@ -18,6 +18,7 @@ LATER_FIELDS = "engine/test_later_fields.py::"
 TRANSPORT = "unit/cluster/peers/test_transport.py::"
 FILE = "unit/cluster/recovery/test_backup_file.py::"
 BACKUP = "unit/cluster/recovery/test_backup.py::"
+RECORDS = "unit/cluster/operations/test_backup_records.py::"
 COPIES = "unit/cluster/store/test_copies.py::"
 RESTORE = "unit/cluster/recovery/test_restore.py::"
 RECOVER = "unit/cluster/recovery/test_recover.py::"
@@ -640,6 +641,27 @@ _WIRE = (
 )
 
 _BACKUP = (
+    Mutant(
+        "a download is no backup",
+        "konik.cluster.operations.administration",
+        "if not request.will_report:",
+        "if True:",
+        BACKUP + "test_a_backup_counts_when_the_client_has_stored_it",
+    ),
+    Mutant(
+        "each destination has its own record",
+        "konik.statemachine.partitions.backup_records",
+        "(record.destination, record.kind) == (report.destination, report.kind)",
+        "record.kind == report.kind",
+        RECORDS + "test_one_destination_does_not_hide_another",
+    ),
+    Mutant(
+        "a predecessor's backups do not count",
+        "konik.statemachine.commands.cluster_nodes",
+        "context.txn.delete(backup_records.KEY)",
+        "pass",
+        RECORDS + "test_a_successor_inherits_no_records",
+    ),
     Mutant(
         "a backup has what was acknowledged anywhere",
         "konik.cluster.recovery.backup",

@@ -1,8 +1,10 @@
 """`konik backups`: a drill with a directory and with an object store, from the backup to a new cluster."""
 
+import json
 import os
 import re
 import subprocess
+import sys
 import time
 import urllib.request
 from collections.abc import Iterator
@@ -13,6 +15,8 @@ import pytest
 from littlehorse.model import SearchTaskDefRequest
 from moto.server import ThreadedMotoServer
 
+from konik.sdk.admin.encryption import is_encrypted
+from tests.polling import eventually
 from tests.processes.fork_server import run_konik
 from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import Cluster
@@ -93,3 +97,44 @@ def test_the_new_backup_is_kept_even_if_others_have_later_names(cluster: Cluster
     done("backup", tmp_path / "konik-29990101T000000000000Z.backup", "--server", cluster.nodes[0].client)
     said = done("backups", "take", tmp_path, "--keep", 1, "--server", cluster.nodes[0].client)
     assert [file.name for file in tmp_path.iterdir()] == [said.split(":")[0]]
+
+
+def test_an_encrypted_backup_continues_without_a_private_key_and_new_keys_get_a_base(cluster, tmp_path):
+    folder, server = tmp_path / "backups", ("--server", cluster.nodes[0].client)
+    old, new = (done("backups", "keygen", tmp_path / name).strip() for name in ("old", "new"))
+    for key, bases in ((old, 1), (new, 2)):
+        command = [sys.executable, "-m", "konik.sdk.cli", "backup", folder, "--follow", "--encrypt-to", key, *server]
+        with subprocess.Popen(command) as follower:
+            try:
+                eventually(lambda n=bases: len(list(folder.glob("base-*.backup"))) == n, "a base is stored", 90)
+                with PublishedClient(cluster.nodes[0].client) as client:
+                    client.put_task_def("kept")
+            finally:
+                follower.terminate()
+        done("backups", "take", folder, "--keep", 1, *server, KONIK_BACKUP_ENCRYPT_TO=key)
+    assert all(map(is_encrypted, folder.iterdir())) and len(list(folder.glob("konik-*"))) == 1
+    assert done("backups", "list", folder).count("restorable") == 1, "the log has a gap"
+    assert konik("backups", "verify", folder, "--key-file", tmp_path / "old", *server).returncode == 1
+    eventually(lambda: "no given key" in konik("health", "-o", "json", *server).stdout, "health has the failure", 60)
+    assert done("backups", "verify", folder, "--key-file", tmp_path / "new", *server).count("verified") == 2
+    with Cluster(tmp_path / "restored", size=1, cluster_id="new") as restored:
+        done("restore", folder, "--config", restored.nodes[0].configuration, "--key-file", tmp_path / "new")
+
+
+def test_health_names_each_failing_destination_until_it_is_forgotten(cluster: Cluster, tmp_path: Path) -> None:
+    node, good, bad = cluster.nodes[0], str(tmp_path / "good"), [str(tmp_path / "file" / each) for each in "ab"]
+    server = "--server", node.client
+    (tmp_path / "file").touch()
+    done("backups", "take", good, *server)
+    for place in bad:
+        assert konik("backups", "take", place, *server).returncode == 1
+    found = json.loads(konik("health", "-o", "json", *server).stdout)
+    messages = [each["message"] for each in found["problems"] if each["kind"] == "backup-old"]
+    assert all(place in message for place, message in zip(bad, messages, strict=True))
+    assert good in [each["destination"] for each in found["backups"] if each["restorable"]]
+    with urllib.request.urlopen(f"http://{cluster.http[node.name]}/metrics", timeout=5) as response:
+        metrics = response.read().decode()
+    assert re.findall(r'konik_backup_failed{destination="(.*?)".* 1.0', metrics) == bad
+    assert f'subject="{bad[0]}"' in metrics
+    done("backups", "forget", bad[0], *server)
+    assert "has no record of" in konik("backups", "forget", bad[0], *server).stderr

@@ -45,16 +45,15 @@ def _leader(survey: Survey) -> NodeStatus | None:
 
 
 def _of_cluster(survey: Survey) -> Iterator[Problem]:
-    """Only one node knows of a backup that an earlier release has taken, so the rule needs the word of every node."""
+    """A backup may be known only to the node that counted it, so the rule needs the word of every node."""
     statuses = [each.status for each in survey.replicas(DEFINITIONS).values()]
     if len(statuses) < len(survey.members) or not all(each.HasField("last_backup_ms") for each in statuses):
         return
     records = [record for each in statuses for record in each.backups.records]
-    times = [each.last_backup_ms for each in statuses]
-    times += (each.restorable_ms for each in records if each.kind == BackupReport.SINGLE)
+    recorded_ms = max((each.restorable_ms for each in records if each.kind == BackupReport.SINGLE), default=0)
     uptime_ms = 1000 * max(each.uptime_s for each in statuses)
     is_followed = any(each.kind == BackupReport.CONTINUOUS and each.restorable_ms for each in records)
-    if last_ms := max(times):
+    if last_ms := max(each.last_backup_ms for each in statuses) or recorded_ms:  # That node may have been replaced.
         if survey.time_ms - last_ms > AGE_MS_MAX:
             yield kinds.BACKUP_OLD(f"the last backup was taken at {timestamp(last_ms)}")
     elif uptime_ms > AGE_MS_MAX:

@@ -13,6 +13,7 @@ import pytest_asyncio
 from google.protobuf.message import Message
 
 from konik.api.pb.cluster_pb2 import BackupPart, BackupRequest
+from konik.api.pb.continuous_backup_pb2 import BackupReport
 from konik.api.pb.enums_pb2 import TASK_TIMEOUT
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest
 from konik.api.pb.ids_pb2 import ExternalEventDefId, TaskDefId
@@ -234,6 +235,17 @@ async def test_a_download_resumes_at_any_offset(
     assert names(file, tmp_path / NEW) == {"first"} and not node.status().last_backup_ms
     await parts(admin, resume_id=head.resume_id, offset=len(content), release=True)
     await until(lambda: not node.status().transfers)
+    assert node.status().last_backup_ms
+
+
+@pytest.mark.parametrize("is_compressed", [False, pytest.param(True, marks=pytest.mark.slow)])
+async def test_a_backup_counts_when_the_client_has_stored_it(node: Replica, is_compressed: bool) -> None:
+    head, *_ = await parts(admin := gateway(node), accepts_compression=is_compressed, will_report=True)
+    if is_compressed:
+        await parts(admin, resume_id=head.resume_id, offset=head.description.size, release=True, will_report=True)
+    await admin.report_backup(BackupReport(destination="/a", problem="403"))
+    assert not node.status().last_backup_ms
+    await admin.report_backup(BackupReport(destination="/a", restorable_ms=head.description.time_ms))
     assert node.status().last_backup_ms
 
 

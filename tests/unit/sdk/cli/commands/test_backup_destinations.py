@@ -5,7 +5,7 @@ import itertools
 import os
 import signal
 from types import SimpleNamespace
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from typer.testing import CliRunner
@@ -39,6 +39,7 @@ def cluster_b(monkeypatch):
         return taken
 
     monkeypatch.setattr(backup, "take_backup", take_backup)
+    monkeypatch.setattr(backup, "send_report", AsyncMock())
 
 
 @pytest.mark.parametrize("url", [None, "memory:///"])
@@ -103,3 +104,15 @@ def test_the_list_names_a_missing_base(bases, tmp_path):
 def test_fetch_points_to_restore_for_a_continuous_backup(tmp_path):
     write(tmp_path, [15], log(10, 20))
     assert f"konik restore {tmp_path}" in konik("backups", "fetch", tmp_path, tmp_path / "file", code=1).stderr
+
+
+@pytest.mark.parametrize("keep", ["14", "90", "3599", "1e2"])
+def test_a_small_number_to_keep_needs_its_unit(keep, tmp_path):
+    assert "has no unit" in konik("backup", tmp_path, "--follow", "--keep", keep, *SERVER, code=2).stderr
+
+
+@pytest.mark.parametrize(("keep", "seconds"), [("90s", 90), ("00:01:30", 90), ("3600", 3600)])
+def test_other_durations_to_keep_are_accepted(keep, seconds, tmp_path, monkeypatch):
+    monkeypatch.setattr(backup, "Archiver", made := Mock(return_value=AsyncMock()))
+    konik("backup", tmp_path, "--follow", "--keep", keep, *SERVER)
+    assert made.call_args.kwargs["keep_s"] == seconds

@@ -1,0 +1,25 @@
+"""What a report about a backup tells the cluster."""
+
+import pytest
+
+from konik.api.pb.continuous_backup_pb2 import BackupReport
+from konik.sdk.admin.backup_reports import backup_report, destination_name
+from konik.statemachine import admission
+
+
+@pytest.mark.parametrize(
+    "url", ["s3://b/p/", "s3://key:secret@b/p", "s3://key:secret/secret@b/p", "s3://b/p?sig=secret", "s3://b/p#secret"]
+)
+def test_a_report_has_no_credentials(url):
+    report = backup_report(BackupReport.SINGLE, url, problem=f"PUT {url} was refused")
+    assert report.destination == "s3://b/p" and "secret" not in report.problem and "was refused" in report.problem
+
+
+def test_a_directory_has_one_name(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    assert set(map(destination_name, ["a", "./a/", f"file://{tmp_path}/a"])) == {str(tmp_path / "a")}
+
+
+def test_a_long_report_is_shortened_to_what_the_cluster_admits():
+    report = backup_report(BackupReport.SINGLE, "/\udcff" + "€" * 999, problem="€" * 999)
+    assert admission.read(BackupReport, report.SerializeToString()) == report
