@@ -234,6 +234,9 @@ comparison: comparison-setup ## Write the table in docs/comparison.md; needs a s
 benchmark-state: setup ## Measure backups, snapshots and splits of a state larger than memory; needs root; OPTIONS=--help
 	$(V)/python -m scripts.benchmark_state $(OPTIONS)
 
+benchmark-encryption: setup ## Compare the CPU time of encrypted and plain backups; OPTIONS=--help
+	$(V)/python -m scripts.benchmark_encryption $(OPTIONS)
+
 benchmark-inbox: setup ## Compare a page of an inbox among 100 and among 100,000 open forms; OPTIONS=--help
 	$(V)/python -m scripts.benchmark_inbox $(OPTIONS)
 

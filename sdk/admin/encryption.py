@@ -79,7 +79,9 @@ def public_keys(written: Iterable[str]) -> list[str]:
 class PrivateKeys:
     """The keys in some files, one on each line. Raises SettingError and OSError."""
 
-    def __init__(self, files: Iterable[Path] = ()) -> None:
+    def __init__(self, files: Sequence[Path] = ()) -> None:
+        if any("AGE-SECRET-KEY-1" in str(file) for file in files):  # The error for a missing file would print it.
+            raise SettingError("--key-file takes the path of a file, and not the key itself")
         self._keys = [key for file in files for key in _keys_in(file)]
 
     def decrypt(self, source: Path, target: Path, progress: Callable[[int, int], None] = lambda *_: None) -> None:
@@ -104,8 +106,6 @@ class PrivateKeys:
 
 
 def _keys_in(file: Path) -> list[object]:
-    if str(file).upper().startswith("AGE-SECRET-KEY-1"):
-        raise SettingError("--key-file takes the path of a file, and not the key itself")
     age, lines = _age(), map(str.strip, file.read_text("utf-8-sig", "replace").splitlines())
     try:
         keys = [age.x25519.Identity.from_str(line) for line in lines if line and not line.startswith("#")]

@@ -642,6 +642,20 @@ _WIRE = (
 
 _BACKUP = (
     Mutant(
+        "a failure of the last encrypted write is raised",
+        "konik.sdk.admin.encryption",
+        "    sink.check()\n    encrypted.result()",
+        "    encrypted.result()",
+        "unit/sdk/admin/test_encryption.py::test_a_full_disk_fails_the_writer",
+    ),
+    Mutant(
+        "a damaged encrypted file is noticed without a key",
+        "konik.sdk.admin.encryption",
+        " or header.crc != crc",
+        "",
+        "unit/sdk/admin/test_encryption.py::test_damage_is_found_without_a_key",
+    ),
+    Mutant(
         "a download is no backup",
         "konik.cluster.operations.administration",
         "if not request.will_report:",

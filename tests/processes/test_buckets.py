@@ -1,6 +1,7 @@
 """Backups in a bucket, against a local S3 mock behind a link that can be slow, stall or break."""
 
 import random
+import re
 import socket
 import time
 from contextlib import suppress
@@ -91,6 +92,26 @@ def test_a_listing_has_all_pages_and_nothing_from_deeper_or_similar_prefixes(sto
     assert place("s3://transfers/konik").names() == place("s3://transfers/konik/").names() == NAMES[:5]
     assert place("s3://transfers/konik/staging").names() == [NAMES[5]]
     assert place("s3://transfers").names() == []
+
+
+def test_a_subdirectory_is_a_location_of_its_own(store, link, tmp_path):
+    for top in map(place, ("s3://transfers/nested", str(tmp_path / "nested"))):
+        inner = top.within("a").within("b")
+        assert top.within("a").folders() == inner.names() == []
+        for name in NAMES[:3]:
+            with inner.new(name) as file:
+                file.write_bytes(b"xy")
+        inner.remove(NAMES[2])
+        assert list(inner.scan(re.compile(".*"), NAMES[0])) == [NAMES[1]] and inner.first_bytes(NAMES[0], 1) == b"x"
+        assert top.within("a").folders() == ["b"] and top.names() == []
+
+
+def test_a_key_that_obstore_refuses_does_not_matter_in_a_subdirectory(store, link, monkeypatch):
+    monkeypatch.setenv("MOTO_S3_DEFAULT_MAX_KEYS", "2")
+    monkeypatch.setattr(backup_locations, "PAGE_SIZE", 2)
+    for key in (*NAMES[:3], "other/a//b"):
+        store[0].put_object(Bucket="transfers", Key=f"odd/{key}", Body=b"x")
+    assert place("s3://transfers/odd").names() == NAMES[:3]
 
 
 def test_transfers_may_take_longer_than_any_timeout_and_report_progress(link, monkeypatch, tmp_path):

@@ -195,6 +195,7 @@ async def test_a_ledger_is_restored_to_random_times(restores, tmp_path, monkeypa
         for later in catalogue().bases[1:]:
             place(BUCKET).remove(base_name(later))
         await restore(tmp_path / "last", last_ms, times, size=2)
+        assert "verified" in done("backups", "verify", BUCKET)
 
         lost = catalogue().segments[-2]
         place(BUCKET).remove(lost.name)

@@ -1,0 +1,100 @@
+"""`konik backups verify`, on plain, encrypted and mixed backups of three real partitions."""
+
+import json
+import shutil
+import tempfile
+from unittest.mock import AsyncMock
+
+import pytest
+
+from konik.api.cli.restores import restore_node
+from konik.sdk.admin.continuous_backup.catalogue import shown
+from konik.sdk.admin.continuous_backup.segment_file import SegmentFile
+from konik.sdk.admin.encryption import MissingKey
+from konik.sdk.cli import backup_verification
+from tests.unit.cluster.recovery.test_replay import catalogue
+from tests.unit.cluster.recovery.test_replay import folder as folder
+from tests.unit.cluster.recovery.test_replay import new as new
+from tests.unit.cluster.recovery.test_replay import recorded as recorded
+from tests.unit.sdk.admin.test_encryption import encrypted
+from tests.unit.sdk.cli.commands.test_backup_destinations import SERVER, konik
+
+SINGLE = "konik-20200101T000000000000Z.backup"
+
+
+@pytest.fixture(autouse=True)
+def reports(monkeypatch, tmp_path):
+    """Returns what was reported. Also checks that nothing stays in TMPDIR."""
+    (scratch := tmp_path / "scratch").mkdir()
+    monkeypatch.setattr(tempfile, "tempdir", str(scratch))
+    monkeypatch.setattr(backup_verification, "send_report", sent := AsyncMock())
+    yield lambda: [call.args[1] for call in sent.call_args_list]
+    assert not list(scratch.iterdir())
+
+
+def verified(*arguments):
+    return list(map(json.loads, konik("backups", "verify", *arguments, "-o", "json").stdout.splitlines()))
+
+
+def failure(*arguments):
+    return konik("backups", "verify", *arguments, code=1).stderr
+
+
+def encrypt(key_file, *paths):
+    public = konik("backups", "keygen", key_file).stdout.strip()
+    for path in paths:
+        label = SegmentFile(path).cut.SerializeToString() if path.suffix == ".segment" else b""
+        path.write_bytes(encrypted(path.read_bytes(), public, label=label))
+    return "--key-file", key_file
+
+
+def test_both_kinds_of_backup_are_verified_and_reported(folder, reports):
+    shutil.copy(next(folder.glob("base-*")), folder / SINGLE)
+    continuous, single = verified(folder, *SERVER)
+    assert (continuous["runs"], continuous["time"]) == (3, shown(catalogue(folder).end_ms))
+    assert (single["runs"], single["name"]) == (0, SINGLE)
+    assert [(each.restorable_ms, each.problem) for each in reports()] == [(catalogue(folder).end_ms, "")]
+
+
+def test_a_failure_is_reported_and_an_earlier_time_does_not_clear_it(recorded, folder, reports):
+    (folder / (name := catalogue(folder).segments[-1].name)).write_bytes(b"")
+    assert f"{name} is damaged" in failure(folder, *SERVER)
+    assert "with 1 run\n" in konik("backups", "verify", folder, "--to", shown(recorded.times[0]), *SERVER).stdout
+    (report,) = reports()
+    assert name in report.problem and not report.restorable_ms
+
+
+def test_what_cannot_be_restored_fails(folder, tmp_path, reports):
+    base = next(folder.glob("base-*"))
+    base.write_bytes(base.read_bytes()[:-1])
+    assert "is truncated" in failure(folder) and "is truncated" in failure(base)
+    base.unlink()
+    assert "has no base" in failure(folder) and "No such file" in failure(base)
+    assert "there are no backups" in failure(tmp_path)
+    assert reports() == []
+
+
+def test_a_chain_may_mix_plain_files_and_keys(folder, new, tmp_path):
+    before, last = (folder / each.name for each in catalogue(folder).segments[-2:])
+    first, second = encrypt(tmp_path / "a", before, *folder.glob("base-*")), encrypt(tmp_path / "b", last)
+    stored = {path: path.read_bytes() for path in folder.iterdir()}
+    assert "is encrypted; name" in failure(folder) and f"no given key opens {last.name}" in failure(folder, *first)
+    assert verified(folder, *first, *second)[0]["runs"] == 3
+    assert stored == {path: path.read_bytes() for path in folder.iterdir()}
+    last.write_bytes(stored[last][:-1])
+    assert f"{last.name} is damaged. To restore" in failure(folder, *first, *second)
+
+
+def test_a_restore_of_an_encrypted_file_leaves_no_plain_copy(folder, new, tmp_path):
+    encrypt(key := tmp_path / "key", base := next(folder.glob("base-*")))
+    with pytest.raises(MissingKey):
+        restore_node(new, str(base), None, paused=False)
+    assert not new.data_dir.exists()
+    restore_node(new, str(base), None, paused=False, key_files=[key])
+    assert not list(new.data_dir.rglob("*.backup*"))
+
+
+def test_a_key_file_is_private_and_never_replaced(tmp_path):
+    encrypt(key := tmp_path / "key")
+    assert key.stat().st_mode & 0o777 == 0o600
+    assert "already exists" in konik("backups", "keygen", key, code=2).stderr
