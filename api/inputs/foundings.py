@@ -14,9 +14,9 @@ def predates_foundings(label: Label) -> bool:
 
 def is_same_cluster(stored: Label, current: Label) -> bool:
     """Whether the cluster of `current` has written the file with the label `stored`."""
-    if stored.founding.id:
-        return stored.founding.id == current.founding.id
-    return stored.cluster_id == current.cluster_id and predates_foundings(current)
+    if stored.cluster_id != current.cluster_id:
+        return False
+    return stored.founding.id == current.founding.id if stored.founding.id else predates_foundings(current)
 
 
 def refusal(stored: Label, current: Label) -> str:

@@ -37,7 +37,7 @@ IDLE_CUT_EVERY_S: Final = 20.0
 """An idle cluster gets cuts too. Otherwise neither the health check nor a listing could tell it from a dead backup."""
 RETRY_S = 0.5
 RETRY_S_MAX: Final = 20.0
-"""The pause doubles while the destination fails. It stays well below `QUIET_S`."""
+"""The pause doubles while the destination fails. It stays below half of `QUIET_S`."""
 SILENCE_S_MIN, SILENCE_S_MAX = 4.0, 64.0
 """How long a server may send nothing. It starts short to leave a frozen node, and doubles for a slow cluster."""
 FINISH_S: Final = 6.0
@@ -101,12 +101,16 @@ class _Target:
     """None at the start of a backup, and after a gap."""
 
     @property
-    def must_wait(self) -> bool:
-        return self.is_claim and not self.watch.is_quiet
+    def may_store_log(self) -> bool:
+        return not self.is_claim or self.watch.may_claim
+
+    @property
+    def may_store_base(self) -> bool:
+        return not self.is_claim or self.watch.is_quiet
 
     @property
     def problem(self) -> str:
-        return WAITING if self.must_wait else self.watch.conflict
+        return self.watch.conflict if self.may_store_base else WAITING
 
     @property
     def may_prune(self) -> bool:
@@ -270,12 +274,12 @@ class Archiver:
         self._refusal = ""
         if folder != self._target.folder:
             self._target, self._restorable_ms = await asyncio.to_thread(self._open, folder), 0
-        return self._target.log is None and not self._target.must_wait
+        return self._target.log is None and self._target.may_store_log
 
     async def _wait_for_takeover(self) -> None:
         self._note(WAITING)
         self._target.log = None  # The next cut is admitted again, because the owner may change meanwhile.
-        while self._target.must_wait:
+        while not self._target.may_store_log:
             await send_report(self._client, self._report(), self._note)
             await asyncio.sleep(CUT_EVERY_S)
 
@@ -289,7 +293,7 @@ class Archiver:
         servers, silence_s, backoff_s = self._client.servers, SILENCE_S_MIN, CUT_EVERY_S
         address = servers.addresses[0]
         while True:
-            if self._target.must_wait:
+            if not self._target.may_store_log:
                 await self._wait_for_takeover()
             started, pause_s = monotonic(), RETRY_S
             try:
@@ -342,10 +346,11 @@ class Archiver:
         restorable_ms = (
             0 if log is None or log.base is None or not self._target.watch.is_current else log.latest.time_ms
         )
+        is_due = self._stored_at is None or monotonic() - self._stored_at >= IDLE_CUT_EVERY_S
         request = ReadSegmentRequest(
             after=None if log is None else log.latest,
             restorable_ms=restorable_ms,
-            even_if_idle=self._stored_at is None or monotonic() - self._stored_at >= IDLE_CUT_EVERY_S,
+            even_if_idle=is_due or self._target.is_claim,
             checks_founding=True,
             report=self._report(restorable_ms),
         )
@@ -354,10 +359,10 @@ class Archiver:
             # The names order the cuts by time, so a second one in a millisecond is left to the next segment.
             if cut is None or cut.time_ms <= request.after.time_ms or (log is None and not await self._admit(cut)):
                 return
-            target, started = self._target, monotonic()
+            target = self._target
             await self._put(Span(request.after.time_ms or cut.time_ms, cut.time_ms).name, file, progress, address)
-        if log is None and monotonic() - started > LOOK_EVERY_S:
-            target.watch.restart()  # A store that takes no writes silences the owner too.
+        if log is None and target.is_claim:
+            target.watch.on_claim()
         if target.is_empty and target.folder == TOP and cut.founding.id:
             await asyncio.to_thread(owners.confirm_first, self._place, cut)
         if self._stored_at is None or target.is_empty:
@@ -393,7 +398,7 @@ class Archiver:
         while True:
             await self._has_new_segment.wait()
             self._has_new_segment.clear()
-            if (log := (target := self._target).log) is None or target.must_wait:
+            if (log := (target := self._target).log) is None or not target.may_store_base:
                 continue
             if monotonic() >= check_at:
                 check_at = monotonic() + min(PRUNE_EVERY_S, self._keep_s)
@@ -425,7 +430,7 @@ class Archiver:
             )
             if not is_same_cluster(before, taken):
                 raise NotStored(f"{taken.node} of cluster {taken.cluster_id} does not belong to the log's cluster")
-            if target.is_claim and (target.must_wait or target.log is not log):
+            if target.is_claim and (not target.may_store_base or target.log is not log):
                 raise NotStored("the takeover of the destination was interrupted")
             name = base_name(taken.time_ms)
             await asyncio.to_thread(target.place.put, name, file, self._progress("storing the base"))

@@ -113,11 +113,15 @@ def confirm_first(destination: Place, cut: Cut) -> None:
 
 
 def expired(destination: Place, owner: Folder, oldest_ms: int) -> Iterator[tuple[Place, str]]:
-    """Yields the files of an owner and its predecessors that no time from `oldest_ms` on needs."""
+    """Yields the files of an owner, its predecessors and abandoned claims that no time from `oldest_ms` on needs."""
     is_superseded = False
-    for place in (each.of(destination) for each in reversed(folders(destination)) if each <= owner):
-        with listing(place) as files:
-            yield from ((place, name) for name in files.expired(oldest_ms, is_superseded=is_superseded))
+    for folder in reversed(folders(destination)):
+        with listing(place := folder.of(destination)) as files:
+            if folder > owner and any(files.bases()):
+                return
+            yield from (
+                (place, each) for each in files.expired(oldest_ms, is_superseded=is_superseded or folder > owner)
+            )
             is_superseded = is_superseded or any(files.bases(oldest_ms))
 
 

@@ -11,7 +11,12 @@ import grpc
 import pytest
 
 from konik.api.cli.restores import restore_node
-from konik.api.pb.continuous_backup_pb2 import ForgetContinuousBackupRequest, ReadSegmentRequest, ResumeClusterRequest
+from konik.api.pb.continuous_backup_pb2 import (
+    ForgetContinuousBackupRequest,
+    ReadSegmentRequest,
+    ResumeClusterRequest,
+    SegmentPart,
+)
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.cluster.data_directory import has_data_directory
@@ -19,7 +24,7 @@ from konik.cluster.operations.administration import Administration
 from konik.cluster.recovery import backup_file, replay
 from konik.sdk import Workflow
 from konik.sdk.admin.backup_locations import Directory
-from konik.sdk.admin.continuous_backup import archiver
+from konik.sdk.admin.continuous_backup import archiver, owners, watch
 from konik.sdk.admin.continuous_backup.catalogue import NAMES, Catalogue, NotRestorable, base_name, shown
 from konik.sdk.admin.continuous_backup.segment_file import SegmentFile, SegmentWriter
 from konik.sdk.cli.errors import UsageError
@@ -207,7 +212,11 @@ async def test_the_log_continues_during_a_base_and_the_old_base_expires(old, fol
 @pytest.mark.parametrize("cause", ["another log", "a lost segment"])
 async def test_a_gap_starts_a_new_base(old, folder, new, cause):
     if cause == "another log":
-        shutil.rmtree(old.data_dir)
+        path = folder / catalogue(folder).segments[-1].name
+        cut = SegmentFile(path).cut
+        cut.partitions[0].entry_digest = b"another"
+        with path.open("wb") as file, closing(SegmentWriter(file)) as writer:
+            writer.add(SegmentPart(cut=cut))
     else:
         (folder / catalogue(folder).segments[-2].name).unlink()
     async with running(old) as replicas, following(replicas, folder):
@@ -215,3 +224,29 @@ async def test_a_gap_starts_a_new_base(old, folder, new, cause):
         await next_cut(folder, replicas)
     assert len(catalogue(folder).periods()) == 2
     restore_node(new, str(folder), None, paused=False)
+
+
+@pytest.mark.slow
+@pytest.mark.asyncio
+async def test_an_empty_namesake_neither_continues_a_log_nor_counts_it(old, folder):
+    shutil.rmtree(old.data_dir)
+    after = SegmentFile(folder / catalogue(folder).segments[-1].name).cut
+    async with running(old) as replicas:
+        for _ in "with a founding", "as 0.5.0 wrote it":
+            with pytest.raises(Rejection, match="also named"):
+                await segment(replicas, ReadSegmentRequest(after=after, restorable_ms=after.time_ms))
+            after.ClearField("founding")
+        assert not (await Administration(replicas, old).status()).restorable_ms
+
+
+@pytest.mark.slow
+@pytest.mark.asyncio
+async def test_a_restored_cluster_continues_in_the_destination(recorded, folder, new, tmp_path, monkeypatch):
+    monkeypatch.setattr(watch, "QUIET_S", 0)
+    monkeypatch.setattr(archiver, "LOOK_EVERY_S", 0.01)
+    restore_node(new, str(folder), None, paused=False)
+    async with running(new) as replicas, following(replicas, folder, keep_s=86_400):
+        await until(lambda: len(owners.owners(Directory(folder))) == 2)
+    for name, to in (new.cluster_id, None), (OLD, shown(recorded.times[0])):
+        third = configuration(tmp_path / f"from-{name}", cluster_id="third")
+        assert f"from cluster {name} as of" in restore_node(third, str(folder), to, paused=False)

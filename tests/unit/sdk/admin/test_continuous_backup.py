@@ -1,6 +1,7 @@
 """The rules of a continuous backup: which times its files restore, which files expire, and when a base is due."""
 
 import random
+import tracemalloc
 from contextlib import closing
 from types import SimpleNamespace
 
@@ -100,6 +101,19 @@ def test_pruning_changes_no_restore_within_the_kept_period():
         assert all(after.chain(each) == before.chain(each) for each in range(oldest_ms, 71))
         assert sum(each <= oldest_ms for each in after.bases) <= 1
         assert sum(each.end_ms < min(oldest_ms, after.bases[0]) for each in after.segments) <= 1
+
+
+@pytest.mark.slow
+def test_a_listing_does_not_hold_the_names_in_memory():
+    count = 4_000
+    segments = (Span(time_ms, time_ms + 1).name for time_ms in reversed(range(count)))
+    tracemalloc.start()
+    try:
+        with listing(SimpleNamespace(scan=lambda _: segments)) as files:
+            assert files.reach_ms(0) == count and sum(1 for _ in files.expired(count + 1)) == count - 1
+        assert tracemalloc.get_traced_memory()[1] < 20 * count
+    finally:
+        tracemalloc.stop()
 
 
 def cut(seconds=0, index=100, error=0, partitions=1) -> Cut:

@@ -45,7 +45,7 @@ def cluster_b(monkeypatch):
 @pytest.mark.parametrize("url", [None, "memory:///"])
 def test_keep_counts_and_deletes_only_backups_of_the_same_cluster(url, cluster_b, tmp_path, monkeypatch):
     place = backup_locations.place(url or str(tmp_path))
-    monkeypatch.setattr(backup_locations, "place", lambda _: place)
+    monkeypatch.setattr(backup_locations, "place", lambda *_: place)
     a, b = (backup_file.head(BackupDescription(cluster_id=each)) for each in "ab")
     for day, content in enumerate([b + bytes(100_000), b, a, b[:-1], b""], 1):
         with place.new(f"konik-2020010{day}T000000000000Z.backup") as file:
@@ -116,3 +116,35 @@ def test_other_durations_to_keep_are_accepted(keep, seconds, tmp_path, monkeypat
     monkeypatch.setattr(backup, "Archiver", made := Mock(return_value=AsyncMock()))
     konik("backup", tmp_path, "--follow", "--keep", keep, *SERVER)
     assert made.call_args.kwargs["keep_s"] == seconds
+
+
+@pytest.mark.parametrize(
+    ("stored_id", "origin", "outcome"),
+    [
+        ("new", "EMPTY", "deleted"),
+        ("", "UPGRADED", "deleted"),
+        ("old", "RESTORED", "kept"),
+        ("old", "EMPTY", "also named"),
+        ("", "EMPTY", "also named"),
+    ],
+)
+def test_take_tells_clusters_of_one_name_apart(stored_id, origin, outcome, cluster_b, tmp_path, monkeypatch):
+    async def take_backup(client, file, **options):
+        file.write_bytes(backup_file.head(taken := BackupDescription(founding={"id": "new", "origin": origin})))
+        return taken
+
+    monkeypatch.setattr(backup, "take_backup", take_backup)
+    stored = tmp_path / "konik-20200101T000000000000Z.backup"
+    stored.write_bytes(backup_file.head(BackupDescription(founding={"id": stored_id})))
+    assert outcome in konik("backups", "take", tmp_path, "--keep", 1, *SERVER, code=outcome == "also named").output
+    assert (stored.exists(), len(list(tmp_path.iterdir()))) == (outcome != "deleted", 1 + (outcome == "kept"))
+
+
+def test_the_list_gives_each_time_to_one_owner(tmp_path):
+    write(tmp_path, [15], log(10, 20, 30, 40, 90))
+    for name, bases in ("2-ab", [35]), ("3-cd", []):
+        (tmp_path / "foundings" / name).mkdir(parents=True)
+        write(tmp_path / "foundings" / name, bases, log(32, 50))
+    listed = konik("backups", "list", tmp_path)
+    assert listed.stdout.splitlines() == [f"restorable from {shown(a)} to {shown(b)}" for a, b in [(15, 30), (35, 50)]]
+    assert "foundings/2-ab" in listed.stderr and "3-cd" not in listed.stderr
