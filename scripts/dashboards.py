@@ -158,7 +158,16 @@ OVERVIEW = [
         "s",
         {"{{method}}": f"topk(10, {quantile(0.99, 'rpc_seconds', 'method', ANSWERED_AT_ONCE)})"},
     ),
-    Panel("Since the last backup", "s", {"backup": f"time() - max({now('last_backup_timestamp_seconds')})"}),
+    Panel(
+        "Since the last backup",
+        "s",
+        {
+            "backup": f"time() - max({now('last_backup_timestamp_seconds')})",
+            "{{destination}} {{kind}}": (
+                f"time() - max by (destination, kind) ({now('backup_restorable_timestamp_seconds')} > 0)"
+            ),
+        },
+    ),
     Panel(
         "Until certificates end",
         "s",

@@ -390,6 +390,21 @@ tests:
         eval_time: 5m
         exp_samples: [{labels: '{alertname="KonikRunsHeld"}', value: 1}]
 
+  - name: each destination of backups has its own alert
+    interval: 1m
+    input_series:
+      - {series: 'konik_health_nodes_answered{job="konik", node="n1"}', values: '1x70'}
+      - {series: 'konik_problem{job="konik", node="n1", kind="backup-old", subject="/a"}', values: '1x70'}
+      - {series: 'konik_problem{job="konik", node="n1", kind="backup-blocked", subject="/b"}', values: '1x70'}
+      - {series: 'konik_problem{job="konik", node="n1", kind="backup-unverified", subject="/c"}', values: '1x70'}
+    promql_expr_test:
+      - expr: count by (alertname, subject) (ALERTS{alertstate="firing"})
+        eval_time: 1h5m
+        exp_samples:
+          - {labels: '{alertname="KonikBackupOld", subject="/a"}', value: 1}
+          - {labels: '{alertname="KonikProblem", subject="/b"}', value: 1}
+          - {labels: '{alertname="KonikProblem", subject="/c"}', value: 1}
+
   - name: all failed runs are rescued, and fail again
     interval: 1m
     input_series:

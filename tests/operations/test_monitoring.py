@@ -114,8 +114,8 @@ def answers(address: str, query: str) -> list[Any]:
         return list(json.load(answer)["data"]["result"])
 
 
-ONLY_IN_TROUBLE = ("certificate_expires", 'status!~"OK|CANCELLED"', "transfer_done_bytes")
-"""A cluster without certificates, where nothing fails and no transfer is running, has no answer."""
+ONLY_IN_TROUBLE = ("certificate_expires", 'status!~"OK|CANCELLED"', "transfer_done_bytes", "backup_restorable")
+"""A cluster without certificates or backups, where nothing fails and no transfer is running, has no answer."""
 
 imports = Limit("imports", concurrent=1)
 

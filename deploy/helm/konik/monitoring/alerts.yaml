@@ -293,11 +293,11 @@ groups:
           description: "`konik health` names the file. Nodes reload it without a restart."
           runbook: expired-certificate
       - alert: KonikBackupOld
-        expr: max by (namespace, job) (konik:problem{kind="backup-old"})
+        expr: max by (namespace, job, subject) (konik:problem{kind="backup-old"})
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: No backup for two days.
+          summary: "No recent backup {{ with $labels.subject }}in {{ . }}{{ else }}of cluster {{ $labels.job }}{{ end }}."
           description: Replication does not protect against a mistake that reaches all replicas.
           runbook: backup
       - alert: KonikDefect
