@@ -2,10 +2,11 @@
 
 from functools import wraps
 from itertools import cycle
+from unittest.mock import AsyncMock
 
 import pytest
 
-from konik.sdk.admin.continuous_backup import owners
+from konik.sdk.admin.continuous_backup import archiver, owners
 from tests.sim.follower.world import Cluster, World
 
 pytestmark = pytest.mark.slow
@@ -196,3 +197,10 @@ async def test_a_full_destination_is_pruned(world, restarts):
         follower.restart()
     await world.wait(420)
     assert world.store.paths - before and world.restores(cluster)
+
+
+@simulated
+async def test_a_log_without_a_base_is_not_green(world, monkeypatch):
+    monkeypatch.setattr(archiver, "write_backup", AsyncMock(side_effect=OSError("no space for the base")))
+    cluster, _ = await backed_up(world)
+    assert "has stored no base" in cluster.problems
