@@ -6,6 +6,7 @@ from konik.api.pb.continuous_backup_pb2 import BackupReport, ForgetContinuousBac
 from konik.api.pb.founding_pb2 import Founding
 from konik.cluster.operations.health import rules
 from konik.statemachine.partitions import backup_records, backups
+from konik.statemachine.rejection import Code
 from konik.testing.engine import Engine
 from tests.unit.cluster.operations.surveys import DAY_MS, NOW_MS, Sketch
 
@@ -115,3 +116,12 @@ def test_a_retired_destination_is_forgotten(engine, names, left):
 def test_a_successor_inherits_no_records(engine):
     engine.call("konik.RecordFounding", Founding(id="1", name="restored"))
     assert not backup_records.stored(engine.view).records
+
+
+def test_version_5_stores_no_reports():
+    engine, report = Engine(active_version=5), BackupReport(kind=CONTINUOUS, destination="/a", restorable_ms=1)
+    assert engine.answer("konik.BackupReport", report).code is Code.UNIMPLEMENTED
+    engine.call("konik.RecordContinuousBackup", RecordContinuousBackup(restorable_ms=1, report=report))
+    assert backups.restorable_ms(engine.view) == 1
+    engine.call("konik.ForgetContinuousBackupRequest", ForgetContinuousBackupRequest(destination="/a"))
+    assert not backups.restorable_ms(engine.view) and engine.view.get(backup_records.KEY) is None
