@@ -190,6 +190,9 @@ steady: setup ## Count elections under full load: MINUTES=30
 kubernetes: setup ## Test the chart on the cluster of KUBECONFIG, with IMAGE=REPOSITORY:TAG, BEFORE=…, EVENTS=…; WRITE=--write as above
 	$(V)/python -m tests.kubernetes.journey --image "$(IMAGE)" $(if $(BEFORE),--before "$(BEFORE)") $(if $(EVENTS),--events $(EVENTS)) $(WRITE)
 
+restore-drill: setup ## Lose a cluster on Kubernetes and restore it from a bucket: IMAGE as above; ADDRESS=this machine's, for the pods
+	$(V)/python -m tests.kubernetes.drill --image "$(IMAGE)" --address "$(ADDRESS)"
+
 machines: setup ## Run the events of `kubernetes`, without the split, on separate systemd machines
 	$(V)/python -m tests.operations.journey
 

@@ -1,4 +1,4 @@
-"""A real S3-compatible server, SeaweedFS, on the loopback interface."""
+"""A real S3-compatible server, SeaweedFS, by default on the loopback interface."""
 
 import json
 import subprocess
@@ -13,8 +13,8 @@ START_S_MAX = 90
 
 
 @contextmanager
-def s3_server(directory, bucket):
-    """Yields the address of a server with that bucket."""
+def s3_server(directory, bucket, host="127.0.0.1"):
+    """Yields the address of a server with that bucket. Only its S3 gateway listens on `host`."""
     programs.require("weed")
     keys = dict(zip(("accessKey", "secretKey"), CREDENTIALS.values(), strict=True))
     identity = {"name": "konik", "credentials": [keys], "actions": ["Admin", "Read", "Write", "List"]}
@@ -24,24 +24,28 @@ def s3_server(directory, bucket):
     command = ["weed", "server", "-s3", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-dir=.", "-s3.config=s3.json"]
     command += ["-s3.port.iceberg=0", "-master.telemetry=false", "-master.volumeSizeLimitMB=256", "-volume.max=20"]
     command += ["-volume.minFreeSpace=0", "-filer.localSocket=filer.sock", "-s3.localSocket=s3.sock"]
-    command += [f"-{flag}={port}" for flag, port in ports.items()]
+    command += [f"-s3.ip.bind={host}", *(f"-{flag}={port}" for flag, port in ports.items())]
     with (directory / "log").open("w") as log, subprocess.Popen(command, cwd=directory, stderr=log) as server:
         try:
-            url = f"http://127.0.0.1:{ports['s3.port']}"
+            url = f"http://{host}:{ports['s3.port']}"
             create_bucket(url, bucket, lambda: server.poll() is None, directory / "log")
             yield url
         finally:
             server.kill()
 
 
-def create_bucket(url, bucket, is_running, log):
+def s3_client(url):
     import boto3
     from botocore.config import Config
+
+    config = Config(retries={"max_attempts": 0})
+    return boto3.client("s3", endpoint_url=url, region_name="us-east-1", config=config, **CREDENTIALS)
+
+
+def create_bucket(url, bucket, is_running, log):
     from botocore.exceptions import BotoCoreError, ClientError
 
-    s3 = boto3.client(
-        "s3", endpoint_url=url, region_name="us-east-1", config=Config(retries={"max_attempts": 0}), **CREDENTIALS
-    )
+    s3 = s3_client(url)
 
     def create():
         assert is_running(), log.read_text()[-2000:]
@@ -51,8 +55,12 @@ def create_bucket(url, bucket, is_running, log):
     eventually(create, "the bucket is created", START_S_MAX, lambda: log.read_text()[-2000:], pause=0.5)
 
 
-def use_s3(endpoint, monkeypatch):
-    """Sets the endpoint and the credentials, so that no library looks for them elsewhere."""
+def s3_variables(endpoint):
+    """Returns the endpoint and the credentials, so that no library looks for them elsewhere."""
     settings = CREDENTIALS | {"aws_endpoint_url": endpoint, "aws_region": "us-east-1", "aws_allow_http": "true"}
-    for name, value in settings.items():
-        monkeypatch.setenv(name.upper(), value)
+    return {name.upper(): value for name, value in settings.items()}
+
+
+def use_s3(endpoint, monkeypatch):
+    for name, value in s3_variables(endpoint).items():
+        monkeypatch.setenv(name, value)

@@ -18,12 +18,12 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from tests.chaos import report
+from tests.kubernetes import readme
 from tests.kubernetes.clients import Watch, in_a_pod
 from tests.kubernetes.outside import CLIENT, Outside
 from tests.kubernetes.pods import (
     NAME,
     NAMESPACE,
-    SECONDS_MAX,
     all_ready,
     described,
     is_ready,
@@ -202,7 +202,7 @@ class Release:
         """Takes a backup and lists it, with the commands in the chart's README."""
         kubectl("apply", "--filename", "-", given=json.dumps(BACKUPS))
         self.change("upgrade", "backup.schedule=@yearly", "backup.volume.persistentVolumeClaim.claimName=backups")
-        outputs = map(_type, _shell_blocks("Backups"))
+        outputs = map(readme.run, readme.blocks("Single backups"))
         taken, listed = (re.findall(r"^konik-\w+\.backup", said, re.MULTILINE) for said in outputs)
         assert len(taken) == 1 and listed == taken, (taken, listed)
         self._backup = taken[0]
@@ -224,21 +224,9 @@ class Release:
         self.check_replicas()
 
 
-def _shell_blocks(heading: str) -> list[str]:
-    """Returns the shell blocks in a section of the chart's README, for the journey's namespace."""
-    section = (history.ROOT / CHART / "README.md").read_text().partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
-    return re.findall(r"```sh\n(.*?)```", section.replace("-n konik", f"-n {NAMESPACE}"), re.DOTALL)
-
-
-def _type(block: str) -> str:
-    """Runs a shell block, and returns its output."""
-    command = ["sh", "-ec", block]
-    return subprocess.check_output(command, cwd=history.ROOT, stdin=subprocess.DEVNULL, text=True, timeout=SECONDS_MAX)
-
-
 def _type_step(number: int) -> str:
     """Runs one of the steps that take a cluster from one partition to four, and returns its output."""
-    return _type(_shell_blocks("Partitions")[number])
+    return readme.run(readme.blocks("Partitions")[number])
 
 
 def _hold_back(pods: int) -> None:

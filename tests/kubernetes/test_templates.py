@@ -20,7 +20,8 @@ CHART = Path(__file__).parents[2] / "deploy" / "helm" / "konik"
 BACKUP = "konik-20260101T000000000000Z.backup"
 VOLUME = {"persistentVolumeClaim": {"claimName": "backups"}}
 CERT_MANAGER = {"source": "certManager", "certManager": {"nodes": {"name": "a"}, "clients": {"name": "b"}}}
-NIGHTLY = {"schedule": "@daily", "continuous": True, "place": "s3://backups/konik"}
+NIGHTLY = {"schedule": "@daily", "continuous": True, "verifySchedule": "@daily", "place": "s3://backups/konik"}
+PUBLIC_KEYS = ["age1" + 58 * letter for letter in "qp"]
 
 
 def template(values, *flags, chart=CHART):
@@ -53,6 +54,9 @@ def pods(objects):
         ({"backup": {"schedule": "@daily"}}, "Set backup.volume"),
         ({"restore": {"name": BACKUP}}, "Set backup.volume"),
         ({"backup": {"continuous": True}}, "Set backup.volume"),
+        ({"backup": {"verifySchedule": "@daily"}}, "Set backup.volume"),
+        ({"backup": NIGHTLY | {"encryptTo": PUBLIC_KEYS}}, "Set backup.keySecret"),
+        ({"backup": {"encryptTo": ["AGE-SECRET-KEY-1"]}}, "encryptTo"),
         ({"backup": NIGHTLY, "restore": {"name": "10m"}}, "does not match"),
         ({"backup": {"schedule": "@daily", "place": "file:///backups"}}, "Set backup.volume"),
         ({"backup": {"schedule": "@daily", "place": "/backups-2", "volume": VOLUME}}, "Use /backups"),
@@ -138,7 +142,7 @@ def test_a_strict_network_policy_lets_in_the_jobs_of_the_chart():
     objects = render(backup=NIGHTLY, networkPolicy={"clients": others, "monitoring": others})
     rules = objects["NetworkPolicy", "konik"]["spec"]["ingress"]
     callers = ("CronJob", "backup"), ("Job", "administrator"), ("Job", "scale-down"), ("Pod", "test")
-    for kind, name in (*callers, ("Deployment", "backup")):
+    for kind, name in (*callers, ("Deployment", "backup"), ("CronJob", "verify")):
         labels = pod(objects[kind, f"konik-{name}"])["metadata"]["labels"].items()
         matching = [
             rule for rule in rules if any(s["podSelector"]["matchLabels"].items() <= labels for s in rule["from"])
@@ -184,6 +188,32 @@ def test_a_cluster_that_is_restored_to_a_time_leaves_its_source_alone():
     assert restore["args"] == [NIGHTLY["place"], "2026-12-24T09:30:00Z"]
     assert {"name": "RESTORE_PAUSED", "value": "true"} in restore["env"]
     assert ("Deployment", "konik-backup") not in objects
+
+
+@pytest.mark.parametrize("restored", ["", BACKUP])
+def test_writers_get_the_public_keys_and_only_readers_the_private_one(restored):
+    objects = render(backup=NIGHTLY | {"encryptTo": PUBLIC_KEYS, "keySecret": "private"}, restore={"name": restored})
+    readers = []
+    for spec in (each["spec"] for each in pods(objects)):
+        keys = [each["name"] for each in spec.get("volumes", []) if "private" in each.get("secret", {}).values()]
+        for container in spec["containers"] + spec.get("initContainers", []):
+            for mount in (each for each in container.get("volumeMounts", []) if each["name"] in keys):
+                assert f"{mount['mountPath']}/backup.key" in json.dumps(container)
+                readers.append(container["command"][-1])
+    assert sorted(readers) == (["restore", "verify"] if restored else ["verify"])
+    for kind in ["CronJob"] if restored else ["CronJob", "Deployment"]:
+        [writer] = pod(objects[kind, "konik-backup"])["spec"]["containers"]
+        assert {f"--encrypt-to={key}" for key in PUBLIC_KEYS} <= set(writer["args"])
+
+
+def test_the_backup_pods_have_resources_of_their_own():
+    def limits(**given):
+        objects = render(backup=NIGHTLY | {name: {"limits": {"memory": limit}} for name, limit in given.items()})
+        owners = ("Deployment", "konik-backup"), ("CronJob", "konik-backup"), ("CronJob", "konik-verify")
+        return [pod(objects[each])["spec"]["containers"][0]["resources"]["limits"]["memory"] for each in owners]
+
+    assert limits() == ["256Mi", "256Mi", "2Gi"]
+    assert limits(resources="1Gi", verifyResources="3Gi") == ["1Gi", "1Gi", "3Gi"]
 
 
 def test_the_longest_name_fits_every_kind_of_object():

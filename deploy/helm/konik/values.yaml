@@ -70,13 +70,19 @@ backup:
   continuous: false             # runs `konik backup --follow`
   keepFor: 7d                   # how far back the continuous backup can be restored
   baseEvery: 1d                 # how often it copies the whole state
+  verifySchedule: ""            # of `konik backups verify`, such as "0 4 * * *"; empty: none
+  encryptTo: []                 # public keys from `konik backups keygen`; empty: no encryption
+  keySecret: ""                 # a Secret with the private keys as backup.key, for verifying and restoring only
+  resources: {}                 # of the pods that write backups; by default a limit of 256Mi
+  verifyResources: {}           # by default those of a node, because it replays the log
   env: []                       # for an object store: AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and so on
   volume: {}                    # such as {persistentVolumeClaim: {claimName: backups}}
-  serviceAccountName: ""        # of the backup job; by default the nodes' account, with serviceAccount.annotations
-  podLabels: {}                 # of the backup job, such as {azure.workload.identity/use: "true"}
+  serviceAccountName: ""        # of the backup pods; by default the nodes' account, with serviceAccount.annotations
+  podLabels: {}                 # of the backup pods, such as {azure.workload.identity/use: "true"}
 
 # Creates a new cluster from a backup. It needs empty volumes, and a clusterId other than that of the backup. Remove
-# this once the cluster runs, so that a new node, or one that loses its volume, joins the others.
+# this once the cluster runs, so that a new node, or one that loses its volume, joins the others. The continuous
+# backup starts only then.
 restore:
   name: ""                      # a backup that `konik backups list` shows at backup.place, or a time with its zone
   paused: false                 # no timer fires and no task starts until `konik resume --cluster`

@@ -44,6 +44,11 @@ extraObjects:
 backup:
   schedule: "@daily"
   keep: 3
+  verifySchedule: "0 4 * * *"
+  encryptTo: [age12ps9z6zgxxqkaeetmzkkzsxp6kkhq5fajjmxptc2d839lz6p5u5q89ggpt]  # an example: nobody has its private key
+  keySecret: backup-key
+  resources: {limits: {memory: 512Mi}}
+  verifyResources: {requests: {ephemeral-storage: 40Gi}, limits: {memory: 2Gi}}
   volume: {persistentVolumeClaim: {claimName: backups}}
   serviceAccountName: backups
   podLabels: {team: orders}

@@ -126,6 +126,13 @@ secret:
     - {key: tls.key, path: key.pem}
 {{- end }}
 
+{{/* The private keys of encrypted backups. Only the containers that verify and restore mount them. */}}
+{{- define "konik.backupKeyVolume" -}}
+secret:
+  secretName: {{ .Values.backup.keySecret | quote }}
+  defaultMode: 0440
+{{- end }}
+
 {{- define "konik.podSecurity" -}}
 {{- $context := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
 {{- /* OpenShift assigns the ids from the namespace's range, and rejects pods that ask for others. */}}

@@ -89,6 +89,9 @@ spec:
             # Chart 0.1.0 did not record which backup a volume was restored from.
             - {name: RESTORED_WITHOUT_RECORD, value: "true"}
             {{- end }}
+            {{- if .Values.backup.keySecret }}
+            - {name: KONIK_BACKUP_KEY_FILE, value: /etc/konik/backup-key/backup.key}
+            {{- end }}
             {{- if .Values.restore.paused }}
             - {name: RESTORE_PAUSED, value: "true"}
             {{- end }}
@@ -96,6 +99,9 @@ spec:
             {{- with .Values.backup.env }}{{ toYaml . | nindent 12 }}{{ end }}
           volumeMounts:
             {{- include "konik.nodeMounts" . | nindent 12 }}
+            {{- if .Values.backup.keySecret }}
+            - {name: backup-key, mountPath: /etc/konik/backup-key, readOnly: true}
+            {{- end }}
             {{- if .Values.backup.volume }}
             - {name: backups, mountPath: /backups, readOnly: true}
             {{- end }}
@@ -192,6 +198,9 @@ spec:
         {{- end }}
         {{- if include "konik.operatorSecret" . }}
         - name: operator-tls {{- include "konik.operatorVolume" . | nindent 10 }}
+        {{- end }}
+        {{- if and .Values.restore.name .Values.backup.keySecret }}
+        - name: backup-key {{- include "konik.backupKeyVolume" . | nindent 10 }}
         {{- end }}
         {{- if and .Values.restore.name .Values.backup.volume }}
         - name: backups

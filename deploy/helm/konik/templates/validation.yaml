@@ -1,7 +1,7 @@
 {{- /* Refuses values that would install and then fail. It renders no objects. */}}
 {{- $name := include "konik.fullname" . }}
 
-{{- if or .Values.backup.schedule .Values.backup.continuous .Values.restore.name }}
+{{- if or .Values.backup.schedule .Values.backup.continuous .Values.backup.verifySchedule .Values.restore.name }}
 {{- $path := trimPrefix "file://" .Values.backup.place }}
 {{- if not (contains "://" $path) }}
 {{- if not .Values.backup.volume }}
@@ -11,6 +11,10 @@
 {{- fail (printf "backup.place is %s, but backup.volume is mounted at /backups. Use /backups or a directory below it" $path) }}
 {{- end }}
 {{- end }}
+{{- end }}
+
+{{- if and .Values.backup.verifySchedule .Values.backup.encryptTo (not .Values.backup.keySecret) }}
+{{- fail "backup.verifySchedule needs the private key of backup.encryptTo. Set backup.keySecret, or remove the schedule and run `konik backups verify` where the key is" }}
 {{- end }}
 
 {{- /* The pods check this too, for tools that cannot look anything up. */}}
