@@ -28,6 +28,7 @@ from konik.sdk.admin.answers import is_empty, is_same_cluster, latest, votes_in
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError, Unavailable
 from konik.sdk.transport.channels import host_and_port, is_loopback
+from konik.sdk.transport.connection import certificate_problem
 from konik.sdk.transport.diagnosis import no_answer
 from konik.sdk.transport.discovery import HEALTH_CHECK
 from konik.sdk.transport.statuses import from_status
@@ -276,7 +277,7 @@ async def _no_status(client: Client, asked: _Answers) -> KonikError:
     refused = [address for address, error in errors.items() if error.code() is grpc.StatusCode.UNAVAILABLE]
     if running := list(compress(refused, await asyncio.gather(*(_is_running(client, each) for each in refused)))):
         return NoStatus(running)
-    why = await no_answer(list(asked), encrypted=client.is_encrypted)
+    why = await no_answer(list(asked), encrypted=client.is_encrypted, expired=certificate_problem(client))
     return Unavailable("Status", grpc.StatusCode.UNAVAILABLE, why)
 
 

@@ -14,7 +14,7 @@ from konik.api.pb.version_pb2 import LittleHorseVersion
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.client import environment
 from konik.sdk.errors import DeadlineExceeded, KonikError, TokenError, Unavailable
-from konik.sdk.transport.connection import SERVICE, Connection
+from konik.sdk.transport.connection import SERVICE, Connection, certificate_problem
 from konik.sdk.transport.diagnosis import no_answer
 
 Answer = TypeVar("Answer")
@@ -96,4 +96,4 @@ async def _diagnose(client: Connection) -> str:
     for address, is_up in zip(addresses, await asyncio.gather(*map(answers, addresses)), strict=True):
         if is_up:
             return f"{address} answers, but no leader could be reached within {ANSWER_S:g} s; check `konik status`"
-    return await no_answer(addresses, encrypted=client.is_encrypted)
+    return await no_answer(addresses, encrypted=client.is_encrypted, expired=certificate_problem(client))

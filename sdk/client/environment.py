@@ -21,7 +21,7 @@ import grpc
 
 from konik.sdk.errors import SettingError
 from konik.sdk.transport.channels import address_of
-from konik.sdk.transport.pem import channel_credentials
+from konik.sdk.transport.credentials import FileCredentials
 from konik.sdk.transport.tokens import ClientCredentials, Token, TokenFile
 
 SERVERS, CERTIFICATES, TOKEN = "KONIK_SERVERS", "KONIK_CERTIFICATES", "KONIK_TOKEN"
@@ -45,7 +45,8 @@ def from_environment(variables: Mapping[str, str] = os.environ) -> Settings:
     """Returns a client's settings from environment variables: `Client(**from_environment())`.
 
     It reads the variables of LittleHorse's clients, such as `LHC_API_HOST` and `LHC_CA_CERT`, and Konik's own, such as
-    `KONIK_SERVERS`. Raises SettingError if they conflict, and OSError if a file cannot be read.
+    `KONIK_SERVERS`. Raises SettingError if they conflict, and OSError if a file cannot be read. A client with these
+    settings reloads its certificates when their files change.
     """
     given = {name: value.strip() for name, value in variables.items() if value.strip()}  # a file may have left a CR
     if directory := given.get(CERTIFICATES):
@@ -72,7 +73,7 @@ def _in_directory(directory: Path) -> dict[str, str]:
 
 def _credentials(given: Mapping[str, str]) -> grpc.ChannelCredentials:
     _require_all(given, (CERTIFICATE, KEY))
-    return channel_credentials(given.get(CA_CERTIFICATE), given.get(CERTIFICATE), given.get(KEY))
+    return FileCredentials(given.get(CA_CERTIFICATE), given.get(CERTIFICATE), given.get(KEY))
 
 
 def _token(given: Mapping[str, str], *, encrypted: bool) -> Token | None:

@@ -41,6 +41,7 @@ from konik.sdk.clock import Clock, SystemClock, seconds
 from konik.sdk.errors import SettingError, TokenError
 from konik.sdk.transport import sizes
 from konik.sdk.transport.channels import listed
+from konik.sdk.transport.credentials import FileCredentials
 from konik.sdk.transport.discovery import CLUSTER, HEALTH_CHECK, Discovery
 from konik.sdk.transport.failover import ELSEWHERE, FailedTry, Metadata, Pause, Servers, Success, Try, attempts
 from konik.sdk.transport.metadata_alias import also_a_tuple
@@ -282,7 +283,7 @@ class Connection:
                 if is_lost and identity and not repeatable:
                     message = f"no node has answered: {outcome.message}"
                     outcome = replace(outcome, code=grpc.StatusCode.DEADLINE_EXCEEDED, message=message)
-                step = policy.send(outcome)
+                step = policy.send(explained(self, outcome))
                 continue
             if outcome.leader is not None:
                 self._servers.leads(outcome.leader, self._clock.monotonic())
@@ -410,6 +411,19 @@ class _Route(NamedTuple):
 def discovery_of(connection: Connection) -> Discovery:
     """For the SDK's streams, which do not go through `call`."""
     return connection._discovery
+
+
+def certificate_problem(connection: Connection) -> str | None:
+    """Names a certificate in the client's files that is not valid now, or returns None."""
+    credentials = connection._credentials
+    return credentials.problem() if isinstance(credentials, FileCredentials) else None
+
+
+def explained(connection: Connection, failure: FailedTry) -> FailedTry:
+    """Adds an expired certificate to a failure to connect, which gRPC reports only as a closed socket."""
+    if failure.code in ELSEWHERE and not failure.is_answer and (problem := certificate_problem(connection)):
+        return replace(failure, message=f"{problem} ({failure.message})")
+    return failure
 
 
 async def _read_all(call: Any, on_message: Callable[[bytes], None]) -> bytes:

@@ -10,20 +10,24 @@ import ssl
 from collections.abc import Sequence
 
 from konik.sdk.transport.channels import host_and_port, proxy_to
+from konik.sdk.transport.pem import validity_problems
 
 STEP_MAX_S = 2.0
 
 
-async def no_answer(addresses: Sequence[str], *, encrypted: bool) -> str:
-    """Returns a message that says why each server does not respond. `encrypted` is whether the client uses TLS."""
-    found = await asyncio.gather(*(asyncio.to_thread(_cause, address, encrypted) for address in addresses))
+async def no_answer(addresses: Sequence[str], *, encrypted: bool, expired: str | None = None) -> str:
+    """Returns a message that says why each server does not respond.
+
+    `encrypted` is whether the client uses TLS, and `expired` is its `certificate_problem`.
+    """
+    found = await asyncio.gather(*(asyncio.to_thread(_cause, address, encrypted, expired) for address in addresses))
     silent: dict[str, list[str]] = {}
     for address, cause in zip(addresses, found, strict=True):
         silent.setdefault(cause, []).append(address)
     return "no answer from " + ", ".join(f"{', '.join(those)} ({cause})" for cause, those in silent.items())
 
 
-def _cause(address: str, encrypted: bool) -> str:
+def _cause(address: str, encrypted: bool, expired: str | None) -> str:
     host, port = host_and_port(address)
     if (proxy := proxy_to(address)) is not None:
         return f"the proxy in {proxy} cannot reach it; to connect directly, add the host to no_proxy"
@@ -37,13 +41,15 @@ def _cause(address: str, encrypted: bool) -> str:
         return f"the host cannot be reached: {error.strerror or 'timed out'}; check the host and any firewall"
     try:
         with connection:
-            speaks_tls = _speaks_tls(connection)
+            speaks_tls, certificate = _handshake(connection)
     except TimeoutError:
         return "it accepts connections but says nothing; the node may be frozen or overloaded"
     except OSError:
         return "it closes connections without an answer; check the port, and that a node runs behind any load balancer"
     if encrypted and speaks_tls:
-        return "the TLS handshake fails; check the certificates and the CA that signed them"
+        causes = [expired, *(f"its certificate {why}" for why in validity_problems(certificate) if why)]
+        named = ", and ".join(filter(None, causes))
+        return f"the TLS handshake fails; {named or 'check the certificates and the CA that signed them'}"
     if encrypted:
         return "it does not speak TLS, and this client was given certificates"
     if speaks_tls:
@@ -51,15 +57,16 @@ def _cause(address: str, encrypted: bool) -> str:
     return "it did not answer as a Konik node; check that this is the client port and that the node is running"
 
 
-def _speaks_tls(connection: socket.socket) -> bool:
-    """Raises OSError if the server sends nothing, which shows neither."""
+def _handshake(connection: socket.socket) -> tuple[bool, bytes | None]:
+    """Returns whether the server speaks TLS, and its certificate as PEM. Raises OSError if it sends nothing."""
     context = ssl.create_default_context()
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     context.set_alpn_protocols(["h2"])
     try:
-        context.wrap_socket(connection).close()
+        with context.wrap_socket(connection) as secured:
+            shown = secured.getpeercert(binary_form=True)
     except (ssl.SSLEOFError, ssl.SSLZeroReturnError):
         raise
     except ssl.SSLError as error:
-        return "ALERT" in (error.reason or "")  # Only TLS can refuse a handshake with an alert.
-    return True
+        return "ALERT" in (error.reason or ""), None  # Only TLS can refuse a handshake with an alert.
+    return True, shown and ssl.DER_cert_to_PEM_cert(shown).encode()

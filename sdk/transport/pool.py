@@ -26,6 +26,7 @@ import grpc.aio
 from konik.sdk.errors import KonikError
 from konik.sdk.transport import native_threads
 from konik.sdk.transport.channels import open_channel
+from konik.sdk.transport.credentials import FileCredentials
 
 SHUTDOWN_S_MAX = 1.0
 """How long a fork waits for gRPC's threads to exit. They stay if another library has a channel open."""
@@ -42,12 +43,35 @@ FORKED_WHILE_IN_USE = (
 )
 
 
+class _ServerChannels:
+    """The channels of one event loop to one server. A channel cannot change its credentials, so a renewal adds one."""
+
+    def __init__(self, address: str, credentials: grpc.ChannelCredentials | None) -> None:
+        self._address, self._credentials = address, credentials
+        self._current = open_channel(address, credentials)
+        self.all = [self._current]
+        """The last has the latest credentials. The others finish their calls, and gRPC disconnects them when idle."""
+
+    def current(self, credentials: grpc.ChannelCredentials | None) -> grpc.aio.Channel:
+        """A working connection stays in use until the server has accepted the renewed credentials."""
+        if credentials is not self._credentials:
+            self._credentials = credentials
+            self.all.append(open_channel(self._address, credentials))
+        if (latest := self.all[-1]) is not self._current:
+            ready = grpc.ChannelConnectivity.READY
+            if latest.get_state(try_to_connect=True) is ready or self._current.get_state() is not ready:
+                self._current = latest
+            # They are dropped and not closed, because a program may have kept one from `Client.channel`.
+            self.all[:-1] = [each for each in self.all[:-1] if each.get_state() is ready]
+        return self._current
+
+
 class ChannelPool:
     """The channels of one client. A channel works in one event loop only, so each loop has its own."""
 
     def __init__(self, credentials: grpc.ChannelCredentials | None) -> None:
         self._credentials = credentials
-        self._channels: dict[asyncio.AbstractEventLoop, dict[str, grpc.aio.Channel]] = {}
+        self._channels: dict[asyncio.AbstractEventLoop, dict[str, _ServerChannels]] = {}
         self._callers: set[asyncio.Task[Any] | None] = set()
         """The tasks that are inside `in_use`."""
         self._borrowers: WeakSet[asyncio.Task[Any]] = WeakSet()
@@ -68,14 +92,16 @@ class ChannelPool:
             if loop not in self._channels:
                 self.close_now([known for known in self._channels if known.is_closed()])
             channels = self._channels.setdefault(loop, {})
+            given = self._credentials
+            credentials = given.current() if isinstance(given, FileCredentials) else given
             if address not in channels:
                 logging.getLogger("asyncio").addFilter(_is_worth_logging)
                 native_threads.prepare_grpc()
                 _PROCESS.has_used_grpc = True
                 with nullcontext() if _PROCESS.has_configured_grpc else _fork_handlers_off_in_a_worker():
-                    channels[address] = open_channel(address, self._credentials)
+                    channels[address] = _ServerChannels(address, credentials)
                 _PROCESS.has_configured_grpc = True
-            return channels[address]
+            return channels[address].current(credentials)
 
     @contextmanager
     def in_use(self) -> Generator[None]:
@@ -93,7 +119,7 @@ class ChannelPool:
         """Closes the running loop's channels."""
         with _PROCESS.lock:
             channels = self._channels.pop(asyncio.get_running_loop(), {})
-        await _close(channels.values())
+        await _close(channel for server in channels.values() for channel in server.all)
 
     def close_now(self, loops: Iterable[asyncio.AbstractEventLoop] | None = None) -> None:
         """Closes the idle channels of these loops, or of all, without their help. A dropped channel would stay open."""
@@ -104,7 +130,7 @@ class ChannelPool:
     def take(self, loops: Iterable[asyncio.AbstractEventLoop] | None = None) -> list[grpc.aio.Channel]:
         """Removes the channels of these loops, or of all, from the pool, and returns them."""
         taken = list(self._channels if loops is None else loops)
-        return [channel for loop in taken for channel in self._channels.pop(loop).values()]
+        return [channel for loop in taken for server in self._channels.pop(loop).values() for channel in server.all]
 
     @property
     def is_in_use(self) -> bool:

@@ -9,7 +9,15 @@ import grpc.aio
 
 from konik.api.pb.streams_pb2 import ReadStreamRequest, StreamPieces
 from konik.sdk.errors import TokenError
-from konik.sdk.transport.connection import OWN_PATHS, Connection, by_key, discovery_of, is_cancelled, retry_after_s
+from konik.sdk.transport.connection import (
+    OWN_PATHS,
+    Connection,
+    by_key,
+    discovery_of,
+    explained,
+    is_cancelled,
+    retry_after_s,
+)
 from konik.sdk.transport.failover import ELSEWHERE, SILENCE_MAX_S, FailedTry, Pause, Try, attempts
 from konik.sdk.transport.statuses import client_closed
 
@@ -71,7 +79,7 @@ async def read(
         else:
             if call is not None and failure.code in ELSEWHERE:
                 client.servers.failed(server, failure.at)
-            step = policy.send(failure)
+            step = policy.send(explained(client, failure))
 
 
 async def _next(call: Any, seconds: float) -> object:

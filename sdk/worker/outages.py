@@ -7,6 +7,7 @@ from konik.sdk.admin.status import node_status
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import RequestError, TokenError
 from konik.sdk.logs import logger
+from konik.sdk.transport.connection import certificate_problem
 from konik.sdk.transport.diagnosis import no_answer
 from konik.sdk.transport.failover import ELSEWHERE
 
@@ -58,5 +59,7 @@ class Outages:
             except TokenError as token_error:
                 return str(token_error)
             if not any(answers):
-                return await no_answer(addresses, encrypted=self._client.is_encrypted)
+                return await no_answer(
+                    addresses, encrypted=self._client.is_encrypted, expired=certificate_problem(self._client)
+                )
         return str(error)

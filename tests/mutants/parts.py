@@ -946,6 +946,13 @@ _FAILOVER = (
         "unit/sdk/transport/test_discovery.py::test_another_cluster_gets_neither_the_call_nor_the_token",
     ),
     Mutant(
+        "a renewal does not change a client's principal",
+        "konik.sdk.transport.credentials",
+        "files.require_renewal_of(self._files)",
+        "pass",
+        "unit/sdk/transport/test_renewals.py::test_rewritten_deleted_or_reused_files_are_no_renewal",
+    ),
+    Mutant(
         "a silent worker gets no further call",
         "konik.cluster.tickets.standby",
         "worker.was_tried = worker in self._stranded",
