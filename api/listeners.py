@@ -10,6 +10,7 @@ from starlette.routing import BaseRoute, Route
 
 from konik.api.auth import visitors
 from konik.api.auth.callers import Identify, Listener, as_anonymous, by_certificate
+from konik.api.auth.certificate_uses import CertificateUses
 from konik.api.auth.certificates import KEY_ADVICE, Certificates, key_problem
 from konik.api.auth.token_gate import TokenInterceptor
 from konik.api.grpc.admin import AdminService
@@ -28,6 +29,7 @@ from konik.cluster.config import Config, ListenerConfig
 from konik.cluster.config.address import Address
 from konik.cluster.gateway.router import Router
 from konik.cluster.operations.administration import Administration
+from konik.cluster.operations.health.presence import announce_callers
 from konik.statemachine.registry import Kind
 
 CLIENTS = "clients"
@@ -52,6 +54,7 @@ class Server:
         self._serving, self._administration = router, Administration(router.partitions, config)
         self.health = self._administration.health
         self._announcement = partial(announcement, router.partitions)
+        self.certificate_uses = CertificateUses(partial(announce_callers, router.partitions, config.node))
         plain = config.plain_listener
         self._connections_max = client_budget() // (len(config.listeners) + (plain is not None))
         self._ports: list[Port | Http] = []
@@ -60,9 +63,8 @@ class Server:
             served = self._handlers(Listener(unverified, _own_address(config, plain)))
             self._ports.append(Port(plain, None, served, self._connections_max, (), self._announcement))
         for settings in config.listeners.values():
-            self._ports.append(
-                self._port(settings, Listener(_identify(settings), _own_address(config, settings.listen)))
-            )
+            listener = Listener(_identify(settings, self.certificate_uses), _own_address(config, settings.listen))
+            self._ports.append(self._port(settings, listener))
         self.local_routes: list[BaseRoute] = []
         """The console and API routes of the HTTP port. Empty unless local callers also have plaintext gRPC."""
         # These routes authenticate nobody, so they must give local callers no more than plaintext gRPC already does.
@@ -113,13 +115,13 @@ class Server:
         await asyncio.gather(*(port.stop(grace_s) for port in self._ports))
 
 
-def _identify(settings: ListenerConfig) -> Identify:
+def _identify(settings: ListenerConfig, uses: CertificateUses) -> Identify:
     """Chooses how a listener authenticates. With OAuth the token names the principal, even with mutual TLS."""
     if settings.oauth is not None:
         from konik.api.auth.tokens import Tokens  # its dependencies take 0.3 s to import
 
         return Tokens(settings.oauth).identify
-    return as_anonymous if settings.client_ca is None else by_certificate
+    return as_anonymous if settings.client_ca is None else partial(by_certificate, on_use=uses.on_use)
 
 
 def _login(settings: ListenerConfig) -> list[Route]:

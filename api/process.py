@@ -145,6 +145,7 @@ async def _serve_clients(
     await server.start()
     running.push_async_callback(server.stop, GRACE_SECONDS)
     running.callback(keep_running(monitoring.watch, "readiness").cancel)
+    running.callback(keep_running(server.certificate_uses.run, "callers' certificates").cancel)
     if http is not None:
         await http.start()
     if config.otlp_endpoint is not None:

@@ -44,11 +44,12 @@ async def as_anonymous(context: RpcContext) -> str:
     return ANONYMOUS
 
 
-async def by_certificate(context: RpcContext) -> str:
+async def by_certificate(context: RpcContext, on_use: Callable[[str, bytes], None] = lambda *_: None) -> str:
     """Names the principal after the client's certificate, which the TLS layer has verified.
 
     The name is the most significant common name. Without one it is the first DNS name among the subject alternative
     names, or else the first email address. A URI does not count, because a principal's name cannot contain slashes.
+    `on_use` gets the principal and its certificate as PEM.
     """
     shown = context.auth_context()
     if any(ZERO in subject for subject in shown.get(SUBJECT, ())):
@@ -64,7 +65,10 @@ async def by_certificate(context: RpcContext) -> str:
             "Invalid certificate: it names no principal. Issue one with a common name (CN), or with a DNS name or an "
             "email address as a subject alternative name",
         )
-    return validated_name(name)
+    principal = validated_name(name)
+    for pem in shown.get(PEM, ()):
+        on_use(principal, pem)
+    return principal
 
 
 @lru_cache(maxsize=1024)

@@ -63,17 +63,33 @@ class BrokenLink(_message.Message):
     def __init__(self, partition: _Optional[int] = ..., node: _Optional[str] = ...) -> None: ...
 
 class Presence(_message.Message):
-    __slots__ = ("restarting", "gateway_is_silent")
+    __slots__ = ("restarting", "gateway_is_silent", "callers")
     RESTARTING_FIELD_NUMBER: _ClassVar[int]
     GATEWAY_IS_SILENT_FIELD_NUMBER: _ClassVar[int]
+    CALLERS_FIELD_NUMBER: _ClassVar[int]
     restarting: _containers.RepeatedScalarFieldContainer[str]
     gateway_is_silent: bool
-    def __init__(self, restarting: _Optional[_Iterable[str]] = ..., gateway_is_silent: bool = ...) -> None: ...
+    callers: _containers.RepeatedCompositeFieldContainer[CertificateUse]
+    def __init__(self, restarting: _Optional[_Iterable[str]] = ..., gateway_is_silent: bool = ..., callers: _Optional[_Iterable[_Union[CertificateUse, _Mapping]]] = ...) -> None: ...
+
+class CertificateUse(_message.Message):
+    __slots__ = ("principal", "expires_ms", "used_ms", "is_due")
+    PRINCIPAL_FIELD_NUMBER: _ClassVar[int]
+    EXPIRES_MS_FIELD_NUMBER: _ClassVar[int]
+    USED_MS_FIELD_NUMBER: _ClassVar[int]
+    IS_DUE_FIELD_NUMBER: _ClassVar[int]
+    principal: str
+    expires_ms: int
+    used_ms: int
+    is_due: bool
+    def __init__(self, principal: _Optional[str] = ..., expires_ms: _Optional[int] = ..., used_ms: _Optional[int] = ..., is_due: bool = ...) -> None: ...
 
 class Announcement(_message.Message):
-    __slots__ = ("node", "is_stopping")
+    __slots__ = ("node", "is_stopping", "callers")
     NODE_FIELD_NUMBER: _ClassVar[int]
     IS_STOPPING_FIELD_NUMBER: _ClassVar[int]
+    CALLERS_FIELD_NUMBER: _ClassVar[int]
     node: str
     is_stopping: bool
-    def __init__(self, node: _Optional[str] = ..., is_stopping: bool = ...) -> None: ...
+    callers: _containers.RepeatedCompositeFieldContainer[CertificateUse]
+    def __init__(self, node: _Optional[str] = ..., is_stopping: bool = ..., callers: _Optional[_Iterable[_Union[CertificateUse, _Mapping]]] = ...) -> None: ...

@@ -2,17 +2,20 @@
 
 A gateway announces its stop to partition 0 on every other node, and announces again when it is ready. A crash announces
 nothing. A gateway in its own process also keeps announcing itself to its own node, which thus notices if it hangs.
+The certificates of its callers take the same way.
 """
 
 import asyncio
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from copy import deepcopy
 from time import monotonic
 from typing import Final
 
-from konik.api.pb.health_pb2 import Announcement, Presence
+from konik.api.pb.health_pb2 import Announcement, CertificateUse, Presence
 from konik.cluster.consensus.network import Hello
 from konik.cluster.operations import requests
+from konik.cluster.operations.health import callers
 from konik.cluster.partitions.interface import Partitions
 from konik.statemachine import version
 from konik.statemachine.entry import Result, ok
@@ -39,6 +42,7 @@ class Announcements:
         self._lost: dict[str, bytes] = {}
         """By node of an earlier release, the last process whose connection was lost."""
         self._pulse_at: float | None = None
+        self._callers: list[CertificateUse] = []
         self.operations = {requests.ANNOUNCE: self._on_announcement, requests.PRESENCE: self._presence}
 
     def on_disconnected(self, hello: Hello) -> None:
@@ -48,7 +52,10 @@ class Announcements:
 
     async def _on_announcement(self, raw: bytes) -> Result:
         announcement = Announcement.FromString(raw)
-        if announcement.node == self._node:
+        if uses := announcement.callers:
+            # Copies, because a part of a message keeps all of it in memory.
+            self._callers = callers.merged([*self._callers, *map(deepcopy, uses)], uses[-1].used_ms)
+        elif announcement.node == self._node:
             self._pulse_at = self._now()
         elif announcement.is_stopping:
             self._stopped_at[announcement.node] = self._now()
@@ -60,7 +67,8 @@ class Announcements:
         now = self._now()
         self._stopped_at = {node: at for node, at in self._stopped_at.items() if now - at < RESTART_SECONDS_MAX}
         is_silent = self._pulse_at is not None and now - self._pulse_at > PULSE_SILENT_SECONDS_MAX
-        return ok(Presence(restarting=sorted(self._stopped_at), gateway_is_silent=is_silent).SerializeToString())
+        presence = Presence(restarting=sorted(self._stopped_at), gateway_is_silent=is_silent, callers=self._callers)
+        return ok(presence.SerializeToString())
 
 
 async def announce_stop(partitions: Partitions, node: str) -> None:
@@ -69,6 +77,10 @@ async def announce_stop(partitions: Partitions, node: str) -> None:
 
 async def announce_ready(partitions: Partitions, node: str) -> None:
     await _tell(partitions, _others(partitions, node), Announcement(node=node), READY_SECONDS_MAX)
+
+
+async def announce_callers(partitions: Partitions, node: str, uses: Iterable[CertificateUse]) -> None:
+    await _tell(partitions, [node], Announcement(node=node, callers=uses), READY_SECONDS_MAX)
 
 
 async def keep_pulsing(partitions: Partitions, node: str) -> None:

@@ -8,7 +8,7 @@ from typing import Final
 from konik.api.pb.cluster_pb2 import NodeStatus, Problem, StateGrowth
 from konik.cluster.clock import MARGIN_MS, LeaderClock
 from konik.cluster.maintenance.clock_offsets import OFF_SECONDS
-from konik.cluster.operations.health import backups, crashes, kinds, replication
+from konik.cluster.operations.health import backups, callers, crashes, kinds, replication
 from konik.cluster.operations.health.facts import Survey
 from konik.cluster.operations.health.wording import duration, timestamp
 from konik.cluster.replica import growth
@@ -41,6 +41,7 @@ def problems(survey: Survey, min_election_timeout_s: float) -> list[Problem]:
         *_clocks(survey),
         *_time_offsets(survey),
         *_certificates(survey),
+        *callers.problems((use for each in survey.facts.values() for use in each.presence.callers), survey.time_ms),
         *backups.problems(survey),
         *_paused(survey),
         *_versions(survey),
