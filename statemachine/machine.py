@@ -34,6 +34,7 @@ from konik.statemachine.execution.due_timers import DueTimers
 from konik.statemachine.execution.transactions import TOO_MUCH_WORK, EntryProgress, Transactions
 from konik.statemachine.feed import recording, subscriptions
 from konik.statemachine.metrics import counters
+from konik.statemachine.metrics.failing_tasks import FailingTasks
 from konik.statemachine.partitions import homes, restores
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.release import THIS, Release
@@ -88,6 +89,7 @@ class Machine:
 
         The keys are field names of WfMetrics and TaskMetrics.
         """
+        self.failing_tasks = FailingTasks()
         self.paths = Counter[tuple[str, str]]()
         """Commands and timers since this process started, by method or kind of timer, and by reason.
 
@@ -192,6 +194,7 @@ class Machine:
             yield from self._calls.run(progress, command)
         if progress.counted:
             self.changes.update([change for _, change, _ in progress.counted])
+            self.failing_tasks.add(progress.counted)
             context = transactions.context(progress)
             transactions.run_or_recover(progress, context, counters.record, progress.counted, None)
             yield TransactionOutput(None, None, ())

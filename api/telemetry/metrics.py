@@ -90,6 +90,7 @@ FIGURES: Final[dict[str, str]] = {
     "last_dropped_change_timestamp_seconds": "The time of the latest change that a subscription has dropped, or 0.",
     "incident_runs": "WfRuns in the incidents of a WfSpec, by state. A WfRun counts once for each of its incidents.",
     "backlogs_counted_timestamp_seconds": "When queues, limits, subscriptions and incidents were last counted, or 0.",
+    "failing_task_attempts_total": "Attempts of the 100 tasks with the latest errors, since the first error of each.",
     "status_changes_total": "WfRuns, TaskRuns and attempts that have changed their status, as applied here.",
     "certificate_expires_timestamp_seconds": "When a certificate that this node presents or trusts expires.",
     "machine_version": "The active state machine version.",

@@ -118,11 +118,17 @@ class ReplicaMetrics:
             (method, "general" if reason else "straight", reason): count
             for (method, reason), count in self.services.machine.paths.items()
         }
+        attempts: dict[tuple[str, ...], float] = {
+            (*task, outcome): count
+            for task, outcomes in self.services.machine.failing_tasks.outcomes.items()
+            for outcome, count in outcomes.items()
+        }
         labels = "purpose", "phase", "peer"
         running = {(each.purpose, each.phase, each.peer): each for each in self.store.copies.running}
         return {
             "apply_paths_total": Labelled(("method", "path", "reason"), paths),
             "status_changes_total": Labelled(("change",), {(change,): count for change, count in changes}),
+            "failing_task_attempts_total": Labelled(("tenant", "task_def", "outcome"), attempts),
             "transfer_done_bytes": Labelled(labels, {key: each.done_bytes for key, each in running.items()}),
             "transfer_size_bytes": Labelled(labels, {key: each.total_bytes for key, each in running.items()}),
             "transfers_total": Labelled(("purpose", "phase", "outcome"), dict(self.store.copies.finished)),

@@ -53,7 +53,7 @@ tests:
       - {series: 'konik_problem{job="konik", node="n1", kind="node-down", subject="n3"}', values: '1x40'}
     alert_rule_test:
       - {alertname: KonikNoLeader, eval_time: 5m, exp_alerts: [{exp_labels: {job: konik, severity: critical, runbook: lost-majority}, exp_annotations: {
-          summary: "The cluster has no leader, so it serves no calls.",
+          summary: "Cluster konik has no leader, so it serves no calls.",
           description: "A majority of the members must run and reach each other. `konik health` names the cause.", runbook: lost-majority}}]}
     promql_expr_test:
       - expr: ALERTS{alertname="KonikMemberMissing", alertstate="firing"}
@@ -213,7 +213,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="KonikNoLeader", partition="1"}', value: 1}
           - {labels: '{alertname="KonikReplicaDown", partition="2"}', value: 1}
-          - {labels: '{alertname="KonikPartitionDown"}', value: 1}
+          - {labels: '{alertname="KonikPartitionDown", partition="2"}', value: 1}
           - {labels: '{alertname="KonikMessagesWait", partition="0"}', value: 1}
           - {labels: '{alertname="KonikDefinitionsWait"}', value: 1}
           - {labels: '{alertname="KonikTasksWait"}', value: 1}
@@ -430,3 +430,39 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 1h20m
         exp_samples: []
+
+  - name: a restore raises the term by a million, and a new node learns it
+    interval: 1m
+    input_series:
+      - {series: 'konik_term{job="konik", node="n1"}', values: '7x5 1000007 1000008x10'}
+      - {series: 'konik_term{job="konik", node="n2"}', values: '0x6 1000008x10'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 10m, exp_samples: []}
+
+  - name: alerts name the failing task, the refused method, the caller and the partition
+    interval: 1m
+    input_series:
+      - {series: 'konik_status_changes_total{job="konik", node="n1", change="taskattempt_running_to_error"}', values: '0+31x20'}
+      - {series: 'konik_status_changes_total{job="konik", node="n1", change="taskattempt_running_to_success"}', values: '0+109x20'}
+      - {series: 'konik_failing_task_attempts_total{job="konik", node="n1", tenant="t", task_def="pay", outcome="error"}', values: '0+30x20'}
+      - {series: 'konik_failing_task_attempts_total{job="konik", node="n1", tenant="t", task_def="pay", outcome="success"}', values: '0+10x20'}
+      - {series: 'konik_failing_task_attempts_total{job="konik", node="n1", tenant="t", task_def="mail", outcome="error"}', values: '0+1x20'}
+      - {series: 'konik_failing_task_attempts_total{job="konik", node="n1", tenant="t", task_def="mail", outcome="success"}', values: '0+99x20'}
+      - {series: 'konik_rpcs_total{job="konik", method="GetWfRun", status="OK"}', values: '0+80x20'}
+      - {series: 'konik_rpcs_total{job="konik", method="RunWf", status="RESOURCE_EXHAUSTED"}', values: '0+20x20'}
+      - {series: 'konik_partitions{job="konik", node="n1"}', values: '2x20'}
+      - {series: 'konik_role{job="konik", node="n1", partition="0"}', values: '2x20'}
+      - {series: 'konik_health_nodes_answered{job="konik", node="n1"}', values: '1x20'}
+      - {series: 'konik_problem{job="konik", node="n1", kind="partition-unavailable", partition="1"}', values: '1x20'}
+      - {series: 'konik_problem{job="konik", node="n1", kind="caller-certificate-expires", subject="billing"}', values: '1x20'}
+    alert_rule_test:
+      - {alertname: KonikTasksFail, eval_time: 15m, exp_alerts: [{exp_labels: {job: konik, severity: warning, tenant: t, task_def: pay}, exp_annotations: {
+          summary: "75% of the attempts of pay of tenant t fail.",
+          description: "They raise errors or time out. `konik incidents list` shows the errors.", runbook: failing-tasks}}]}
+    promql_expr_test:
+      - expr: count by (alertname, method, subject, partition) (ALERTS{alertstate="firing", alertname!~"KonikTasksFail|KonikNoLeader"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="KonikCallersRefused", method="RunWf"}', value: 1}
+          - {labels: '{alertname="KonikCallerCertificateExpires", subject="billing"}', value: 1}
+          - {labels: '{alertname="KonikPartitionDown", partition="1"}', value: 1}

@@ -45,3 +45,10 @@ def test_the_limits_name_metrics_and_alerts_that_there_are() -> None:
     alerts = {rule["alert"] for rule in RULES}
     assert set(re.findall(r"\bKonik[A-Z]\w+", text("reference/capacity.md"))) <= alerts
     assert set(re.findall(r"`konik_(\w+)", text("reference/capacity.md"))) <= FIGURES.keys() | CALLS
+
+
+def test_each_alert_names_its_subject() -> None:
+    """The label `partition` does not suffice, because most clusters lack it."""
+    assert [
+        rule["alert"] for rule in RULES if not re.search(r"\$labels\.(?!partition)", rule["annotations"]["summary"])
+    ] == []

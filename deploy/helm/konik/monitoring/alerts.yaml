@@ -15,15 +15,15 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: No node of the cluster reports metrics.
+          summary: No node of cluster {{ $labels.job }} reports metrics.
           description: All nodes are down, or Prometheus cannot reach them. Check the nodes and their logs.
-          runbook: lost-majority
+          runbook: unreachable-node
       - alert: KonikNoLeader
         expr: max by (namespace, job, partition, runbook) (konik:problem{kind="partition-unavailable"})
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "{{ with $labels.partition }}Partition {{ . }}{{ else }}The cluster{{ end }} has no leader, so it serves no calls."
+          summary: "{{ with $labels.partition }}Partition {{ . }}{{ else }}Cluster {{ $labels.job }}{{ end }} has no leader, so it serves no calls."
           description: A majority of the members must run and reach each other. `konik health` names the cause.
           runbook: "{{ $labels.runbook }}"
       - alert: KonikGatewayCutOff
@@ -41,7 +41,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "No node reaches a majority of the members{{ with $labels.partition }} (partition {{ . }}){{ end }}, so no leader can be elected."
+          summary: "No node of cluster {{ $labels.job }} reaches a majority of the members{{ with $labels.partition }} (partition {{ . }}){{ end }}, so no leader can be elected."
           description: Bring back enough machines with their disks. Only if the disks are lost, recover or restore.
           runbook: unreachable-node
       - alert: KonikMemberMissing
@@ -70,12 +70,14 @@ groups:
           runbook: crash-loop
       - alert: KonikPartitionDown
         expr: >-
-          max by (namespace, job) (konik_partitions)
+          (max by (namespace, job, partition) (konik:problem{partition!=""})
+          and on (namespace, job) konik_partitions > 1 unless on (namespace, job, partition) konik_role)
+          or on (namespace, job) max by (namespace, job) (konik_partitions)
           - count by (namespace, job) (group by (namespace, job, partition) (konik_role)) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} of the partitions have no running replica."
+          summary: "Cluster {{ $labels.job }} has no running replica of {{ with $labels.partition }}partition {{ . }}{{ else }}{{ $value }} of its partitions{{ end }}."
           description: Their runs wait, and searches fail. `konik status` shows which nodes hold them.
           runbook: unreachable-node
       - alert: KonikMessagesWait
@@ -85,7 +87,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} messages of partition {{ $labels.partition }} wait for other partitions."
+          summary: "{{ $value }} messages of partition {{ $labels.partition }} of cluster {{ $labels.job }} wait for other partitions."
           description: Events and scheduled runs arrive late. At 100,000 messages the partition refuses new work.
           runbook: stuck-messages
       - alert: KonikDefinitionsWait
@@ -93,14 +95,15 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A partition lacks the latest definitions.
+          summary: A partition of cluster {{ $labels.job }} lacks the latest definitions.
           description: Changes of definitions and permissions are not answered until every partition has them.
           runbook: stuck-messages
+      # The size of a step means nothing: a restore adds a million to the term, and a new node starts at 0.
       - alert: KonikLeaderChangesOften
-        expr: max by (namespace, job, partition) (delta(konik_term[15m])) > 5
+        expr: max by (namespace, job, partition) (changes(konik_term[15m])) > 5
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | printf \"%.0f\" }} leaders within 15 minutes{{ with $labels.partition }} (partition {{ . }}){{ end }}."
+          summary: "Cluster {{ $labels.job }} has had at least {{ $value }} elections within 15 minutes{{ with $labels.partition }} (partition {{ . }}){{ end }}."
           description: The leader is too slow to answer the others within 0.3 s. Look at its processor, disk and network.
           runbook: slow-cluster
       - alert: KonikDiskSlow
@@ -116,7 +119,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Commands take {{ $value | humanizeDuration }} until they are applied (p99){{ with $labels.partition }} (partition {{ . }}){{ end }}."
+          summary: "Commands of cluster {{ $labels.job }} take {{ $value | humanizeDuration }} until they are applied (p99){{ with $labels.partition }} (partition {{ . }}){{ end }}."
           description: The leader is overloaded, or a majority of the disks is slow.
           runbook: slow-cluster
       - alert: KonikNodeBehind
@@ -154,7 +157,7 @@ groups:
         annotations:
           summary: "The last checkpoint of {{ $labels.node }} is {{ $value | humanizeDuration }} old{{ with $labels.partition }} (partition {{ . }}){{ end }}."
           description: The log grows, and a restart will take longer. The node's log says why none can be written.
-          runbook: full-disk
+          runbook: late-checkpoint
       - alert: KonikMemoryNearlyUsed
         expr: konik_memory_bytes / konik_memory_limit_bytes > 0.9
         for: 10m
@@ -162,7 +165,7 @@ groups:
         annotations:
           summary: "{{ $labels.node }} uses {{ $value | humanizePercentage }} of its memory{{ with $labels.partition }} (partition {{ . }}){{ end }}."
           description: Give the node more memory, or reduce the number of concurrent calls.
-          runbook: slow-cluster
+          runbook: low-memory
       - alert: KonikFilesNearlyUsed
         expr: process_open_fds / process_max_fds > 0.8 and on (namespace, job, instance) konik_role
         for: 5m
@@ -170,17 +173,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors."
           description: Each connection takes one. Further ones will be refused; raise LimitNOFILE, or add nodes.
-          runbook: slow-cluster
+          runbook: too-many-connections
       - alert: KonikCallersRefused
         expr: >-
-          sum by (namespace, job) (rate(konik_rpcs_total{status="RESOURCE_EXHAUSTED"}[5m]))
+          sum by (namespace, job, method) (rate(konik_rpcs_total{status="RESOURCE_EXHAUSTED"}[5m]))
+          / sum by (namespace, job, method) (rate(konik_rpcs_total[5m])) > 0.05
+          and on (namespace, job) sum by (namespace, job) (rate(konik_rpcs_total{status="RESOURCE_EXHAUSTED"}[5m]))
           / sum by (namespace, job) (rate(konik_rpcs_total[5m])) > 0.05
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of all calls are refused, because there are too many."
-          description: The error message says whether a quota or a node's capacity is the cause.
-          runbook: slow-cluster
+          summary: "{{ $value | humanizePercentage }} of the calls of {{ $labels.method }} are refused with RESOURCE_EXHAUSTED."
+          description: The error message says whether a quota, a full disk or a node's capacity is the cause.
+          runbook: refused-calls
       - alert: KonikTasksWait
         expr: >-
           time() - min by (namespace, job, tenant, task_def, queue)
@@ -192,18 +197,18 @@ groups:
           summary: "A call of {{ $labels.task_def }} has waited {{ $value | humanizeDuration }} in the queue {{ $labels.queue }} of tenant {{ $labels.tenant }}."
           description: "The queue has too few workers, or none. `konik queue` shows which."
           runbook: queue-backlog
+      # Nodes before 0.6.0 do not count by task, so their alert names only the cluster.
       - alert: KonikTasksFail
         expr: >-
-          sum without (partition) (max by (namespace, job, partition)
-          (rate(konik_status_changes_total{change="taskattempt_running_to_error"}[10m])))
-          / sum without (partition) (max by (namespace, job, partition) (sum by (namespace, job, partition, node)
-          (rate(konik_status_changes_total{change=~"taskattempt_running_to_.*"}[10m])))) > 0.1
+          (sum without (outcome) (konik:failing_task_attempts{outcome="error"}) / sum without (outcome) (konik:failing_task_attempts) > 0.1
+          and on (namespace, job) konik:failed_attempts_ratio > 0.1)
+          or on (namespace, job) konik:failed_attempts_ratio > 0.1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of all attempts of tasks fail."
-          description: Search TaskRuns of status TASK_FAILED and TASK_TIMEOUT, and read what their attempts say.
-          runbook: stuck-worker
+          summary: "{{ $value | humanizePercentage }} of the attempts {{ with $labels.task_def }}of {{ . }} of tenant {{ $labels.tenant }}{{ else }}in cluster {{ $labels.job }}{{ end }} fail."
+          description: They raise errors or time out. `konik incidents list` shows the errors.
+          runbook: failing-tasks
       - alert: KonikLimitBacklog
         expr: >-
           time() - min by (namespace, job, tenant, limit)
@@ -282,7 +287,7 @@ groups:
         for: 10m
         labels: {severity: info}
         annotations:
-          summary: "The metrics of backlogs and incidents are out of date{{ with $labels.partition }} (partition {{ . }}){{ end }}."
+          summary: "The metrics of backlogs and incidents of cluster {{ $labels.job }} are out of date{{ with $labels.partition }} (partition {{ . }}){{ end }}."
           description: "Counting them takes many scrapes, so their alerts are late. Scrape more often."
           runbook: slow-cluster
       - alert: KonikCertificateExpires
@@ -292,6 +297,13 @@ groups:
           summary: A certificate of {{ $labels.subject }} expires within 14 days.
           description: "`konik health` names the file. Nodes reload it without a restart."
           runbook: expired-certificate
+      - alert: KonikCallerCertificateExpires
+        expr: max by (namespace, job, subject) (konik:problem{kind="caller-certificate-expires"})
+        labels: {severity: warning}
+        annotations:
+          summary: The certificate of the caller {{ $labels.subject }} expires soon, or has expired.
+          description: "`konik health` says when. From then on, the caller cannot connect."
+          runbook: caller-certificate
       - alert: KonikBackupOld
         expr: max by (namespace, job, subject) (konik:problem{kind="backup-old"})
         for: 1h
@@ -304,7 +316,7 @@ groups:
         expr: max by (namespace, job) (increase(konik_defects_total[1h])) > 0
         labels: {severity: warning}
         annotations:
-          summary: A command has failed with an internal error.
+          summary: A command of cluster {{ $labels.job }} has failed with an internal error.
           description: It was answered with INTERNAL, and other commands are not affected. The nodes' logs have the trace; please report it.
           runbook: poisoned-command
       - alert: KonikUpgradeUnfinished
@@ -312,17 +324,17 @@ groups:
         for: 1h
         labels: {severity: info}
         annotations:
-          summary: Some nodes have an earlier release than others.
+          summary: Some nodes of cluster {{ $labels.job }} have an earlier release than others.
           description: The new release's behaviour becomes active when all nodes run it.
           runbook: upgrade
       # Every problem that has no alert of its own, also the kinds that a later release adds.
       - alert: KonikProblem
         expr: >-
           konik:problem{kind!~"partition-unavailable|gateway-cut-off|node-down|replica-down|disk-full|disk-low",
-          kind!~"crash-loop|certificate-expires|backup-old|mixed-versions"}
+          kind!~"crash-loop|certificate-expires|caller-certificate-expires|backup-old|mixed-versions"}
         for: 2m
         annotations:
-          summary: "{{ $labels.kind }}{{ with $labels.subject }}: {{ . }}{{ end }}{{ with $labels.partition }} (partition {{ . }}){{ end }}."
+          summary: "{{ $labels.kind }}{{ with $labels.subject }}: {{ . }}{{ else }} in cluster {{ $labels.job }}{{ end }}{{ with $labels.partition }} (partition {{ . }}){{ end }}."
           description: "`konik health` describes the problem."
           runbook: "{{ $labels.runbook }}"
   - name: konik-problems
@@ -333,6 +345,18 @@ groups:
         expr: >-
           max by (namespace, job, kind, severity, runbook, subject, partition) (konik_problem and on (namespace, job, node)
           (konik_health_nodes_answered == on (namespace, job) group_left max by (namespace, job) (konik_health_nodes_answered)))
+  - name: konik-attempts
+    rules:
+      - record: konik:failed_attempts_ratio
+        expr: >-
+          sum without (partition) (max by (namespace, job, partition)
+          (rate(konik_status_changes_total{change="taskattempt_running_to_error"}[10m])))
+          / sum without (partition) (max by (namespace, job, partition) (sum by (namespace, job, partition, node)
+          (rate(konik_status_changes_total{change=~"taskattempt_running_to_.*"}[10m]))))
+      - record: konik:failing_task_attempts
+        expr: >-
+          sum without (partition)
+          (max by (namespace, job, partition, tenant, task_def, outcome) (rate(konik_failing_task_attempts_total[10m])))
   - name: konik-backlogs
     rules:
       # Every replica reports its partition's backlogs, and one that is cut off reports old ones.
