@@ -62,7 +62,6 @@ CACHED_VALUES_MAX, CACHED_VALUE_BYTES_MAX = 1_000, 256
 
 PAGE_BYTES = os.sysconf("SC_PAGESIZE")
 """The page size of this machine, and of the files that it creates. For an existing file, see `Image.page_bytes`."""
-"""The size of a page in LMDB, which is that of the machine."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -20,6 +20,8 @@ TEXT_BYTES_MAX: Final = 1_024
 
 _URL: Final = re.compile(r"://(?:[^\s/]*@|[^\s/]*:\S*@)?(?P<location>[^\s?#]*)\S*")
 """A password may contain a slash, as AWS's secret keys do."""
+_STORE_ERROR: Final = re.compile(r"(?P<url>://\S*: )(?:.*?status code: (?P<status>\d{3}))?.*", re.DOTALL)
+"""`Bucket` writes a store's own words after its URL and a colon."""
 
 
 def destination_name(written: str) -> str:
@@ -36,7 +38,7 @@ def backup_report(
         kind=kind,
         destination=destination and destination_name(destination),
         restorable_ms=restorable_ms,
-        problem=_shortened(_without_credentials(problem)),
+        problem=_shortened(_without_credentials(_STORE_ERROR.sub(_only_status, problem))),
     )
 
 
@@ -55,6 +57,12 @@ async def send_report(client: Client, report: BackupReport, note: Callable[[str]
             failure = str(error)
     if failure is not None:
         note(f"the result was not reported to the cluster, so `konik health` will not show it: {failure}")
+
+
+def _only_status(error: re.Match[str]) -> str:
+    """A store's response can quote the request, with its access key and session token."""
+    outcome = f"HTTP status {error['status']}" if error["status"] else "the request failed"
+    return f"{error['url']}{outcome}; the client's output has the details"
 
 
 def _without_credentials(text: str) -> str:

@@ -57,6 +57,10 @@ async def read_segment(
 
 
 async def forget_continuous_backup(client: Client, destination: str = "") -> None:
+    # An earlier version ignores the destination, and would forget all.
+    if destination and not any(each.HasField("backups") for each in (await cluster_status(client)).reachable):
+        reason = "destinations are recorded from machine version 6 on; name none to forget all continuous backups"
+        raise from_status("ForgetContinuousBackup", grpc.StatusCode.UNIMPLEMENTED, reason)
     request = ForgetContinuousBackupRequest(destination=destination)
     await _call(client, "ForgetContinuousBackup", request.SerializeToString())
 

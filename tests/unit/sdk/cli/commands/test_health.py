@@ -90,3 +90,8 @@ async def test_a_cluster_that_does_not_answer_is_a_problem_too(nodes):
     result = await konik("health", "-o", "json", servers=nodes[:1])
     [problem] = json.loads(result.stdout)["problems"]
     assert (result.exit_code, problem["kind"]) == (1, "cluster-unreachable") and "nothing listens" in problem["message"]
+
+
+async def test_one_destination_is_not_forgotten_by_a_version_that_would_forget_all(pair):
+    result = await konik("backups", "forget", "/a", servers=pair)
+    assert result.exit_code == 1 and "machine version 6" in result.stderr
