@@ -87,7 +87,8 @@ def restore_data_directory(
 
         def place() -> None:
             _place_states(config, source, paused, new_id)
-            if not version.FOUNDINGS.is_in(description.machine_version):
+            active = description.machine_version
+            if version.CONTINUOUS_BACKUPS.is_in(active) and not version.FOUNDINGS.is_in(active):
                 note_restored_from(config, description.cluster_id)
                 sync_directory(config.data_dir)
 

@@ -169,6 +169,7 @@ class Directory:
         return cast(BinaryIO, tempfile.TemporaryFile(dir=self._path))  # It is a wrapper on Windows.
 
     def put(self, name: str, file: BinaryIO, progress: OnProgress = no_progress) -> None:
+        self._path.mkdir(mode=0o700, parents=True, exist_ok=True)
         with atomic_file(self._path / name, replace=True) as output:
             output.writelines(_chunks(file, _rewind(file), progress))
 

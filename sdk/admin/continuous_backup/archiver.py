@@ -154,7 +154,11 @@ class Archiver:
     async def run(self) -> None:
         """Runs until it is cancelled. A refusal is raised only before the first segment, and retried afterwards."""
         self._client.servers.add(await reachable_servers(self._client))
-        self._target = await asyncio.to_thread(lambda: self._open(owners.owners(self._place)[-1]))
+        try:
+            self._target = await asyncio.to_thread(lambda: self._open(owners.owners(self._place)[-1]))
+        except _FAILURES:  # The cluster must expect this backup, or its health would not miss it.
+            await send_report(self._client, backup_report(BackupReport.CONTINUOUS, self._destination), self._note)
+            raise
         try:
             async with asyncio.TaskGroup() as group:
                 group.create_task(self._store_segments())
@@ -306,8 +310,8 @@ class Archiver:
             except _FAILURES as error:
                 if isinstance(error, Refused):
                     self._refusal = str(error)
-                    await send_report(self._client, self._report(), self._note)
                 if not isinstance(error, RequestError):
+                    await send_report(self._client, self._report(), self._note)
                     await self._free_space(address)
                     pause_s, backoff_s = backoff_s, min(2 * backoff_s, RETRY_S_MAX)
                 if self._stored_at is None and not (isinstance(error, RequestError) and error.code in ELSEWHERE):

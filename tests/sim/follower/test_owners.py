@@ -7,6 +7,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from konik.sdk.admin.continuous_backup import archiver, owners
+from konik.statemachine.rejection import Code
 from tests.sim.follower.world import Cluster, World
 
 pytestmark = pytest.mark.slow
@@ -119,9 +120,9 @@ async def test_a_drill_does_not_take_over_after_an_outage_of_the_store(world, re
     world.follow(drill := world.restore("drill"))
     for outage_s in range(40, 100, 4):
         await world.wait(45, 45)
-        world.store.refused = refused
+        world.store.refused, drill.refusal = refused, Code.UNAVAILABLE if outage_s % 8 else None
         await world.wait(outage_s, outage_s)
-        world.store.refused = set()
+        world.store.refused, drill.refusal = set(), None
     await world.wait(90)
     assert not cluster.problems and "backup-blocked" in drill.problems
 
@@ -204,3 +205,10 @@ async def test_a_log_without_a_base_is_not_green(world, monkeypatch):
     monkeypatch.setattr(archiver, "write_backup", AsyncMock(side_effect=OSError("no space for the base")))
     cluster, _ = await backed_up(world)
     assert "has stored no base" in cluster.problems
+
+
+@simulated
+async def test_a_follower_that_cannot_start_is_missed(world):
+    world.store.refused = {"read", "write"}
+    cluster, follower = await backed_up(world)
+    assert "backup-lags" in cluster.problems and follower.notes[-1].startswith("exited")

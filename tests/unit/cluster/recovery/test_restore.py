@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from konik.cluster.config import Config, ConfigurationError
-from konik.cluster.data_directory import AUDIT_DIRECTORY, STATE_DIRECTORY, make_data_directory
+from konik.cluster.data_directory import AUDIT_DIRECTORY, STATE_DIRECTORY, make_data_directory, restored_from
 from konik.cluster.journal import layout
 from konik.cluster.journal.identity import DirectoryRefused, NotBootstrapped, WrongDirectory
 from konik.cluster.journal.journal import LINEAGE_TERMS, LmdbJournal
@@ -103,6 +103,15 @@ def test_workers_are_not_sent_to_the_members_of_the_old_cluster(tmp_path: Path, 
 def test_only_state_and_log_are_left(backup: Path, config: Config) -> None:
     restore_data_directory(config, backup)
     assert sorted(path.name for path in config.data_dir.iterdir()) == ["log.lmdb", "state.lmdb"]
+
+
+@pytest.mark.parametrize(("active", "noted"), [(5, OLD), (6, "")])
+def test_the_source_of_a_state_without_a_founding_is_noted(active, noted, tmp_path, config):
+    store = state(tmp_path)
+    file = backup_of(store, tmp_path / "backup", machine_version=active)
+    store.close()
+    restore_data_directory(config, file)
+    assert restored_from(config) == noted
 
 
 def test_a_cluster_with_the_id_of_the_old_one_is_refused(backup: Path, tmp_path: Path) -> None:

@@ -85,7 +85,7 @@ def test_a_stopped_backup_stores_a_final_segment(number, failures, last_ms, tmp_
 def test_a_future_time_is_not_restored(to, tmp_path):
     write(tmp_path, [15], log(10, 20))
     with pytest.raises(UsageError, match=r"in the future.* zone, .*[-+]\d{4}"):
-        restore_node(SimpleNamespace(), str(tmp_path), to, paused=False)
+        restore_node(SimpleNamespace(members={}), str(tmp_path), to, paused=False)
 
 
 def test_the_list_names_a_missing_segment(tmp_path):
