@@ -20,7 +20,7 @@ TEXT_BYTES_MAX: Final = 1_024
 
 _URL: Final = re.compile(r"://(?:[^\s/]*@|[^\s/]*:\S*@)?(?P<location>[^\s?#]*)\S*")
 """A password may contain a slash, as AWS's secret keys do."""
-_STORE_ERROR: Final = re.compile(r"(?P<url>://\S*: )(?:.*?status code: (?P<status>\d{3}))?.*", re.DOTALL)
+_STORE_ERROR: Final = re.compile(r"(?P<url>://.*?: )(?:.*?status code: (?P<status>\d{3}))?.*", re.DOTALL)
 """`Bucket` writes a store's own words after its URL and a colon."""
 
 

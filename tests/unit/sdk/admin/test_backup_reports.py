@@ -31,8 +31,9 @@ def test_a_long_report_is_shortened_to_what_the_cluster_admits():
     ("words", "left"),
     [("status code: 403 Forbidden: <Token-0>secret</Token-0>", "HTTP status 403"), ("bad key secret", "failed")],
 )
-def test_a_report_does_not_quote_the_store(words, left):
-    with pytest.raises(NotStored) as raised, Bucket("memory:///")._translating_errors():
+def test_a_report_does_not_quote_the_store(words, left, monkeypatch):
+    monkeypatch.setattr("obstore.store.from_url", lambda *_, **__: None)
+    with pytest.raises(NotStored) as raised, Bucket("s3://b/a prefix")._translating_errors():
         raise GenericError(words)
     problem = backup_report(BackupReport.SINGLE, "", problem=str(raised.value)).problem
     assert left in problem and "secret" not in problem
