@@ -80,6 +80,7 @@ def test_a_refusal_fails_at_once(store, tmp_path):
     assert store.pauses == store.notes == []
 
 
+@pytest.mark.slow
 def test_the_retries_end_and_do_so_sooner_for_a_store_that_never_answered(store):
     for fault, limit_s in ((HANG_UP, outages.UNREACHED_S_MAX), (503, outages.OUTAGE_S_MAX)):
         store.faults, store.pauses[:] = repeat(fault), []

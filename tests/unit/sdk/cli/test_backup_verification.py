@@ -56,6 +56,7 @@ def test_both_kinds_of_backup_are_verified_and_reported(folder, reports):
     assert [(each.restorable_ms, each.problem) for each in reports()] == [(catalogue(folder).end_ms, "")]
 
 
+@pytest.mark.slow
 def test_a_failure_is_reported_and_an_earlier_time_does_not_clear_it(recorded, folder, reports):
     (folder / (name := catalogue(folder).segments[-1].name)).write_bytes(b"")
     assert f"{name} is damaged" in failure(folder, *SERVER)
@@ -74,6 +75,7 @@ def test_what_cannot_be_restored_fails(folder, tmp_path, reports):
     assert reports() == []
 
 
+@pytest.mark.slow
 def test_a_chain_may_mix_plain_files_and_keys(folder, new, tmp_path):
     before, last = (folder / each.name for each in catalogue(folder).segments[-2:])
     first, second = encrypt(tmp_path / "a", before, *folder.glob("base-*")), encrypt(tmp_path / "b", last)
@@ -85,6 +87,7 @@ def test_a_chain_may_mix_plain_files_and_keys(folder, new, tmp_path):
     assert f"{last.name} is damaged. To restore" in failure(folder, *first, *second)
 
 
+@pytest.mark.slow
 def test_a_restore_of_an_encrypted_file_leaves_no_plain_copy(folder, new, tmp_path):
     encrypt(key := tmp_path / "key", base := next(folder.glob("base-*")))
     with pytest.raises(MissingKey):
