@@ -77,7 +77,7 @@ def public_keys(written: Iterable[str]) -> list[str]:
 
 
 class PrivateKeys:
-    """The keys in some files, one on each line. Raises SettingError and OSError."""
+    """The keys in some files, one on each line. Raises SettingError."""
 
     def __init__(self, files: Sequence[Path] = ()) -> None:
         if any("AGE-SECRET-KEY-1" in str(file) for file in files):  # The error for a missing file would print it.
@@ -106,9 +106,12 @@ class PrivateKeys:
 
 
 def _keys_in(file: Path) -> list[object]:
-    age, lines = _age(), map(str.strip, file.read_text("utf-8-sig", "replace").splitlines())
+    age = _age()
     try:
+        lines = map(str.strip, file.expanduser().read_text("utf-8-sig", "replace").splitlines())
         keys = [age.x25519.Identity.from_str(line) for line in lines if line and not line.startswith("#")]
+    except OSError as error:
+        raise SettingError(f"--key-file names {file}, which cannot be read: {error.strerror}") from None
     except age.IdentityError:
         keys = []
     if not keys:

@@ -1,5 +1,6 @@
 """`konik backups verify`. The replay is the server's code, which the SDK reaches through an entry point."""
 
+import asyncio
 import signal
 import sys
 import threading
@@ -67,6 +68,8 @@ def verify(
             result = backup_report(BackupReport.VERIFICATION, source, restorable_ms=restorable_ms, problem=problem)
             ask(server, certificates, lambda client: send_report(client, result, _note))
 
+    if server or certificates:  # This calls nobody. A wrong option must not fail only after a long replay.
+        ask(server, certificates, lambda _: asyncio.sleep(0))
     try:
         with _exit_at_sigterm():
             found = list(_verifier()(source, to, PrivateKeys(key_file or ())))
