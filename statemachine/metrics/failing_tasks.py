@@ -24,7 +24,7 @@ class FailingTasks:
                 tenant, _, task_def = subject
                 task, outcome = (tenant, task_def), _OUTCOMES[change]
                 if outcome == "error":
-                    self.outcomes[task] = self.outcomes.pop(task, None) or Counter()
+                    self.outcomes[task] = self.outcomes.pop(task, Counter())
                     if len(self.outcomes) > TASKS_MAX:
                         del self.outcomes[next(iter(self.outcomes))]
                 if task in self.outcomes:
