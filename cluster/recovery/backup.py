@@ -8,10 +8,12 @@ With several partitions, the checkpoint must be at the backup's cut instead, the
 """
 
 import asyncio
+import errno
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager, closing
 from dataclasses import dataclass
 from functools import partial
+from math import ceil
 from typing import Final
 
 from konik.api.pb.cluster_pb2 import BackupDescription
@@ -264,6 +266,13 @@ class _Copy:
             self._replica.copies.fatal(error)
         elif isinstance(error, Rejection):
             self.refuse(error.message)
+        elif isinstance(error, OSError) and error.errno == errno.ENOSPC:
+            store = self._replica.store
+            needed_mib = ceil((store.image.occupied_bytes + store.copies.spare_bytes) / 2**20)
+            self.refuse(
+                f"{self._replica.config.node} could not copy its state: {error.strerror}. A backup needs up to "
+                f"{needed_mib:,} MiB of free space there; see the runbook full-disk"
+            )
         else:
             self.refuse(f"{self._replica.config.node} could not copy its state: {error}")
 

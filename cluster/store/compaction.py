@@ -164,7 +164,8 @@ class Compaction:
         if free < needed:
             raise CompactionRefused(
                 f"it needs {_mib(needed)} of free disk space, which is {_mib(needed - free)} more than there is, and "
-                f"would then free {_mib(self.bytes_before - self._size.bytes)}; delete more runs or other files"
+                f"would then free {_mib(self.bytes_before - self._size.bytes)}; delete more runs or other files, or "
+                "enlarge the disk"
             )
         self._directory.mkdir(mode=0o700)
 

@@ -1,7 +1,10 @@
 """The runbook full-disk cures a cluster whose runs have filled its disks, after another file has taken the rest."""
 
+import random
+import re
 import shutil
 import signal
+from base64 import b64encode
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from itertools import count
@@ -59,7 +62,7 @@ def refusal_of_start(client: PublishedClient, id: str) -> grpc.RpcError | None:
 
 
 def test_full_disk(tmp_path: Path, disks: list[SmallDisk]) -> None:
-    delete, compact, _ = blocks("full-disk")
+    delete, compact, backup, _ = blocks("full-disk")
     with Machines(tmp_path) as machines:
         machines.start()
         with PublishedClient(machines.nodes["konik-1"].client) as client:
@@ -94,6 +97,7 @@ def test_full_disk(tmp_path: Path, disks: list[SmallDisk]) -> None:
             assert all(shutil.disk_usage(disk.place).free > free for disk, free in zip(disks, before, strict=True))
             numbers = count()
             eventually(lambda: refusal_of_start(client, f"new-{next(numbers)}") is None, "runs start again")
+            machines.follow(backup)
 
         for disk in disks:
             disk.make_room()
@@ -104,6 +108,25 @@ def test_full_disk(tmp_path: Path, disks: list[SmallDisk]) -> None:
         for node in machines.running:
             with PublishedClient(node.client) as client:
                 assert client.stub.GetWfRun(waiting.id).status == LHStatus.COMPLETED
+
+
+def test_a_disk_whose_runs_must_stay_is_enlarged_until_a_backup_fits(tmp_path: Path, disks: list[SmallDisk]) -> None:
+    _, _, backup, _ = blocks("full-disk")
+    chance, disk = random.Random(0), disks[0]
+    with Machines(tmp_path, NAMES[:1]) as machines:
+        machines.start()
+        with PublishedClient(machines.nodes["konik-1"].client) as client:
+            client.deploy("orders", orders)
+            with pytest.raises(grpc.RpcError, match="nearly full"):
+                for _ in range(RUNS_MAX):
+                    variables = {"payload": value(b64encode(chance.randbytes(150_000)).decode())}  # hard to compress
+                    client.stub.RunWf(RunWfRequest(wf_spec_name="orders", variables=variables), timeout=30)
+            refusal = " ".join(machines.type(f"! {backup.strip()} 2>&1").split())
+            [needed_mib] = re.findall(r"needs up to (\d+) MiB .* full-disk", refusal)
+            disk.enlarge((int(needed_mib) << 20) - shutil.disk_usage(disk.place).free)
+            machines.follow(backup)
+            numbers = count()
+            eventually(lambda: refusal_of_start(client, f"new-{next(numbers)}") is None, "runs start again")
 
 
 def test_full_disks_that_cost_a_majority_are_named_first(tmp_path: Path, disks: list[SmallDisk]) -> None:

@@ -49,6 +49,9 @@ class SmallDisk:
                         os.posix_fallocate(ballast.fileno(), end, size)
                         end += size
 
+    def enlarge(self, more_bytes: int) -> None:
+        subprocess.run(["mount", "-o", f"remount,size={DISK_BYTES + more_bytes}", str(self.place)], check=True)
+
     def make_room(self) -> None:
         self._ballast.unlink()
 
