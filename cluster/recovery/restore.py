@@ -15,7 +15,6 @@ import secrets
 import shutil
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, closing
-from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -29,6 +28,7 @@ from konik.cluster.data_directory import (
     RESTORED_DIRECTORY,
     STATE_DIRECTORY,
     founders,
+    note_restored_from,
     refuse_an_audit_trail,
 )
 from konik.cluster.files import sync_directory
@@ -40,7 +40,7 @@ from konik.cluster.raft.messages import Entry
 from konik.cluster.recovery import backup_file
 from konik.cluster.recovery.replay import Segment
 from konik.cluster.recovery.source import Phases, RestoreSource
-from konik.cluster.store.image import MAP_BYTES, MEMBERS, PAGE_BYTES, Checkpoint, Image
+from konik.cluster.store.image import MAP_BYTES, MEMBERS, Checkpoint, Image
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
 from konik.statemachine import meta, version
 from konik.statemachine.partitions import backups, restores
@@ -84,7 +84,14 @@ def restore_data_directory(
         backup_file.verify(file, description, phases("checking the file", True))
         config.data_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
         source = RestoreSource(path, description, segments, phases)
-        place = partial(_place_states, config, source, paused, new_id)
+
+        def place() -> None:
+            _place_states(config, source, paused, new_id)
+            active = description.machine_version
+            if version.CONTINUOUS_BACKUPS.is_in(active) and not version.FOUNDINGS.is_in(active):
+                note_restored_from(config, description.cluster_id)
+                sync_directory(config.data_dir)
+
         try:
             _create_log(config, config.data_dir, source.last_entries[DEFINITIONS], new_id, place)
         except WrongDirectory:
@@ -192,7 +199,7 @@ def _assign(directory: Path, config: Config, placed: Routing | None, paused: boo
             total += (0 if value is None else pair_hash(key, value)) - (0 if before is None else pair_hash(key, before))
         members = {MEMBERS: founders(config).pack()}
         made = Checkpoint(config.cluster_bytes, config.node, found.index, found.term, total % MODULUS, members)
-        image.reserve(16 * PAGE_BYTES)
+        image.reserve(16 * image.page_bytes)
         image.write(made, changes)
         return _Unpacked(made, placed)
 

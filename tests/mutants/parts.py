@@ -18,6 +18,7 @@ LATER_FIELDS = "engine/test_later_fields.py::"
 TRANSPORT = "unit/cluster/peers/test_transport.py::"
 FILE = "unit/cluster/recovery/test_backup_file.py::"
 BACKUP = "unit/cluster/recovery/test_backup.py::"
+RECORDS = "unit/cluster/operations/test_backup_records.py::"
 COPIES = "unit/cluster/store/test_copies.py::"
 RESTORE = "unit/cluster/recovery/test_restore.py::"
 RECOVER = "unit/cluster/recovery/test_recover.py::"
@@ -641,6 +642,41 @@ _WIRE = (
 
 _BACKUP = (
     Mutant(
+        "a failure of the last encrypted write is raised",
+        "konik.sdk.admin.encryption",
+        "    sink.check()\n    encrypted.result()",
+        "    encrypted.result()",
+        "unit/sdk/admin/test_encryption.py::test_a_full_disk_fails_the_writer",
+    ),
+    Mutant(
+        "a damaged encrypted file is noticed without a key",
+        "konik.sdk.admin.encryption",
+        " or header.crc != crc",
+        "",
+        "unit/sdk/admin/test_encryption.py::test_damage_is_found_without_a_key",
+    ),
+    Mutant(
+        "a download is no backup",
+        "konik.cluster.operations.administration",
+        "if not request.will_report:",
+        "if True:",
+        BACKUP + "test_a_backup_counts_when_the_client_has_stored_it",
+    ),
+    Mutant(
+        "each destination has its own record",
+        "konik.statemachine.partitions.backup_records",
+        "(record.destination, record.kind) == (report.destination, report.kind)",
+        "record.kind == report.kind",
+        RECORDS + "test_one_destination_does_not_hide_another",
+    ),
+    Mutant(
+        "a predecessor's backups do not count",
+        "konik.statemachine.commands.cluster_nodes",
+        "context.txn.delete(backup_records.KEY)",
+        "pass",
+        RECORDS + "test_a_successor_inherits_no_records",
+    ),
+    Mutant(
         "a backup has what was acknowledged anywhere",
         "konik.cluster.recovery.backup",
         "            if not await Frontend(self._replica.services).is_current(HOLD_SECONDS_MAX):\n",
@@ -908,6 +944,13 @@ _FAILOVER = (
         "if has_answered and self._is_own(address):",
         "if has_answered:",
         "unit/sdk/transport/test_discovery.py::test_another_cluster_gets_neither_the_call_nor_the_token",
+    ),
+    Mutant(
+        "a renewal does not change a client's principal",
+        "konik.sdk.transport.credentials",
+        "files.require_renewal_of(self._files)",
+        "pass",
+        "unit/sdk/transport/test_renewals.py::test_rewritten_deleted_or_reused_files_are_no_renewal",
     ),
     Mutant(
         "a silent worker gets no further call",

@@ -1,13 +1,20 @@
 """The calls of the admin service that belong to continuous backups. Each raises a `RequestError` if it fails."""
 
 import asyncio
+from collections.abc import Sequence
 from contextlib import closing
 from typing import BinaryIO, Final
 
 import grpc
 import grpc.aio
 
-from konik.api.pb.continuous_backup_pb2 import Cut, ReadSegmentRequest, ResumeClusterResponse, SegmentPart
+from konik.api.pb.continuous_backup_pb2 import (
+    Cut,
+    ForgetContinuousBackupRequest,
+    ReadSegmentRequest,
+    ResumeClusterResponse,
+    SegmentPart,
+)
 from konik.sdk.admin.continuous_backup.segment_file import SegmentWriter
 from konik.sdk.admin.status import cluster_status
 from konik.sdk.client.async_client import Client
@@ -19,7 +26,12 @@ CALL_S: Final = 20.0
 
 
 async def read_segment(
-    client: Client, address: str, request: ReadSegmentRequest, file: BinaryIO, silence_s: float
+    client: Client,
+    address: str,
+    request: ReadSegmentRequest,
+    file: BinaryIO,
+    silence_s: float,
+    recipients: Sequence[str] = (),
 ) -> Cut | None:
     """Writes the next segment into the file, and returns its cut. Returns None if the cluster is idle."""
     method = client.channel(address).unary_stream(
@@ -27,7 +39,7 @@ async def read_segment(
     )
     call, cut = method(request, metadata=await client.metadata()), None
     try:
-        with closing(SegmentWriter(file)) as writer:
+        with closing(SegmentWriter(file, recipients)) as writer:
             while True:
                 async with asyncio.timeout(silence_s):
                     part = await call.read()
@@ -44,8 +56,13 @@ async def read_segment(
         call.cancel()
 
 
-async def forget_continuous_backup(client: Client) -> None:
-    await _call(client, "ForgetContinuousBackup")
+async def forget_continuous_backup(client: Client, destination: str = "") -> None:
+    # An earlier version ignores the destination, and would forget all.
+    if destination and not any(each.HasField("backups") for each in (await cluster_status(client)).reachable):
+        reason = "destinations are recorded from machine version 6 on; name none to forget all continuous backups"
+        raise from_status("ForgetContinuousBackup", grpc.StatusCode.UNIMPLEMENTED, reason)
+    request = ForgetContinuousBackupRequest(destination=destination)
+    await _call(client, "ForgetContinuousBackup", request.SerializeToString())
 
 
 async def resume_cluster(client: Client) -> bool:
@@ -59,11 +76,11 @@ async def reachable_servers(client: Client) -> list[str]:
     return sorted(routes, key=lambda each: each not in client.servers.configured) or list(client.servers.configured)
 
 
-async def _call(client: Client, name: str) -> bytes:
+async def _call(client: Client, name: str, request: bytes = b"") -> bytes:
     address = (await reachable_servers(client))[0]
     method = client.channel(address).unary_unary(SERVICE + name, None, None)
     try:
-        answer: bytes = await method(b"", timeout=CALL_S, metadata=await client.metadata())
+        answer: bytes = await method(request, timeout=CALL_S, metadata=await client.metadata())
     except grpc.aio.AioRpcError as error:
         raise _refusal(name, address, error) from None
     return answer

@@ -4,7 +4,8 @@ import asyncio
 import os
 import signal
 import threading
-from contextlib import suppress
+from collections.abc import Callable, Generator, Sequence
+from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
@@ -17,14 +18,20 @@ from rich.progress import BarColumn, Progress, TextColumn
 from rich.text import Text
 
 from konik.api.pb.cluster_pb2 import BackupDescription
+from konik.api.pb.continuous_backup_pb2 import BackupReport
 from konik.sdk.admin import backup_locations
-from konik.sdk.admin.backup import OnProgress, take_backup
-from konik.sdk.admin.backup_header import HEADER_BYTES_MAX, cluster_of
+from konik.sdk.admin.backup import NotBackedUp, OnProgress, take_backup
+from konik.sdk.admin.backup_reports import backup_report, destination_name, send_report
+from konik.sdk.admin.continuous_backup import owners
 from konik.sdk.admin.continuous_backup.archiver import Archiver
 from konik.sdk.admin.continuous_backup.calls import forget_continuous_backup
-from konik.sdk.admin.continuous_backup.catalogue import NAMES, Catalogue, shown
+from konik.sdk.admin.continuous_backup.catalogue import NAMES, shown
 from konik.sdk.admin.continuous_backup.retrieval import missing_parts
+from konik.sdk.admin.encryption import public_keys
+from konik.sdk.admin.single_backups import own_backups, refusal_of
 from konik.sdk.cli.arguments import duration
+from konik.sdk.cli.backup_keys import EncryptTo, keygen
+from konik.sdk.cli.backup_verification import verify
 from konik.sdk.cli.connection import Certificates, Server, ask
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import Format, Output, print_all, printable
@@ -51,7 +58,8 @@ LINE_EVERY_S = 10.0
 
 DAY_S = 86_400
 KEEP_S_MIN = 60
-"""`--keep 14` counts files in `konik backups take`. Here it would delete all but the last 14 seconds."""
+KEEP_BARE_S_MIN = 3_600
+"""`--keep 90` counts files in `konik backups take`. Here it would delete all but the last 90 seconds."""
 
 
 def backup(
@@ -66,11 +74,16 @@ def backup(
     ] = False,
     keep: Annotated[
         float | None,
-        duration(least_s=KEEP_S_MIN, help="With --follow: how far back times stay restorable (default: 7d)."),
+        duration(
+            least_s=KEEP_S_MIN,
+            least_bare_s=KEEP_BARE_S_MIN,
+            help="With --follow: how far back times stay restorable (default: 7d).",
+        ),
     ] = None,
     base_every: Annotated[
         float | None, duration(least_s=10, help="With --follow: the longest time between two bases (default: 1d).")
     ] = None,
+    encrypt_to: EncryptTo = None,
 ) -> None:
     """Take a backup of a running cluster, or keep a continuous one.
 
@@ -81,11 +94,16 @@ def backup(
     With --follow, the destination stays a few seconds behind the cluster, and `konik restore --to` restores any time
     that `konik backups list` shows. After a restart, the command continues where it was.
     """
+    recipients = public_keys(encrypt_to or ())
     if follow:
         if force:
             raise UsageError("--force replaces a single file, and cannot be combined with --follow")
         kept = backup_locations.place(destination)
-        ask(server, certificates, partial(_follow, kept, keep or 7 * DAY_S, base_every or DAY_S))
+        ask(
+            server,
+            certificates,
+            partial(_follow, kept, destination, recipients, keep or 7 * DAY_S, base_every or DAY_S),
+        )
         return
     if keep or base_every:
         raise UsageError("--keep and --base-every need --follow")
@@ -104,17 +122,39 @@ def backup(
             server,
             certificates,
             lambda client: take_backup(
-                client, file, replace=force, progress=receiving, on_failover=transfers.note, copying=copying
+                client,
+                file,
+                replace=force,
+                progress=receiving,
+                on_failover=transfers.note,
+                copying=copying,
+                recipients=recipients,
             ),
         )
     typer.echo(f"{file}: {describe_backup(taken)}, {decimal(file.stat().st_size)}")
 
 
-async def _follow(place: backup_locations.Place, keep_s: float, base_every_s: float, client: Client) -> None:
+async def _follow(
+    place: backup_locations.Place,
+    destination: str,
+    recipients: Sequence[str],
+    keep_s: float,
+    base_every_s: float,
+    client: Client,
+) -> None:
     def note(line: str) -> None:
         typer.echo(printable(line), err=True)
 
-    archiver = Archiver(client, place, keep_s=keep_s, base_every_s=base_every_s, on_stored=typer.echo, note=note)
+    archiver = Archiver(
+        client,
+        place,
+        destination=destination,
+        recipients=recipients,
+        keep_s=keep_s,
+        base_every_s=base_every_s,
+        on_stored=typer.echo,
+        note=note,
+    )
     running = asyncio.create_task(archiver.run())
     with suppress(NotImplementedError):  # Windows has no such handlers.
         asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, running.cancel)
@@ -138,57 +178,76 @@ def take(
     keep: Annotated[int, typer.Option(min=1, help="How many backups to keep. Older ones are deleted.")] = 14,
     server: Server = None,
     certificates: Certificates = None,
+    encrypt_to: EncryptTo = None,
 ) -> None:
     """Take a backup of a running cluster. An upload to a bucket is read back and compared."""
-    kept, name = backup_locations.place(place), backup_locations.name_at(datetime.now(UTC))
+    recipients, transfers = public_keys(encrypt_to or ()), Transfers("a checkpoint")
+    kept, name = backup_locations.place(place, transfers.note), backup_locations.name_at(datetime.now(UTC))
+
+    def report(restorable_ms: int = 0, problem: str = "") -> None:
+        result = backup_report(BackupReport.SINGLE, place, restorable_ms=restorable_ms, problem=problem)
+        ask(server, certificates, lambda client: send_report(client, result, transfers.note))
+
     with (
-        Transfers("a checkpoint") as transfers,
+        _reporting_failure(lambda problem: report(problem=problem)),
+        transfers,
         kept.new(name, transfers.phase("uploading"), transfers.phase("verifying")) as file,
     ):
         copying, receiving = transfers.phase("copying the state"), transfers.phase("receiving")
         taken = ask(
             server,
             certificates,
-            lambda client: take_backup(client, file, progress=receiving, on_failover=transfers.note, copying=copying),
+            lambda client: take_backup(
+                client,
+                file,
+                progress=receiving,
+                on_failover=transfers.note,
+                copying=copying,
+                recipients=recipients,
+                report=False,
+            ),
         )
+        if (refusal := refusal_of(kept, name, taken)) is not None:
+            file.unlink()
+            raise backup_locations.NotStored(refusal)
         size = decimal(file.stat().st_size)
     typer.echo(f"{name}: {describe_backup(taken)}, {size}")
+    report(taken.time_ms)
     # The new backup always stays, even if a wrong clock has given others later names.
     others = [other for other in kept.names() if other != name]
     if len(others) < keep:
         return
-    for old in backup_locations.too_many(_own_backups(kept, others, taken.cluster_id), keep - 1):
+    for old in backup_locations.too_many(list(own_backups(kept, others, taken, transfers.note)), keep - 1):
         kept.remove(old)
         typer.echo(f"{old}: deleted")
 
 
-def _own_backups(place: backup_locations.Place, names: list[str], cluster_id: str) -> list[str]:
-    """Returns the backups whose headers name the cluster, and reports the rest."""
-    own: list[str] = []
-    for name in names:
-        try:
-            owner = cluster_of(place.first_bytes(name, HEADER_BYTES_MAX))
-            reason = "its header is damaged" if owner is None else f"it belongs to cluster {owner}"
-        except (backup_locations.NotStored, OSError) as error:
-            owner, reason = None, f"it cannot be read: {error}"
-        if owner == cluster_id:
-            own.append(name)
-        else:
-            typer.echo(printable(f"{name}: kept, because {reason}"), err=True)
-    return own
+@contextmanager
+def _reporting_failure(report: Callable[[str], None]) -> Generator[None]:
+    """Reports the failures of the destination. A cluster that did not serve the backup would not take a report."""
+    try:
+        yield
+    except (backup_locations.NotStored, NotBackedUp, OSError) as error:
+        report(str(error))
+        raise
 
 
 @app.command(name="list")
 def list_backups(place: Place, output: Output = Format.TABLE) -> None:
     """List the backups, and the times that a continuous backup can restore, oldest first."""
     kept = backup_locations.place(place)
-    catalogue = Catalogue.of(kept.names(NAMES))
+    tenures = list(owners.tenures(kept))
     found = [{"name": name} for name in kept.names()]
-    found += [{"from": shown(start), "to": shown(end)} for start, end in catalogue.periods()]
-    for line in missing_parts(catalogue):
-        typer.echo(line, err=True)
+    for folder, catalogue, periods in reversed(tenures):
+        found += [{"from": shown(start), "to": shown(end)} for start, end in periods]
+        if folder != owners.TOP and catalogue.bases:
+            typer.echo(
+                f"times from {shown(catalogue.bases[0])} on are those of a restored cluster, in {folder}", err=True
+            )
+        for line in missing_parts(catalogue):
+            typer.echo(line, err=True)
     if not found:
-        if not catalogue.segments:
+        if not tenures[0].catalogue.segments:
             typer.echo(f"there are no backups in {place}", err=True)
         return
     lines = (each.get("name") or f"restorable from {each['from']} to {each['to']}" for each in found)
@@ -196,9 +255,16 @@ def list_backups(place: Place, output: Output = Format.TABLE) -> None:
 
 
 @app.command()
-def forget(server: Server = None, certificates: Certificates = None) -> None:
-    """Stop `konik health` from expecting a continuous backup that you have ended. No file is deleted."""
-    ask(server, certificates, forget_continuous_backup)
+def forget(
+    place: Annotated[
+        str | None, typer.Argument(help="A destination that `konik health` lists (default: all continuous backups).")
+    ] = None,
+    server: Server = None,
+    certificates: Certificates = None,
+) -> None:
+    """Stop `konik health` from expecting backups that you have ended. No file is deleted."""
+    name = "" if place is None else destination_name(place)
+    ask(server, certificates, lambda client: forget_continuous_backup(client, name))
 
 
 @app.command()
@@ -209,9 +275,10 @@ def fetch(
     force: Annotated[bool, typer.Option("--force", help="Replace the file if it exists.")] = False,
 ) -> None:
     """Copy a backup into a file."""
-    kept = backup_locations.place(place)
+    transfers = Transfers("the first bytes")
+    kept = backup_locations.place(place, transfers.note)
     names = kept.names()
-    if (not names or NAMES.fullmatch(name or "")) and kept.names(NAMES):
+    if (not names or NAMES.fullmatch(name or "")) and owners.select(kept)[1].end_ms:
         raise backup_locations.NotStored(
             f"{place} has a continuous backup, which needs no fetching; run `konik restore {place}` on each node"
         )
@@ -219,9 +286,13 @@ def fetch(
         raise backup_locations.NotStored(f"there is no backup in {place}")
     if name is not None and name not in names:
         raise backup_locations.NotStored(f"there is no {name} in {place}; `konik backups list` lists the backups")
-    with Transfers("the first bytes") as transfers:
+    with transfers:
         kept.fetch(name or names[-1], file, transfers.phase("downloading"), replace=force)
     typer.echo(f"{file}: {name or names[-1]}")
+
+
+app.command()(verify)
+app.command()(keygen)
 
 
 class Transfers:

@@ -5,7 +5,7 @@ import itertools
 import os
 import signal
 from types import SimpleNamespace
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from typer.testing import CliRunner
@@ -39,12 +39,13 @@ def cluster_b(monkeypatch):
         return taken
 
     monkeypatch.setattr(backup, "take_backup", take_backup)
+    monkeypatch.setattr(backup, "send_report", AsyncMock())
 
 
 @pytest.mark.parametrize("url", [None, "memory:///"])
 def test_keep_counts_and_deletes_only_backups_of_the_same_cluster(url, cluster_b, tmp_path, monkeypatch):
     place = backup_locations.place(url or str(tmp_path))
-    monkeypatch.setattr(backup_locations, "place", lambda _: place)
+    monkeypatch.setattr(backup_locations, "place", lambda *_: place)
     a, b = (backup_file.head(BackupDescription(cluster_id=each)) for each in "ab")
     for day, content in enumerate([b + bytes(100_000), b, a, b[:-1], b""], 1):
         with place.new(f"konik-2020010{day}T000000000000Z.backup") as file:
@@ -84,7 +85,7 @@ def test_a_stopped_backup_stores_a_final_segment(number, failures, last_ms, tmp_
 def test_a_future_time_is_not_restored(to, tmp_path):
     write(tmp_path, [15], log(10, 20))
     with pytest.raises(UsageError, match=r"in the future.* zone, .*[-+]\d{4}"):
-        restore_node(SimpleNamespace(), str(tmp_path), to, paused=False)
+        restore_node(SimpleNamespace(members={}), str(tmp_path), to, paused=False)
 
 
 def test_the_list_names_a_missing_segment(tmp_path):
@@ -103,3 +104,47 @@ def test_the_list_names_a_missing_base(bases, tmp_path):
 def test_fetch_points_to_restore_for_a_continuous_backup(tmp_path):
     write(tmp_path, [15], log(10, 20))
     assert f"konik restore {tmp_path}" in konik("backups", "fetch", tmp_path, tmp_path / "file", code=1).stderr
+
+
+@pytest.mark.parametrize("keep", ["14", "90", "3599", "1e2"])
+def test_a_small_number_to_keep_needs_its_unit(keep, tmp_path):
+    assert "has no unit" in konik("backup", tmp_path, "--follow", "--keep", keep, *SERVER, code=2).stderr
+
+
+@pytest.mark.parametrize(("keep", "seconds"), [("90s", 90), ("00:01:30", 90), ("3600", 3600)])
+def test_other_durations_to_keep_are_accepted(keep, seconds, tmp_path, monkeypatch):
+    monkeypatch.setattr(backup, "Archiver", made := Mock(return_value=AsyncMock()))
+    konik("backup", tmp_path, "--follow", "--keep", keep, *SERVER)
+    assert made.call_args.kwargs["keep_s"] == seconds
+
+
+@pytest.mark.parametrize(
+    ("stored_id", "origin", "outcome"),
+    [
+        ("new", "EMPTY", "deleted"),
+        ("", "UPGRADED", "deleted"),
+        ("old", "RESTORED", "kept"),
+        ("old", "EMPTY", "also named"),
+        ("", "EMPTY", "also named"),
+    ],
+)
+def test_take_tells_clusters_of_one_name_apart(stored_id, origin, outcome, cluster_b, tmp_path, monkeypatch):
+    async def take_backup(client, file, **options):
+        file.write_bytes(backup_file.head(taken := BackupDescription(founding={"id": "new", "origin": origin})))
+        return taken
+
+    monkeypatch.setattr(backup, "take_backup", take_backup)
+    stored = tmp_path / "konik-20200101T000000000000Z.backup"
+    stored.write_bytes(backup_file.head(BackupDescription(founding={"id": stored_id})))
+    assert outcome in konik("backups", "take", tmp_path, "--keep", 1, *SERVER, code=outcome == "also named").output
+    assert (stored.exists(), len(list(tmp_path.iterdir()))) == (outcome != "deleted", 1 + (outcome == "kept"))
+
+
+def test_the_list_gives_each_time_to_one_owner(tmp_path):
+    write(tmp_path, [15], log(10, 20, 30, 40, 90))
+    for name, bases in ("2-ab", [35]), ("3-cd", []):
+        (tmp_path / "foundings" / name).mkdir(parents=True)
+        write(tmp_path / "foundings" / name, bases, log(32, 50))
+    listed = konik("backups", "list", tmp_path)
+    assert listed.stdout.splitlines() == [f"restorable from {shown(a)} to {shown(b)}" for a, b in [(15, 30), (35, 50)]]
+    assert "foundings/2-ab" in listed.stderr and "3-cd" not in listed.stderr
