@@ -3,6 +3,7 @@
 export type ACLAction = "READ" | "RUN" | "WRITE_METADATA" | "ALL_ACTIONS" | "REPAIR" | "ANSWER" | "REASSIGN";
 export type ACLResource = "ACL_WORKFLOW" | "ACL_TASK" | "ACL_EXTERNAL_EVENT" | "ACL_USER_TASK" | "ACL_PRINCIPAL" | "ACL_TENANT" | "ACL_ALL_RESOURCES" | "ACL_TASK_WORKER_GROUP" | "ACL_WORKFLOW_EVENT" | "ACL_STRUCT" | "ACL_QUOTA";
 export type AllowedUpdateType = "ALL_UPDATES" | "MINOR_REVISION_UPDATES" | "NO_UPDATES";
+export type BackupReport_Kind = "SINGLE" | "CONTINUOUS" | "VERIFICATION";
 export type BulkJobStatus = "BULK_JOB_RUNNING" | "BULK_JOB_COMPLETED" | "BULK_JOB_FAILED";
 export type ChangeKind = "CHANGE_GAP" | "CHANGE_TASK_RUN" | "CHANGE_WORKFLOW_EVENT" | "CHANGE_WF_RUN" | "CHANGE_USER_TASK_RUN" | "CHANGE_VARIABLE" | "CHANGE_EXTERNAL_EVENT" | "CHANGE_CORRELATED_EVENT" | "CHANGE_TASK_CHECKPOINT" | "CHANGE_DEFINITION" | "CHANGE_DELETED";
 export type Compaction_Phase = "MEASURING" | "COPYING" | "DONE" | "FAILED";
@@ -11,6 +12,7 @@ export type FailureHandlerDef_LHFailureType = "FAILURE_TYPE_ERROR" | "FAILURE_TY
 export type FailureHold_Outcome = "UNDECIDED" | "RETRIED" | "SKIPPED" | "RELEASED" | "EXPIRED" | "CANCELLED";
 export type Firing_Cause = "CRON" | "TRIGGER" | "BACKFILL";
 export type Firing_Outcome = "STARTED" | "SKIPPED_OVERLAP" | "SKIPPED_MISSED" | "SKIPPED_PAUSED" | "FAILED_TO_START";
+export type Founding_Origin = "EMPTY" | "UPGRADED" | "RESTORED";
 export type IfExists = "IF_EXISTS_FAIL" | "IF_EXISTS_USE" | "IF_EXISTS_REPLACE" | "IF_EXISTS_USE_RUNNING";
 export type Incident_State = "FAILED" | "RETRYING" | "STUCK" | "HELD";
 export type IndexedInput_Form = "TEXT" | "NUMBER" | "BOOLEAN" | "UUID";
@@ -194,6 +196,7 @@ export interface BackupDescription {
   backupNumber?: string;
   routingVersion?: string;
   isCompressed?: boolean;
+  founding?: Founding;
 }
 
 export interface BackupPart {
@@ -203,12 +206,34 @@ export interface BackupPart {
   resumeId?: string;
 }
 
+export interface BackupRecord {
+  destination?: string;
+  kind?: BackupReport_Kind;
+  restorableMs?: string;
+  problem?: string;
+  firstMs?: string;
+  reportedMs?: string;
+  intervalMs?: string;
+}
+
+export interface BackupRecords {
+  records?: BackupRecord[];
+}
+
+export interface BackupReport {
+  destination?: string;
+  kind?: BackupReport_Kind;
+  restorableMs?: string;
+  problem?: string;
+}
+
 export interface BackupRequest {
   acceptsPartitions?: boolean;
   acceptsCompression?: boolean;
   resumeId?: string;
   offset?: string;
   release?: boolean;
+  willReport?: boolean;
 }
 
 export interface BulkDeleteWfRun {
@@ -475,6 +500,8 @@ export interface Cut {
   clusterId?: string;
   partitions?: PartitionCut[];
   timeMs?: string;
+  founding?: Founding;
+  restoredFrom?: string;
 }
 
 export interface DeleteBulkJobRequest {
@@ -741,6 +768,7 @@ export interface Firing {
 }
 
 export interface ForgetContinuousBackupRequest {
+  destination?: string;
 }
 
 export interface ForkPoint {
@@ -762,6 +790,13 @@ export interface FormList {
   bookmark?: string;
   count?: string;
   isCountCapped?: boolean;
+}
+
+export interface Founding {
+  id?: string;
+  name?: string;
+  origin?: Founding_Origin;
+  predecessor?: string;
 }
 
 export interface GetBulkJobRequest {
@@ -846,6 +881,7 @@ export interface HealthReport {
   restarting?: string[];
   answered?: string[];
   transfers?: string[];
+  backups?: BackupRecord[];
 }
 
 export interface HealthRequest {
@@ -1544,6 +1580,8 @@ export interface NodeStatus {
   diskReserveBytes?: string;
   writeStall?: string;
   maxMachineVersion?: number;
+  backups?: BackupRecords;
+  isRestored?: boolean;
 }
 
 export interface NopNode {
@@ -1737,6 +1775,7 @@ export interface Problem {
   nodes?: string[];
   partition?: number;
   runbook?: string;
+  subject?: string;
 }
 
 export interface PutCheckpointRequest {
@@ -1953,6 +1992,8 @@ export interface ReadSegmentRequest {
   after?: Cut;
   restorableMs?: string;
   evenIfIdle?: boolean;
+  report?: BackupReport;
+  checksFounding?: boolean;
 }
 
 export interface ReadStreamRequest {
@@ -3932,6 +3973,7 @@ export interface Methods {
   "konik.v1.Cluster/Compact": [CompactRequest, Compaction];
   "konik.v1.Cluster/Backup": [BackupRequest, BackupPart];
   "konik.v1.Cluster/ReadSegment": [ReadSegmentRequest, SegmentPart];
+  "konik.v1.Cluster/ReportBackup": [BackupReport, Record<string, never>];
   "konik.v1.Cluster/ForgetContinuousBackup": [ForgetContinuousBackupRequest, Record<string, never>];
   "konik.v1.Cluster/ResumeCluster": [ResumeClusterRequest, ResumeClusterResponse];
   "konik.v1.Cluster/Audit": [AuditRequest, AuditPart];
