@@ -94,6 +94,7 @@ class Conversion:
     def __init__(self, context: Context, plan: Plan | None) -> None:
         self._context, self._plan = context, plan
         self._rounded = set[float]()
+        self._misspelt = set[str]()
         self.wrong: dict[str, str] = {}
         """What is expected, by JSON Pointer."""
 
@@ -113,7 +114,7 @@ class Conversion:
             self.wrong[path] = f"a value of at most {limits.VALUE_BYTES_MAX:,} bytes"
         elif self._plan is not None and described not in (UNKNOWN, "any"):
             wrong = engine_of(self._plan).check_value(self._context, self._plan, described, value, note, self._rounded)
-            self.wrong |= {path + inner: expected for inner, expected in wrong.items()}
+            self.wrong |= {path + inner: text for inner, text in wrong.items() if path + inner not in self._misspelt}
         return value
 
     def _convert(self, document: Json, declared: TypeDefinition, place: Place, path: str) -> VariableValue:
@@ -209,6 +210,7 @@ class Conversion:
             for key in sorted(missing) if unknown else ():
                 if (other := unknown.get(folded(key))) is not None:
                     self.wrong[pointer(path, key)] = f"the key {key}, not {other[:100]}"
+                    self._misspelt.add(pointer(path, key))
 
 
 def _by_class(document: Json) -> VariableValue:

@@ -48,12 +48,13 @@ def test_each_input_gets_its_variable_type(kit, http):
 
 def test_a_refusal_has_every_wrong_field_and_nothing_reaches_the_log(kit, http):
     kit.deploy(echo)
-    lines = [{"unit_price": "1", "item_count": 0}, {"unit_price": "1", "itemCount": 5}, {}]
+    lines = [{"unit_price": "1", "item_count": 0}, {"unit_price": "1", "itemCount": 5}, {}, {"unitPrice": "1"}]
     assert http.post("/v1/workflows/echo", {"order": {"lines": lines, "note": None}, "rush": 1}).wrong == {
         "/rush": "expected no field with this name",
         "/order/lines/0/item_count": "expected at least 1",
         "/order/lines/1/item_count": "expected the key item_count, not itemCount",
         "/order/lines/2/unit_price": "expected a decimal number, such as 1234.50",
+        "/order/lines/3/unit_price": "expected the key unit_price, not unitPrice",
         "/order/note": "expected a string",
     }
     for body in (b"", {"order": 5}, {"order": {"lines": [], "note": "x" * 1_500_000}}):
