@@ -4,6 +4,7 @@ The schema is for generating code, and not for validation: an optional field has
 """
 
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from types import NoneType
 from typing import Any, Final
 
@@ -11,11 +12,14 @@ from konik.api.programs.components import DistinctNames, identifier
 from konik.api.programs.json_schema import DIALECT, NamedSchemas, Property, Schema, SchemaTooLarge
 from konik.api.programs.notes import BLANK, Notes
 from konik.sdk.cli.errors import UsageError
-from konik.sdk.cli.loader import load
+from konik.sdk.cli.loader import Loaded, load
+from konik.sdk.compiler.module import content_type
+from konik.sdk.language.primitives import Failure
 from konik.sdk.language.tasks import Task
 from konik.sdk.registration.job_types import ClassTable
 from konik.sdk.registration.tasks import is_stub
 from konik.sdk.values.notes import NoteReader
+from konik.sdk.workflow_function import WorkflowFunction
 
 _DEFINITIONS: Final = "#/$defs/"
 _NULL: Final = {"type": "null"}
@@ -29,12 +33,13 @@ _JAVA_FORMATS: Final = {
 
 
 def records_in(where: str) -> Schema:
-    """Describes the named task, or else all declared tasks. Raises UsageError."""
+    """Describes the named task, or else all declared tasks that the file has or calls. Raises UsageError."""
     loaded = load(where)
-    if not (tasks := [each for each in loaded.own(Task) if loaded.name or is_stub(each)]):
+    called = (task for each in loaded.served(WorkflowFunction) for task in each.compiled.tasks)
+    if not (tasks := loaded.own(Task) if loaded.name else list(filter(is_stub, [*loaded.globals(Task), *called]))):
         raise UsageError(f"{where} has no declared task; write a function with @task above it, and `...` as its body")
     try:
-        described = _described(tasks)
+        described = _described(tasks, _contents(loaded, tasks))
     except SchemaTooLarge as error:
         raise UsageError(f"{where} cannot be described: {error}. Name one task") from None
     definitions = described.get("$defs", {})
@@ -50,15 +55,27 @@ def records_in(where: str) -> Schema:
     }
 
 
-def _described(tasks: Iterable[Task[Any]]) -> Schema:
+def _contents(loaded: Loaded, tasks: Iterable[Task[Any]]) -> dict[str, Any]:
+    """Returns the content types of the business errors that the file and the tasks' modules define or import."""
+    near = [each for task in tasks for each in getattr(task.function, "__globals__", {}).values()]
+    found, names = dict[str, Any](), DistinctNames()
+    for kind in dict.fromkeys(each for each in loaded.globals(type) + near if issubclass(type(each), type)):
+        with suppress(NameError):  # No workflow can read such a content either.
+            if issubclass(kind, Failure):
+                found[f"{names.take(kind.__name__)}-content"] = content_type(kind)
+    return found
+
+
+def _described(tasks: Iterable[Task[Any]], contents: dict[str, Any]) -> Schema:
     """The tasks share one table of classes, so that each record has one definition."""
     table, values = ClassTable(), dict[str, Property]()
-    reader = NoteReader(table.class_id)
+    reader, annotations = NoteReader(table.class_id), dict[str, Any]()
     for task in tasks:
-        annotations = {each.name: each.annotation for each in task.parameters if not each.is_context}
-        for name, each in (annotations | {"return": task.returns}).items():
-            if each not in (None, NoneType):
-                values[f"{task.name}-{name}-value"] = Property(table.describe(each), reader.read(each), False)
+        annotations |= {f"{task.name}-{each.name}": each.annotation for each in task.parameters if not each.is_context}
+        annotations[f"{task.name}-return"] = task.returns
+    for name, each in (annotations | contents).items():
+        if each not in (None, NoneType):
+            values[f"{name}-value"] = Property(table.describe(each), reader.read(each), False)
     notes = Notes(records={id: reader.records.get(kind, BLANK) for kind, id in table.ids.items()})
     schemas = NamedSchemas({"classes": table.entries}, notes)
     return schemas.of_call(lambda: schemas.of_variables(values), dict)

@@ -24,6 +24,17 @@ def in_python(local: Local) -> int:
     return local.c
 """
 
+FAILURE = """
+from dataclasses import dataclass
+from konik.sdk import Failure, task, workflow
+
+@dataclass
+class {0}:
+    code: int
+class Refused(Failure):
+    content: {0}
+"""
+
 
 @cache
 def definitions(where):
@@ -65,3 +76,16 @@ def test_each_class_of_the_declared_tasks_has_one_definition(tmp_path):
     assert list(definitions(f"{file}:in_python")) == ["Local"]
     assert "has no declared task" in konik("schema", "--records", f"{file}:First", code=2).stderr
     assert "without --openapi" in konik("schema", "--records", "--openapi", str(file), code=2).stderr
+
+
+@pytest.mark.parametrize(
+    ("name", "use"),
+    [
+        ("by_name", "from by_name_tasks import ping"),
+        ("by_module", "import by_module_tasks\n@workflow\ndef flow() -> None:\n    by_module_tasks.ping()"),
+    ],
+)
+def test_imported_declarations_and_the_contents_of_failures_are_described(tmp_path, name, use):
+    (tmp_path / f"{name}_tasks.py").write_text(FAILURE.format("Theirs") + "@task\ndef ping() -> None: ...")
+    (file := tmp_path / f"{name}.py").write_text(FAILURE.format("Ours") + use)
+    assert definitions(str(file)).keys() == {"Ours", "Theirs"}
