@@ -414,7 +414,7 @@ UNREAD_OUTPUTS: Final = Change(6)
 CHECKED_ANSWERS: Final = Change(6)
 """An answer that its Python run could not read is refused. So is a person's that breaks a constraint of the form."""
 DECLARED_RESULTS: Final = Change(6)
-"""The result of a declared task is completed and checked at its report."""
+"""The result or business error of a declared task is completed and checked at its report."""
 UNIQUE_GUIDS: Final = Change(6)
 """In a run that this version has started, the guid of a declared task's call differs from those of all other runs."""
 GO_BUSINESS_ERRORS: Final = Change(6)

@@ -54,13 +54,15 @@ class DeclaredTask(Struct, omit_defaults=True):
 
 class Notes(Struct, omit_defaults=True):
     values: dict[str, Note] = {}
-    """The parts of each are the inputs, the events or the result, by the kinds and names of `exchanges.Key`."""
+    """The parts of each are the inputs, events, failures or result, by the kinds and names of `exchanges.Key`."""
     records: dict[str, Note] = {}
     """By class id."""
     classes: dict[str, Json] = {}
     """The classes that only a `Note.content` uses, as in the module's class table."""
     declarations: dict[str, DeclaredTask] = {}
     """By the task's name."""
+    read_contents: list[str] = []
+    """In a module with declarations: the class ids of the business errors whose `content` the code may read."""
 
     @classmethod
     def of(cls, module: Mapping[str, Json]) -> "Notes":

@@ -239,7 +239,7 @@ def compile_source(
     if factories := factory_digests(to.module):
         module = json.dumps(json.loads(module) | factories)
     exchanged = _exchanged(_annotations(source, omissions), to)
-    module = with_notes(name, module, to.module, exchanged, found.tasks.values())
+    module = with_notes(name, module, to.module, exchanged, found.tasks.values(), members.read_contents(to))
     if any(each.is_strict for each in found.tasks.values()):
         assembler.needs["strict=True"] = DECLARED_RESULTS
     if to.restarts:

@@ -24,10 +24,15 @@ _CHARACTERS_MAX = 900_000
 
 
 def with_notes(
-    workflow: str, text: str, module: Module, exchanged: Mapping[Key, Any], tasks: Collection[Task[Any]]
+    workflow: str,
+    text: str,
+    module: Module,
+    exchanged: Mapping[Key, Any],
+    tasks: Collection[Task[Any]],
+    read_contents: list[str],
 ) -> str:
     """Adds the notes to the module's text, if there are any."""
-    if not (notes := msgspec.to_builtins(_notes(module, exchanged, tasks))):
+    if not (notes := msgspec.to_builtins(_notes(module, exchanged, tasks, read_contents))):
         return text
     extended = json.dumps(json.loads(text) | {NOTES: json.dumps(notes, separators=(",", ":"))})
     if len(extended) > _CHARACTERS_MAX:
@@ -38,12 +43,15 @@ def with_notes(
     return extended
 
 
-def _notes(module: Module, exchanged: Mapping[Key, Any], tasks: Collection[Task[Any]]) -> Notes:
+def _notes(
+    module: Module, exchanged: Mapping[Key, Any], tasks: Collection[Task[Any]], read_contents: list[str]
+) -> Notes:
     contents = Module()  # A further class in the workflow's own module would change its fingerprint.
     contents.class_ids |= module.class_ids
     reader, notes = NoteReader(contents.class_id), Notes(classes=contents.classes)
+    kinds = ["input", "result", "event", *("failure" for each in tasks if each.is_strict)]
     for (kind, name), annotation in exchanged.items():
-        if kind in ("input", "result", "event") and (note := reader.read(annotation)) != BLANK:
+        if kind in kinds and (note := reader.read(annotation)) != BLANK:
             notes.values.setdefault(kind, Note()).parts[name] = note
     if any(kind == "form" for kind, _ in exchanged):  # A form can show a value of any class.
         for each in filter(is_record, module.class_ids):
@@ -53,5 +61,6 @@ def _notes(module: Module, exchanged: Mapping[Key, Any], tasks: Collection[Task[
         with suppress(KeyError, TaskSignatureError, UnreadableAnnotation):
             result = schema.describe(task.returns, module.class_ids.__getitem__)
         notes.declarations[task.name] = declared_tasks.described(task, result, reader)
+    notes.read_contents = read_contents if notes.declarations else []
     notes.records = without_blanks({id: reader.records.get(each, BLANK) for each, id in contents.class_ids.items()})
     return notes

@@ -72,7 +72,9 @@ class TaskChange:
         if self.is_stub:
             return (
                 f"the declaration of the task {self.name} differs from the registered task, so no worker would serve "
-                f"its calls: {reasons}. Correct the declaration, or first start a worker that has this signature"
+                f"its calls: {reasons}. Correct the declaration, or first start a worker that has this signature. "
+                "A Java or Go worker serves only the first signature, so give a changed task another name there and "
+                f"in the declaration: @task(name='{self.name}-2')"
             )
         return f"the task {self.name} has changed incompatibly: {reasons}. {WAY_OUT.format(name=self.name)}"
 
@@ -176,7 +178,8 @@ async def register_call(
     """Registers a task that a workflow calls. Returns the revision to call, or 0 for the first that fits.
 
     A stub declares a task that another program serves, perhaps with other classes or in another language. It calls a
-    revision that fits. If none does, it is registered like any task, for a Python worker that is to follow.
+    revision that fits. If none does, it is registered like any task, for a Python worker that is to follow. A strict
+    one needs `force` for that.
     """
     if not is_stub(task):
         return await register_task(client, task, force=force, replaced=replaced, for_jobs=for_jobs)
@@ -186,10 +189,10 @@ async def register_call(
         return 0
     if (revision := _served_revision(task, stored)) is not None:
         return revision
-    if not _has_python_worker(stored):
+    if task.is_strict or not _has_python_worker(stored):
         # It cannot always be refused: an earlier declaration registers a task exactly as another language does.
         refusal = _unserved(task, stored).refusal
-        if not force and not (await _change(client, task, Signature.of(task), stored)).fits:
+        if not force and (task.is_strict or not (await _change(client, task, Signature.of(task), stored)).fits):
             raise AlreadyExists("PutTaskDef", grpc.StatusCode.ALREADY_EXISTS, refusal)
         log.warning("%s. Ignore this warning if you are about to start a Python worker for the task", refusal)
     return await register_task(client, task, force=force, replaced=replaced)
@@ -203,7 +206,7 @@ async def task_change(client: ApiClient, task: Task[Any], replaced: Iterable[WfS
     if stored is not None and is_stub(task) and not revision_of(stored, signature):
         if _served_revision(task, stored) is not None:
             return None
-        if not _has_python_worker(stored) and not (await _change(client, task, signature, stored)).fits:
+        if task.is_strict or not (_has_python_worker(stored) or (await _change(client, task, signature, stored)).fits):
             return _unserved(task, stored)
     if stored is not None and 0 < called < revision_of(stored, signature):
         earlier = TaskDef(revisions=stored.revisions[:called])

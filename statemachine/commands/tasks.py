@@ -244,24 +244,26 @@ def _copy_result(task: Task, request: ReportTaskRun, status: TaskStatus) -> Task
         except InvalidValue as error:
             return _unusable(attempt, VAR_SUB_ERROR, f"Task output incompatible with declared return type: {error}")
         if status == TASK_SUCCESS:
-            return _check_declared(task, request.output)
+            return _check_declared(task, status, request.output, "the result")
     if result in ("exception", "error"):
         for cause in getattr(attempt, result).causes:
             if cause.HasField("content"):
                 cause.content.CopyFrom(_storable(context, cause.content, "content"))
+    if status == TASK_EXCEPTION:
+        return _check_declared(task, status, request.exception.content, "the business error's content")
     return status
 
 
-def _check_declared(task: Task, sent: VariableValue) -> TaskStatus:
+def _check_declared(task: Task, status: TaskStatus, sent: VariableValue, what: str) -> TaskStatus:
     """The workflow gets a TypeError for a wrong result, as when it cannot read one."""
     if not version.DECLARED_RESULTS.is_active(task.context.txn):
-        return TASK_SUCCESS
+        return status
     if (plan := task.plan) is None or task.task_def not in plan.declarations:
-        return TASK_SUCCESS
+        return status
     if not (wrong := engine_of(plan).complete_result(task.context, plan, task.task_run, sent)):
-        return TASK_SUCCESS
+        return status
     error = task.attempt.error
-    error.text = wrong_fields("the result does not fit the task's declaration", wrong).message
+    error.text = wrong_fields(f"{what} does not fit the task's declaration", wrong).message
     error.classes[:] = ["TypeError"]
     return _unusable(task.attempt, VAR_SUB_ERROR, error.text)
 

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs import exchanges, tree
-from konik.api.programs.notes import Notes
+from konik.api.programs.notes import DeclaredTask, Notes
 from konik.api.programs.serialization import dump, parse_block
 from konik.api.programs.walker import find, rewrite
 from konik.statemachine import version
@@ -32,6 +32,7 @@ from konik.statemachine.programs.codec.screens import InputScreens
 from konik.statemachine.programs.documents import ELEMENTS_MAX, elements
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.programs.module import Expression, Module, Program, link_module
+from konik.statemachine.programs.values.classes import ExceptionClass
 from konik.statemachine.rejection import Rejection
 from konik.statemachine.values.walk import walk
 
@@ -60,6 +61,7 @@ class Programs:
         self._without_handover: dict[str, Program] = {}
         self._output_types: dict[tuple[str, str], tree.Json] = {}
         self._declared_results: dict[str, DeclaredResult] = {}
+        self._declared_contents: dict[tuple[str, bool], DeclaredResult] = {}
 
     @cached_property
     def module(self) -> Module:
@@ -123,6 +125,13 @@ class Programs:
             with suppress(InvalidProgram):
                 self._declared_results[task] = DeclaredResult(declared, self.module.definitions.codec, self.notes)
         return self._declared_results.get(task)
+
+    def declared_content(self, cls: ExceptionClass, is_strict: bool) -> DeclaredResult:
+        """Describes the content of a declared task's business error as if it were the result."""
+        if (key := (cls.id, is_strict)) not in self._declared_contents:
+            task = DeclaredTask(cls.content, "", is_strict, self.notes.on_value("failure", cls.name))
+            self._declared_contents[key] = DeclaredResult(task, self.module.definitions.codec, self.notes)
+        return self._declared_contents[key]
 
     def output_type(self, thread: str, node: str) -> tree.Json:
         """Returns the type as which the code after a step reads its output, or `exchanges.UNKNOWN`."""

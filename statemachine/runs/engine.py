@@ -186,7 +186,7 @@ class Engine(ABC):
     def complete_result(self, context: Context, plan: Plan, task_run: TaskRun, sent: VariableValue) -> dict[str, str]:
         """Completes the latest attempt's output for a declared task, and returns its wrong parts like `check_answer`.
 
-        `sent` is the output as it was before `ingest`.
+        A business error's content counts as its output. `sent` is the output as it was before `ingest`.
         """
         return {}
 

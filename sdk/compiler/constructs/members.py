@@ -36,7 +36,9 @@ from konik.sdk.values.schema import has_sealed_default
 def resolve(to: Translator) -> None:
     """Completes the class table."""
     # A value of one of these types, or of an unknown one, can be any business error.
-    if any(use.name == "content" and class_of(use.owner) in (None, Failure, Exception) for use in to.members):
+    reads_any = any(use.name == "content" and class_of(use.owner) in (None, Failure, Exception) for use in to.members)
+    # The cluster also checks the errors of a strict task that the workflow does not catch.
+    if reads_any or any(task.is_strict for task in to.definitions.tasks.values()):
         _add_failures(to)
     options, done = Options(to, list(to.uses)), set[tuple[type, str | None]]()
     _add_members(done, _add_used, to)
@@ -108,6 +110,12 @@ def add_text_methods(kind: type, node: ast.AST, to: Translator) -> str | None:
             except WorkflowError as error:
                 raise to.refuse(node, str(error)) from None
     return None
+
+
+def read_contents(to: Translator) -> list[str]:
+    """Returns the class ids of the business errors whose `content` the code may read."""
+    owners = {class_of(use.owner) or object for use in to.members if use.name == "content"}
+    return [id for kind, id in to.module.class_ids.items() if issubclass(kind, Failure) and owners & {*kind.__mro__}]
 
 
 def _add_failures(to: Translator) -> None:

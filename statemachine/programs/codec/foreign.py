@@ -4,22 +4,25 @@ Java leaves out a null field and writes an amount as a number. Go writes an empt
 is stored, so a change of the rules or the fuel needs a new version of the state machine.
 """
 
+import json
 from collections.abc import Container
 from dataclasses import dataclass, field, replace
 from decimal import Decimal
 from typing import Final, NamedTuple
 
+from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.programs.codec.checks import is_kept_by_float, pointer
 from konik.statemachine.programs.codec.choices import BackReference, UnionType
 from konik.statemachine.programs.codec.containers import ArrayType, DictType, FixedTupleType, TypedDictType
-from konik.statemachine.programs.codec.messages import Document
+from konik.statemachine.programs.codec.messages import Document, document_of, message_of
 from konik.statemachine.programs.codec.models import CheckedType
 from konik.statemachine.programs.codec.records import CLASS_KEY, FINAL_KEY, RecordType
 from konik.statemachine.programs.codec.scalars import ScalarType
 from konik.statemachine.programs.codec.tags import Tagged
-from konik.statemachine.programs.codec.wire_type import EXACT, INNER, LAX, Dialect, WireType, attempt
+from konik.statemachine.programs.codec.wire_type import EXACT, INNER, LAX, VARIABLE, Dialect, WireType, attempt
 from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.meter import TEXT_PER_UNIT, Meter
+from konik.statemachine.values.value import is_null
 
 _PART_COST: Final = 8
 _LISTED_CHARACTERS_MAX: Final = 100
@@ -55,6 +58,18 @@ class Completion:
     """What is expected, by the path of each field that the document has, or may have, under another key."""
     is_misread: bool = False
     """Whether a default, None or another member of a union would stand in for such a field."""
+
+    def of_value(self, of: WireType, stored: VariableValue, sent: VariableValue) -> VariableValue:
+        """A struct is left as it is, because its StructDef has already decided about its fields."""
+        if is_null(stored):
+            written = None
+        elif (stored.json_obj or stored.json_arr) and (text := sent.json_obj or sent.json_arr):
+            written = json.loads(text, parse_float=str, parse_int=str)
+        else:
+            return stored
+        document = document_of(stored, self.meter, with_tags=True)
+        made = self.completed(of, Part(document, written, "", VARIABLE))
+        return stored if made == document else message_of(made, self.meter)
 
     def completed(self, of: WireType, part: Part) -> Document:
         self.meter.spend(_PART_COST)
@@ -140,6 +155,8 @@ class Completion:
                 self.is_misread |= has_default or self._reads(of, None, dialect)
                 made[key] = self.completed(of, part.inside(other, key, dialect))
                 del made[other]
+            elif has_stand_in and self.is_strict and self._reads(of, None, dialect):
+                made[key] = None
             elif has_stand_in:
                 assumed.append(key)
             elif not has_default:

@@ -15,6 +15,7 @@ from konik.api.pb.task_run_pb2 import LHTaskException
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk import (
+    AlreadyExists,
     Assignment,
     DeployError,
     Failure,
@@ -83,6 +84,24 @@ class Model(BaseModel):
 
 class TooHeavy(Failure):
     content: int
+
+
+@dataclass
+class Plan:
+    limit: int | None = 5
+    tags: list[str] | None = field(default_factory=list)
+    seats: int = 1
+
+
+@dataclass
+class Why:
+    hint: str | None
+    can_retry: bool = False
+    fee: Annotated[Decimal, Gt(0)] = Decimal(1)
+
+
+class Refused(Failure):
+    content: Why
 
 
 def declared(result, strict=False, given=int, **options):
@@ -155,6 +174,8 @@ def first_quick(*cases):
         (Basket, True, '{"receipts":[],"fees":{},"other":1}', Basket([])),
         (list[Receipt], True, "null", []),
         (Receipt | None, True, "null", None),
+        (Plan, False, "{}", Plan()),
+        (Plan, True, "{}", Plan(None, None)),
     ),
 )
 def test_a_result_is_read(result, strict, text, expected, is_job):
@@ -294,6 +315,56 @@ def test_a_business_error_from_go_is_caught():
     assert run.result(timeout=1) == 30
 
 
+def refused(strict, text, is_in_child=False, is_read=True):
+    charge = calling(declared(int, strict)) if is_in_child else declared(int, strict)
+
+    @workflow
+    def explain(order: int) -> Why | None:
+        try:
+            charge(order)
+        except Refused as error:
+            return error.content
+        return None
+
+    @workflow
+    def ignore(order: int) -> int | None:
+        try:
+            return charge(order)
+        except TooHeavy as other:
+            return other.content
+        except Refused:
+            return None
+
+    run = (shop := Shop()).start(explain if is_read else ignore)
+    shop.work(status=TASK_FAILED, exception=LHTaskException(name="refused", content={"json_obj": text}))
+    return run
+
+
+@pytest.mark.parametrize(("strict", "is_in_child"), first_quick((True, False), (True, True), (False, False)))
+def test_a_business_errors_content_is_read_like_a_result(strict, is_in_child):
+    why = refused(strict, '{"fee":1.50}', is_in_child).result()
+    assert (why.hint, str(why.fee)) == (None, "1.50" if strict else "1.5")
+    with pytest.raises(RunFailed, match="the key can_retry, not canRetry"):
+        refused(strict, '{"hint":"x","canRetry":true}', is_in_child).result()
+
+
+@slow
+@pytest.mark.parametrize(
+    ("text", "error"), [('{"canRetry":true}', "not canRetry"), ('{"fee":0}', "more than 0"), ("null", "expected")]
+)
+def test_only_a_strict_task_fails_for_content_that_nothing_reads(text, error):
+    assert refused(False, text, is_read=False).result() is None
+    with pytest.raises(RunFailed, match=f"the business error's content does not fit.*{error}"):
+        refused(True, text, is_read=False).result()
+
+
+@slow
+def test_a_jobs_business_error_has_plain_content():
+    run = (shop := Shop()).start(declared(int, strict=True), is_job=True)
+    shop.work(status=TASK_FAILED, exception=LHTaskException(name="refused", content={"json_obj": '{"hint":"x"}'}))
+    assert pytest.raises(RunFailed, run.result).value.content == {"hint": "x"}
+
+
 def test_each_call_has_a_guid_of_its_own():
     child, shop = calling(charge := declared(None)), Shop()
 
@@ -374,3 +445,24 @@ def test_a_strict_task_changes_only_compatibly_or_by_force():
             change(flow)
     client.deploy(renamed, force=True)
     client.deploy(renamed)
+
+
+@slow
+def test_a_strict_task_gets_a_new_parameter_only_with_a_new_name_or_by_force():
+    def tipping(name):
+        @task(name=name, strict=True)
+        def charge(order: int, tip: int = 0) -> int: ...
+
+        @workflow
+        def buy(order: int) -> int:
+            return charge(order)
+
+        return buy
+
+    (client := Shop().client).deploy(calling(declared(int, strict=True)))
+    for change in (client.deploy, client.register):
+        with pytest.raises((DeployError, AlreadyExists), match=r"no worker would serve.*name='charge-2'"):
+            change(tipping("charge"))
+    client.deploy(tipping("charge-2"))
+    client.deploy(tipping("charge"), force=True)
+    client.deploy(tipping("charge"))

@@ -189,7 +189,7 @@ def test_the_check_agrees_with_the_codec_and_the_schema_with_the_sender(first):
         annotation, values = specimens.drawn(random := Random(seed), random.randrange(4))
         described = (module := Module()).describe(annotation := list[annotation])
         stored = json.loads(
-            with_notes("", json.dumps({"classes": module.classes}), module, {("result", ""): annotation}, [])
+            with_notes("", json.dumps({"classes": module.classes}), module, {("result", ""): annotation}, [], [])
         )
         assert (notes := checked_notes(stored)) == Notes.of(stored)
         schema = Schemas(stored, notes).of_value(described := json.loads(json.dumps(described)))

@@ -44,9 +44,11 @@ def of_value(
     return _run(context, plan, described, value, note, rounded, limits.FUEL_PER_EVENT_CHECK - context.fuel, True).wrong
 
 
-def of_result(context: Context, plan: Plan, task: DeclaredTask, result: VariableValue) -> dict[str, str]:
+def of_result(
+    context: Context, plan: Plan, task: DeclaredTask, result: VariableValue, hides_keys: bool
+) -> dict[str, str]:
     """Like `of_answer`, for a strict task's completed result."""
-    check = _run(context, plan, task.result, result, task.note, set(), FUEL_MAX, True)
+    check = _run(context, plan, task.result, result, task.note, set(), FUEL_MAX, True, hides_keys)
     return check.wrong or ({} if check.is_complete else {"": SMALLER_RESULT})
 
 
@@ -59,11 +61,13 @@ def _run(
     rounded: set[float],
     fuel: int,
     is_strict: bool,
+    hides_keys: bool = False,
 ) -> ValueCheck:
     programs = plan.programs.typed
     session = Session(programs.module, GivenInputs(context, {}))
     session.meter.refill(fuel)
-    check = ValueCheck(session.meter, programs.notes if is_strict else Notes(), is_strict, programs.has_masks, rounded)
+    hides_keys |= programs.has_masks
+    check = ValueCheck(session.meter, programs.notes if is_strict else Notes(), is_strict, hides_keys, rounded)
     session.call(check.run, programs.module.definitions.codec.link(described), value, note)
     context.fuel += session.meter.used
     return check

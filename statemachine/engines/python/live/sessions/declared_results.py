@@ -1,10 +1,9 @@
-"""Completes and checks the result of a declared task at its report, so that all its readers get the same value."""
+"""Completes and checks a declared task's result or business error at its report, so that all readers get one value."""
 
-import json
 from itertools import islice
 from typing import Final
 
-from konik.api.pb.task_run_pb2 import TaskRun
+from konik.api.pb.task_run_pb2 import LHTaskException, TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.exchanges import UNKNOWN
 from konik.statemachine import limits
@@ -12,27 +11,30 @@ from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live.sessions import checks
 from konik.statemachine.engines.python.live.sessions.inputs import GivenInputs
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.programs.codec import WireType
-from konik.statemachine.programs.codec.foreign import Completion, Part
-from konik.statemachine.programs.codec.messages import document_of, message_of
-from konik.statemachine.programs.codec.wire_type import VARIABLE
+from konik.statemachine.programs.codec.foreign import Completion
+from konik.statemachine.programs.errors import Error
 from konik.statemachine.programs.session import ProgramFailed, Session
-from konik.statemachine.runs import wf_runs
-from konik.statemachine.values.value import is_null
+from konik.statemachine.programs.values.classes import ExceptionClass
+from konik.statemachine.runs import failures, wf_runs
 
 _CHARACTERS_MAX: Final = 200
 
 
 def complete(context: Context, plan: Plan, task_run: TaskRun, sent: VariableValue) -> dict[str, str]:
     """Implements `Engine.complete_result`."""
-    programs, output = plan.programs.typed, task_run.attempts[-1].output
-    declared = programs.declared_result(task_run.task_def_id.name)
+    programs, attempt = plan.programs.typed, task_run.attempts[-1]
+    declared, output, cls = programs.declared_result(task_run.task_def_id.name), attempt.output, None
+    if declared is not None and attempt.HasField("exception"):
+        if (cls := _class_of(plan, attempt.exception)) is None or cls.content is None:
+            return {}
+        declared, output = programs.declared_content(cls, declared.task.is_strict), attempt.exception.content
     if declared is None or not declared.needs_check(output):
         return {}
     is_strict, session = declared.task.is_strict, Session(programs.module, GivenInputs(context, {}))
-    completion = Completion(session.meter, is_strict, hides_keys=programs.has_masks)
+    hides_keys = programs.has_masks or cls is not None  # The WfSpec does not show the mask of an error's class.
+    completion = Completion(session.meter, is_strict, hides_keys)
     try:
-        completed = session.call(_completed, completion, declared.type, output, sent)
+        completed = session.call(completion.of_value, declared.type, output, sent)
     except ProgramFailed:
         if is_strict:
             return {"": checks.SMALLER_RESULT}
@@ -42,23 +44,18 @@ def complete(context: Context, plan: Plan, task_run: TaskRun, sent: VariableValu
     if not completion.misspelt:
         output.CopyFrom(completed)
     if is_strict:
-        wrong = completion.misspelt | checks.of_result(context, plan, declared.task, completed)
+        wrong = completion.misspelt | checks.of_result(context, plan, declared.task, completed, hides_keys)
+    elif cls is not None:
+        wrong = completion.misspelt if completion.is_misread and cls.id in programs.notes.read_contents else {}
     else:  # The run itself raises an error for every other wrong part.
         wrong = completion.misspelt if completion.is_misread and _is_read(context, plan, task_run) else {}
     return {path: text[:_CHARACTERS_MAX] for path, text in islice(wrong.items(), limits.WRONG_FIELDS_MAX)}
 
 
-def _completed(completion: Completion, of: WireType, output: VariableValue, sent: VariableValue) -> VariableValue:
-    """A struct is left as it is, because its StructDef has already decided about its fields."""
-    if is_null(output):
-        written = None
-    elif (output.json_obj or output.json_arr) and (text := sent.json_obj or sent.json_arr):
-        written = json.loads(text, parse_float=str, parse_int=str)
-    else:
-        return output
-    document = document_of(output, completion.meter, with_tags=True)
-    made = completion.completed(of, Part(document, written, "", VARIABLE))
-    return output if made == document else message_of(made, completion.meter)
+def _class_of(plan: Plan, raised: LHTaskException) -> ExceptionClass | None:
+    """Returns the class by which the run will read a business error's content."""
+    module, reported = plan.programs.module, failures.reported_classes(plan, raised.classes, raised.origins)
+    return module.definitions.exception_class(Error(module.failure_classes(raised.name, reported), []))[0]
 
 
 def _is_read(context: Context, plan: Plan, task_run: TaskRun) -> bool:
