@@ -392,7 +392,7 @@ class Archiver:
                 self._note_failure(error)
             await self._free_space(address)
             await asyncio.sleep(pause_s)
-            pause_s = min(2 * pause_s, RETRY_S_MAX)
+            pause_s, progress = min(2 * pause_s, RETRY_S_MAX), self._progress("storing a segment")
 
     # -- bases ------------------------------------------------------------------------------------------------------
 
