@@ -50,6 +50,7 @@ async def test_every_figure_of_a_node_is_described_and_none_that_it_does_not_hav
         backlogs = await BacklogMetrics(lambda: node.store, SystemClock()).measure()
         labelled = {**node.metrics.labelled(), **backlogs, **Expiry(config).figures()}
         of_the_gateway = {"partitions", "replica_up", "problem", "health_nodes_answered"}
+        of_the_gateway |= {"backup_restorable_timestamp_seconds", "backup_reported_timestamp_seconds", "backup_failed"}
         assert node.metrics().keys() | labelled.keys() | of_the_gateway == FIGURES.keys()
     finally:
         await node.close()
