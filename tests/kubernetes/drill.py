@@ -93,7 +93,7 @@ class Drill:
         (self._directory / "values.yaml").write_text(yaml.safe_dump(self._values))
 
     def _run(self, block):
-        print(f"# {datetime.now():%X}\n{block}", flush=True)
+        print(f"# {datetime.now(UTC):%X}\n{block}", flush=True)
         output = readme.run(block, self._directory)
         print(output, flush=True)
         return output

@@ -11,17 +11,19 @@ from pathlib import Path
 import pytest
 
 from konik.cluster.data_directory import has_data_directory
+from konik.sdk.admin.encryption import is_encrypted, new_key
 from tests.kubernetes.test_scripts import FILES, restore
 from tests.polling import eventually
 from tests.processes.server_processes import Cluster
+from tests.processes.test_backup import konik
 
 SYSTEMD = Path(__file__).parents[2] / "deploy" / "systemd"
 PROGRAMS = Path(sys.executable).parent
 
 
-def of_the_unit(place, server):
+def of_the_unit(place, server, unit="konik-backup.service"):
     """A shell reads the environment file, and expands this command, as systemd does."""
-    [command] = re.findall(r"^ExecStart=/opt/konik/bin/(.*)", (SYSTEMD / "konik-backup.service").read_text(), re.M)
+    [command] = re.findall(r"^ExecStart=/opt/konik/bin/(.*)", (SYSTEMD / unit).read_text(), re.M)
     script = f'set -a; . "$0"; DESTINATION=$1 KONIK_SERVERS=$2; unset KONIK_CERTIFICATES; exec {command}'
     return ["sh", "-c", script, SYSTEMD / "backup.env", place, server]
 
@@ -46,7 +48,10 @@ def latest_time(place):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("command", [of_the_unit, of_the_chart])
-def test_a_service_keeps_a_backup_that_can_be_restored(tmp_path, command):
+def test_a_service_keeps_an_encrypted_backup_that_can_be_restored(tmp_path, command, monkeypatch):
+    private, public = new_key()
+    (key := tmp_path / "backup.key").write_text(private)
+    monkeypatch.setenv("KONIK_BACKUP_ENCRYPT_TO", public)
     place = tmp_path / "backups"
     place.mkdir()
     with Cluster(tmp_path, 1) as cluster:
@@ -54,7 +59,13 @@ def test_a_service_keeps_a_backup_that_can_be_restored(tmp_path, command):
         with running(command(place, cluster.addresses[0]), PROGRAMS) as service:
             eventually(lambda: latest_time(place), "a time can be restored")
         assert service.returncode == 0
-    done = restore(place / "volume", latest_time(place), RESTORE_PAUSED="true")
+        if command is of_the_unit:
+            monkeypatch.setenv("KONIK_BACKUP_KEY_FILE", str(key))
+            with running(command(place, cluster.addresses[0], "konik-backup-verify.service"), PROGRAMS) as service:
+                assert service.wait(60) == 0
+            assert "verification passed" in konik("health", "--server", cluster.addresses[0]).stdout
+    assert all(map(is_encrypted, place.glob("base-*.backup")))
+    done = restore(place / "volume", latest_time(place), RESTORE_PAUSED="true", KONIK_BACKUP_KEY_FILE=str(key))
     assert done.returncode == 0, done.stderr
     assert has_data_directory(place / "volume" / "data") and "resume" in done.stdout + done.stderr
 
