@@ -20,7 +20,7 @@ from konik.statemachine.indexing import call_lists, index_entries
 from konik.statemachine.indexing.indexes import INDEXED, STATUSES
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.registry import Permission
-from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.rejection import Code, RefusalTag, Rejection
 from konik.statemachine.release import THIS, Release
 from konik.statemachine.security import access
 from konik.statemachine.security.identity import CallerIdentity, name_in, unpack
@@ -573,4 +573,10 @@ def _too_large(state: Readable, table: Table[Any], size: int) -> Rejection:
     message = f"the {kind} would have {size} bytes; what is stored has {limits.OBJECT_BYTES_MAX} at most"
     if kind in _WITH_VALUES and version.STORED_ADVICE.is_active(state):
         message += f". {limits.USE_STORED}"
-    return Rejection(Code.RESOURCE_EXHAUSTED, message)
+    return size_refusal(state, message)
+
+
+def size_refusal(state: Readable, message: str) -> Rejection:
+    """Unlike a quota's refusal with the same code, no retry cures it."""
+    tag = RefusalTag.TOO_LARGE.value if version.SIZE_TAGS.is_active(state) else b""
+    return Rejection(Code.RESOURCE_EXHAUSTED, message, body=tag)

@@ -12,18 +12,21 @@ from konik.api.pb.internal_pb2 import Timer
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
-from konik.statemachine.entry import Command, IdempotencyKey, Result, ok, refused
-from konik.statemachine.rejection import Code
+from konik.statemachine.entry import Command, IdempotencyKey, Result, ok
+from konik.statemachine.rejection import Code, RefusalTag
 from konik.statemachine.security.identity import name_in
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.transaction import Readable, View
 from konik.statemachine.timing import timers
 
-REUSED: Final = refused(
-    Code.INVALID_ARGUMENT,
+REUSED: Final = Result(
+    Code.FAILED_PRECONDITION,
     "this Idempotency-Key was used for a different request, so this one was not run. Use a new key",
+    RefusalTag.REUSED_KEY.value,
 )
-UNUSED: Final = refused(Code.NOT_FOUND, "no request with this Idempotency-Key has succeeded")
+UNUSED: Final = Result(
+    Code.NOT_FOUND, "no request with this Idempotency-Key has succeeded", RefusalTag.UNUSED_KEY.value
+)
 
 
 def key_of(state: Readable, command: Command) -> IdempotencyKey | None:

@@ -25,7 +25,6 @@ from konik.statemachine.entry import (
     Process,
     Result,
     TransactionOutput,
-    refused,
     rejected,
 )
 from konik.statemachine.execution.calls import CallRunner
@@ -36,7 +35,7 @@ from konik.statemachine.feed import recording, subscriptions
 from konik.statemachine.metrics import counters
 from konik.statemachine.metrics.failing_tasks import FailingTasks
 from konik.statemachine.partitions import homes, restores
-from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.rejection import Code, RefusalTag, Rejection
 from konik.statemachine.release import THIS, Release
 from konik.statemachine.runs.permits import sweeps
 from konik.statemachine.runs.tasks import queue
@@ -264,7 +263,7 @@ class Machine:
         except Rejection as rejection:
             return rejected(rejection)
         except WorkExceeded:
-            return refused(Code.RESOURCE_EXHAUSTED, TOO_MUCH_WORK)
+            return Result(Code.RESOURCE_EXHAUSTED, TOO_MUCH_WORK, RefusalTag.TOO_LARGE.value)
 
     def undelivered(self, node: str, nonce: bytes) -> list[Delivery]:
         """Returns the attempts that are assigned to the process's tickets and not confirmed as delivered.

@@ -38,6 +38,15 @@ class RefusalCause(Enum):
     """The command was sent, and may have run."""
 
 
+class RefusalTag(bytes, Enum):
+    """The `body` by which the JSON routes recognise a refusal of the state machine. It is stored with the result."""
+
+    TOO_LARGE = b"too large"
+    OTHER_VERSION = b"other version"
+    REUSED_KEY = b"reused key"
+    UNUSED_KEY = b"unused key"
+
+
 class Rejection(Exception):
     """The request is rejected and has changed nothing. The caller receives `code` and `message`."""
 

@@ -28,7 +28,15 @@ from konik.statemachine.definitions import latest_key
 from konik.statemachine.names import is_name, is_task_name
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.registry import StoredAnswer, Traits, command
-from konik.statemachine.rejection import Code, Rejection, already_exists, failed_precondition, invalid, not_found
+from konik.statemachine.rejection import (
+    Code,
+    RefusalTag,
+    Rejection,
+    already_exists,
+    failed_precondition,
+    invalid,
+    not_found,
+)
 from konik.statemachine.runs import (
     delays,
     deletion,
@@ -48,8 +56,6 @@ from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
 from konik.statemachine.topology import routing, slots
 from konik.statemachine.values.value import ancestors
-
-OTHER_VERSION: Final = "another version has become the current one, so nothing was started; try again"
 
 TRACE_PARENT: Final = re.compile(r"00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}")
 
@@ -101,7 +107,8 @@ def check_request(request: RunWfRequest) -> None:
 
 def require_version(request: RunWfRequest, plan: Plan) -> None:
     if request.HasField("if_version") and request.if_version != plan.spec.id:
-        raise Rejection(Code.ABORTED, OTHER_VERSION)
+        message = "another version has become the current one, so nothing was started; try again"
+        raise Rejection(Code.ABORTED, message, body=RefusalTag.OTHER_VERSION.value)
 
 
 def converted_inputs(context: Context, plan: Plan, request: RunWfRequest) -> list[str]:

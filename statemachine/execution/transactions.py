@@ -6,7 +6,7 @@ from typing import TypeVar
 
 from konik.statemachine import internal_errors, limits, version
 from konik.statemachine.budget import FuelBudget
-from konik.statemachine.context import Context, Counted, Plans
+from konik.statemachine.context import Context, Counted, Plans, size_refusal
 from konik.statemachine.entry import Command
 from konik.statemachine.feed import recording
 from konik.statemachine.partitions import definitions, outbox
@@ -145,7 +145,7 @@ class Transactions:
             progress.work += context.work
             self._charge(context)
             if isinstance(error, WorkExceeded):
-                raise Rejection(Code.RESOURCE_EXHAUSTED, TOO_MUCH_WORK) from error
+                raise size_refusal(self.view, TOO_MUCH_WORK) from error
             raise
         except Exception as error:
             context.roll_back()

@@ -20,9 +20,9 @@ from konik.api.programs.http_routes import JsonRoute
 from konik.api.responses import observed
 from konik.cluster.gateway.router import Router
 from konik.cluster.replica.frontend import Call
-from konik.statemachine import admission, dedup, idempotency, version
+from konik.statemachine import admission, dedup, version
 from konik.statemachine.entry import IdempotencyKey, Result, rejected
-from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.rejection import Code, RefusalTag, Rejection
 
 _NO_KEYS: Final = (
     f"Idempotency-Key needs version {version.IDEMPOTENCY_KEYS.version} of the state machine, so nothing was run. "
@@ -70,7 +70,7 @@ class HttpExchange:
             if self._key is None or problem.is_transient or problem.status is HTTPStatus.FORBIDDEN:
                 raise
             first = await self._command(method, request, self._key._replace(only_recalls=True))
-            if first == idempotency.UNUSED:
+            if first.body == RefusalTag.UNUSED_KEY:
                 raise
             return body_of(first)
         return body_of(await self._command(method, request, self._key))

@@ -10,19 +10,16 @@ from starlette.responses import Response
 from konik.api.http.calls import HEADERS, HTTP_STATUS
 from konik.api.programs.http_routes import JSON, PROBLEM_JSON
 from konik.api.responses import STATUS_CODES
-from konik.statemachine import idempotency
 from konik.statemachine.entry import Result, refused
-from konik.statemachine.execution.transactions import TOO_MUCH_WORK
-from konik.statemachine.limits import USE_STORED
-from konik.statemachine.rejection import Code, fields_of
+from konik.statemachine.rejection import Code, RefusalTag, fields_of
 
 
 def _status_of(result: Result) -> HTTPStatus:
     """Unlike Connect's statuses, these must tell a client without generated code whether to retry."""
     match result.code:
-        case Code.INVALID_ARGUMENT if result == idempotency.REUSED:
+        case Code.FAILED_PRECONDITION if result.body == RefusalTag.REUSED_KEY:
             return HTTPStatus.UNPROCESSABLE_ENTITY
-        case Code.RESOURCE_EXHAUSTED if result.message.endswith((TOO_MUCH_WORK, USE_STORED)):
+        case Code.RESOURCE_EXHAUSTED if result.body == RefusalTag.TOO_LARGE:
             return HTTPStatus.REQUEST_ENTITY_TOO_LARGE
         case Code.FAILED_PRECONDITION:
             return HTTPStatus.CONFLICT

@@ -22,9 +22,9 @@ from konik.api.pb.schemas_pb2 import ConvertEventRequest, ConvertInputsRequest, 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.programs import http_routes
-from konik.statemachine.commands.wf_runs import OTHER_VERSION, TRACE_PARENT
+from konik.statemachine.commands.wf_runs import TRACE_PARENT
 from konik.statemachine.names import TASK_PREFIX, is_task_name
-from konik.statemachine.rejection import Code
+from konik.statemachine.rejection import Code, RefusalTag
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.values.text import json_text
 
@@ -46,7 +46,7 @@ async def _started(exchange: HttpExchange, name: str) -> bytes:
         try:
             return await _attempt_start(exchange, name, stale=not attempt)
         except Problem as problem:
-            if problem.result.message != OTHER_VERSION:
+            if problem.result.body != RefusalTag.OTHER_VERSION:
                 raise
         await asyncio.sleep(seconds)
     return await _attempt_start(exchange, name, stale=False)
