@@ -89,5 +89,5 @@ def _check_endpoint(name: str, permission: str) -> None:
 
 
 def first_line(error: BaseException) -> str:
-    """obstore's message without the debug dump that follows it."""
-    return str(error).partition("\n")[0]
+    """obstore's message without the debug dump that follows it, and without the password of an endpoint."""
+    return re.sub(r"://[^\s/:]*:[^\s/]*@", "://", str(error).partition("\n")[0])

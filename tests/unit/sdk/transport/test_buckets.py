@@ -9,7 +9,7 @@ from konik.sdk.admin.backup_locations import place
 from konik.sdk.cli.commands.backup import backup
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.errors import SettingError
-from konik.sdk.transport.buckets import local_path
+from konik.sdk.transport.buckets import first_line, local_path
 from konik.sdk.values.object_stores import object_store
 
 ENDPOINT = "http://127.0.0.1:9"
@@ -77,3 +77,7 @@ def test_a_path_that_only_resembles_a_url_is_a_directory(location):
 def test_a_single_backup_is_not_written_to_a_file_with_the_name_of_a_url(target):
     with pytest.raises(UsageError, match="konik backups take"):
         backup(Path(target), server="127.0.0.1:9")
+
+
+def test_an_error_does_not_show_the_password_of_an_endpoint():
+    assert first_line(OSError("PUT http://ann:secret@store:8333/a@b failed")) == "PUT http://store:8333/a@b failed"
