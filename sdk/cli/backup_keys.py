@@ -35,7 +35,10 @@ def keygen(file: Annotated[Path, typer.Argument(dir_okay=False, help="The new fi
     cannot be restored. Keys from `age-keygen` work too.
     """
     if file.exists():
-        raise UsageError(f"{file} already exists, and backups may need its key; choose another name")
+        raise UsageError(
+            f"{file} already exists, and backups may need its key; choose another name. A key file has its public key "
+            "in a comment"
+        )
     content, public = new_key()
     with atomic_file(file) as output:
         output.write(content.encode())
