@@ -20,10 +20,10 @@ from konik.api.pb.continuous_backup_pb2 import BackupReport, Cut, ReadSegmentReq
 from konik.sdk.admin.backup import OnProgress, no_progress, write_backup
 from konik.sdk.admin.backup_header import HEADER_BYTES_MAX
 from konik.sdk.admin.backup_locations import NotStored, Place
-from konik.sdk.admin.backup_reports import backup_report, send_report
+from konik.sdk.admin.backup_reports import backup_report, destination_name, send_report
 from konik.sdk.admin.continuous_backup import owners
-from konik.sdk.admin.continuous_backup.calls import reachable_servers, read_segment
-from konik.sdk.admin.continuous_backup.catalogue import NAMES, Span, base_name, shown
+from konik.sdk.admin.continuous_backup.calls import failed_verification_ms, reachable_servers, read_segment
+from konik.sdk.admin.continuous_backup.catalogue import BASES, NAMES, Span, base_name, shown
 from konik.sdk.admin.continuous_backup.listing import Listing, listing, stored_cut
 from konik.sdk.admin.continuous_backup.owners import TOP, Folder, Refused
 from konik.sdk.admin.continuous_backup.watch import LOOK_EVERY_S, QUIET_S, Watch
@@ -46,6 +46,7 @@ FINISH_S: Final = 6.0
 BASE_PAUSE_S = 10.0
 BASE_PAUSE_S_MAX: Final = 600.0
 """The pause after a base doubles with each failure, because every attempt makes a node copy its state."""
+CHECK_BASE_EVERY_S: Final = 60.0
 PRUNE_EVERY_S: Final = 3_600.0
 REPLAYED_ENTRIES_MAX: Final = 2_000_000
 REPEATED_ERRORS_MS: Final = 600_000
@@ -145,7 +146,7 @@ class Archiver:
         """The server that provided that segment."""
         self._failure_noted_at: float | None = None
         """None while segments are being stored."""
-        self._prune_at = -inf
+        self._prune_at, self._base_checked_at = -inf, monotonic()
         self._restorable_ms = 0
         """The latest restorable time that this process has stored, or 0."""
         self._has_new_segment = asyncio.Event()
@@ -212,6 +213,20 @@ class Archiver:
         latest = log.latest
         with listing(place) as files:
             log.base = self._base_of(place, files, latest)
+
+    async def _check_base(self, place: Place, log: _Log) -> None:
+        """Gives up a base that was deleted, or from which a verification has failed. Only a new one heals the log."""
+        if log.base is None or monotonic() - self._base_checked_at < CHECK_BASE_EVERY_S:
+            return
+        self._base_checked_at, since_ms = monotonic(), log.base.time_ms
+        with suppress(*_FAILURES):  # The other tasks report an outage.
+            failed_ms = await failed_verification_ms(self._client, destination_name(self._destination))
+            if since_ms < failed_ms <= log.latest.time_ms:
+                self._note("a verification has failed, so the latest base no longer counts")
+                log.base = None
+            elif not await asyncio.to_thread(lambda: any(place.scan(BASES, after=base_name(since_ms - 1)))):
+                self._note("the latest base was deleted")
+                log.base = None
 
     async def _prune(self, target: _Target, now_ms: int) -> None:
         if target.may_prune and monotonic() >= self._prune_at:
@@ -410,6 +425,7 @@ class Archiver:
                     await asyncio.to_thread(self._check_files, target.place, log)
                 except _FAILURES as error:
                     self._note(f"the backup was not checked for missing files: {error}")
+            await self._check_base(target.place, log)
             await self._prune(target, log.latest.time_ms)
             if (reason := reason_for_base(log.base, log.latest, self._base_every_s)) is not None:
                 self._note(f"taking a base, because {reason}")

@@ -9,6 +9,7 @@ import grpc
 import grpc.aio
 
 from konik.api.pb.continuous_backup_pb2 import (
+    BackupReport,
     Cut,
     ForgetContinuousBackupRequest,
     ReadSegmentRequest,
@@ -74,6 +75,13 @@ async def reachable_servers(client: Client) -> list[str]:
     """Returns the addresses of the members that answer, starting with those that the user gave."""
     routes = [each.route for each in (await cluster_status(client)).members if each.route]
     return sorted(routes, key=lambda each: each not in client.servers.configured) or list(client.servers.configured)
+
+
+async def failed_verification_ms(client: Client, destination: str) -> int:
+    """Returns the time of the destination's last verification if that has failed, and otherwise 0."""
+    records = (record for node in (await cluster_status(client)).reachable for record in node.backups.records)
+    own = (each for each in records if (each.kind, each.destination) == (BackupReport.VERIFICATION, destination))
+    return max((each.reported_ms for each in own if each.problem), default=0)
 
 
 async def _call(client: Client, name: str, request: bytes = b"") -> bytes:

@@ -26,7 +26,7 @@ from konik.cluster.operations.health.facts import Survey
 from konik.cluster.recovery import backup_file
 from konik.sdk.admin.backup_header import description_of
 from konik.sdk.admin.backup_locations import NotStored
-from konik.sdk.admin.continuous_backup import archiver, catalogue, owners, watch
+from konik.sdk.admin.continuous_backup import archiver, calls, catalogue, owners, watch
 from konik.sdk.admin.continuous_backup.segment_file import LENGTH_BYTES, SegmentWriter
 from konik.sdk.errors import KonikError
 from konik.sdk.transport.failover import Servers
@@ -38,7 +38,8 @@ START_MS = 1_800_000_000_000
 DAY_S = 86_400
 
 INTERVALS = {
-    archiver: "CUT_EVERY_S IDLE_CUT_EVERY_S RETRY_S RETRY_S_MAX BASE_PAUSE_S LOOK_EVERY_S REPORT_EVERY_S",
+    archiver: "CUT_EVERY_S IDLE_CUT_EVERY_S RETRY_S RETRY_S_MAX BASE_PAUSE_S LOOK_EVERY_S REPORT_EVERY_S "
+    "CHECK_BASE_EVERY_S",
     watch: "QUIET_S",
     catalogue: "CUTS_APART_MS_MAX",
     health: "LAG_MS_MAX",
@@ -258,6 +259,9 @@ class Follower:
     async def reachable_servers(self):
         return []
 
+    async def cluster_status(self):
+        return SimpleNamespace(reachable=[NodeStatus(backups=self.cluster._records)])
+
 
 class World:
     def __init__(self, monkeypatch, seed=0, stretch=1, keep_s=420):
@@ -271,6 +275,7 @@ class World:
         monkeypatch.setattr(archiver, "monotonic", self._loop.time)
         for name in "read_segment", "write_backup", "send_report", "reachable_servers":
             monkeypatch.setattr(archiver, name, getattr(Follower, name))
+        monkeypatch.setattr(calls, "cluster_status", Follower.cluster_status)
 
     @property
     def now_ms(self):
