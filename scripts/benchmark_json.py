@@ -104,8 +104,9 @@ async def measure(options: argparse.Namespace) -> dict[str, float]:
         await cluster.client.deploy(checkout)
         port = Address.parse((await cluster.status()).members[0].address).port + DEV_PORT_OFFSETS[2]
         async with ClientSession(f"http://127.0.0.1:{port}") as session:
-            for _ in range(options.rounds):
+            for number in range(options.rounds):
                 for name, way in compared.items():
+                    print(f"round {number + 1} of {options.rounds}: {name}", file=sys.stderr)
                     taken[name].append(await round_ms(cluster, session, way, options.callers, options.starts))
     return {name: median(each) for name, each in taken.items()}
 
