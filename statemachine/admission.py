@@ -108,6 +108,7 @@ _FIELDS_BY_LIMIT: Final = {
     """,
     TEXT_BYTES_MAX: """
         Cut.cluster_id
+        Cut.restored_from Founding.id Founding.name Founding.predecessor
         PutStructDefRequest.description PutTaskDefRequest.description PutUserTaskDefRequest.description
         UserTaskField.description UserTaskField.display_name Edge.label UserTaskNode.hidden[]
         AssignUserTaskRunRequest.user_id AssignUserTaskRunRequest.user_group CompleteUserTaskRunRequest.user_id
