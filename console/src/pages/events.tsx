@@ -31,7 +31,8 @@ export function Events() {
   const [chosen, choose] = useState("");
   const [names, tellings] = [outside, told].map((found) => (found.answer?.results ?? []).map((id) => id.name!));
   const options = [...names!.map((name) => `to/${name}`), ...tellings!.map((name) => `from/${name}`)];
-  const [way, name] = (chosen || options[0] || "/").split("/") as [string, string];
+  const [way, ...parts] = (chosen || options[0] || "/").split("/");
+  const name = parts.join("/");
   return (
     <main>
       <Header title="Events" description="The events that were sent to runs or published by them, the latest first.">
