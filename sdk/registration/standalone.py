@@ -238,7 +238,7 @@ def warn_of_change(task: Task[Any], latest: WfSpec) -> None:
 
 
 def fingerprint(task: Task[Any]) -> str:
-    """A strict declaration has a version of its own, so that its jobs are checked whoever else registers the task."""
+    """A strict declaration has its own version, so its jobs stay checked if another program registers the task."""
     plain = Signature.of(task).detailed_fingerprint
     return digest(plain.encode(), b"strict") if task.is_strict else plain
 

@@ -104,7 +104,7 @@ def folder_for(destination: Place, cut: Cut) -> Folder:
 
 
 def confirm_first(destination: Place, cut: Cut) -> None:
-    """Withdraws the segment that has begun an empty destination, if another cluster has begun it too."""
+    """Withdraws the segment that was first in an empty destination, if another cluster has written one too."""
     with listing(destination) as files:
         for other in filter(None, (stored_cut(destination, each) for each in files.segments())):
             if not is_same_cluster(other, cut):
