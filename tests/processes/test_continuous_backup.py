@@ -165,7 +165,7 @@ async def restore(directory, to_ms: int, times, *, size: int = 1, paused: bool =
         cluster.start()
         amounts = await finish_ledger(cluster, paused)
     # A cut takes time, but begins after the previous one has ended.
-    begun_s = catalogue().segment_before(round(1000 * cut_s)).start_ms / 1000
+    begun_s = catalogue().before(round(1000 * cut_s)).segments[-1].start_ms / 1000
     assert {amount for amount, (_, acknowledged) in times.items() if acknowledged < begun_s} <= amounts
     assert all(times[amount][0] < to_ms / 1000 + 0.1 for amount in amounts), "a transfer is from after that time"
     assert not [call for call, keys in calls.items() if len(set(keys)) > 1], "calls were repeated under new keys"

@@ -131,9 +131,6 @@ class Catalogue:
             reached_ms = end_ms
         return found
 
-    def segment_before(self, time_ms: int) -> Span | None:
-        return next((each for each in reversed(self.segments) if each.end_ms < time_ms), None)
-
     def before(self, time_ms: int) -> "Catalogue":
         """Returns the files that end before a time."""
         bases = [each for each in self.bases if each < time_ms]
