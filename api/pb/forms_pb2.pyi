@@ -81,3 +81,67 @@ class Form(_message.Message):
     refusal: str
     json: str
     def __init__(self, user_task_run: _Optional[_Union[_user_task_pb2.UserTaskRun, _Mapping]] = ..., fields: _Optional[_Iterable[_Union[_user_task_pb2.UserTaskField, _Mapping]]] = ..., schema: _Optional[str] = ..., shown_schema: _Optional[str] = ..., refusal: _Optional[str] = ..., json: _Optional[str] = ...) -> None: ...
+
+class ListAnswersRequest(_message.Message):
+    __slots__ = ("since", "until", "user_id", "wf_spec_name", "format", "limit", "bookmark")
+    class Format(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        FIELDS: _ClassVar[ListAnswersRequest.Format]
+        CSV: _ClassVar[ListAnswersRequest.Format]
+        JSON_LINES: _ClassVar[ListAnswersRequest.Format]
+    FIELDS: ListAnswersRequest.Format
+    CSV: ListAnswersRequest.Format
+    JSON_LINES: ListAnswersRequest.Format
+    SINCE_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_FIELD_NUMBER: _ClassVar[int]
+    USER_ID_FIELD_NUMBER: _ClassVar[int]
+    WF_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
+    FORMAT_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    BOOKMARK_FIELD_NUMBER: _ClassVar[int]
+    since: _timestamp_pb2.Timestamp
+    until: _timestamp_pb2.Timestamp
+    user_id: str
+    wf_spec_name: str
+    format: ListAnswersRequest.Format
+    limit: int
+    bookmark: bytes
+    def __init__(self, since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., user_id: _Optional[str] = ..., wf_spec_name: _Optional[str] = ..., format: _Optional[_Union[ListAnswersRequest.Format, str]] = ..., limit: _Optional[int] = ..., bookmark: _Optional[bytes] = ...) -> None: ...
+
+class AnswerList(_message.Message):
+    __slots__ = ("results", "bookmark", "header")
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    BOOKMARK_FIELD_NUMBER: _ClassVar[int]
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    results: _containers.RepeatedCompositeFieldContainer[AnsweredForm]
+    bookmark: bytes
+    header: str
+    def __init__(self, results: _Optional[_Iterable[_Union[AnsweredForm, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., header: _Optional[str] = ...) -> None: ...
+
+class AnsweredForm(_message.Message):
+    __slots__ = ("id", "scheduled_time", "answered_time", "wf_spec_name", "name", "title", "notes", "user_id", "user_group", "caller", "json", "line")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    SCHEDULED_TIME_FIELD_NUMBER: _ClassVar[int]
+    ANSWERED_TIME_FIELD_NUMBER: _ClassVar[int]
+    WF_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    TITLE_FIELD_NUMBER: _ClassVar[int]
+    NOTES_FIELD_NUMBER: _ClassVar[int]
+    USER_ID_FIELD_NUMBER: _ClassVar[int]
+    USER_GROUP_FIELD_NUMBER: _ClassVar[int]
+    CALLER_FIELD_NUMBER: _ClassVar[int]
+    JSON_FIELD_NUMBER: _ClassVar[int]
+    LINE_FIELD_NUMBER: _ClassVar[int]
+    id: _ids_pb2.UserTaskRunId
+    scheduled_time: _timestamp_pb2.Timestamp
+    answered_time: _timestamp_pb2.Timestamp
+    wf_spec_name: str
+    name: str
+    title: str
+    notes: str
+    user_id: str
+    user_group: str
+    caller: str
+    json: str
+    line: str
+    def __init__(self, id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., answered_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., wf_spec_name: _Optional[str] = ..., name: _Optional[str] = ..., title: _Optional[str] = ..., notes: _Optional[str] = ..., user_id: _Optional[str] = ..., user_group: _Optional[str] = ..., caller: _Optional[str] = ..., json: _Optional[str] = ..., line: _Optional[str] = ...) -> None: ...

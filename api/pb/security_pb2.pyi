@@ -34,6 +34,7 @@ class ACLAction(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     REPAIR: _ClassVar[ACLAction]
     ANSWER: _ClassVar[ACLAction]
     REASSIGN: _ClassVar[ACLAction]
+    VIEW: _ClassVar[ACLAction]
 ACL_WORKFLOW: ACLResource
 ACL_TASK: ACLResource
 ACL_EXTERNAL_EVENT: ACLResource
@@ -52,6 +53,7 @@ ALL_ACTIONS: ACLAction
 REPAIR: ACLAction
 ANSWER: ACLAction
 REASSIGN: ACLAction
+VIEW: ACLAction
 
 class Principal(_message.Message):
     __slots__ = ("id", "created_at", "per_tenant_acls", "global_acls")
