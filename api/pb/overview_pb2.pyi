@@ -15,6 +15,7 @@ from konik.api.pb import task_requests_pb2 as _task_requests_pb2
 from konik.api.pb import user_task_pb2 as _user_task_pb2
 from konik.api.pb import values_pb2 as _values_pb2
 from google.protobuf.internal import containers as _containers
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
 from collections.abc import Iterable as _Iterable, Mapping as _Mapping
@@ -69,6 +70,48 @@ class RunList(_message.Message):
     results: _containers.RepeatedCompositeFieldContainer[RunSummary]
     bookmark: bytes
     def __init__(self, results: _Optional[_Iterable[_Union[RunSummary, _Mapping]]] = ..., bookmark: _Optional[bytes] = ...) -> None: ...
+
+class FindRunsRequest(_message.Message):
+    __slots__ = ("bookmark", "limit", "text", "wf_spec_name")
+    BOOKMARK_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    WF_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
+    bookmark: bytes
+    limit: int
+    text: str
+    wf_spec_name: str
+    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., text: _Optional[str] = ..., wf_spec_name: _Optional[str] = ...) -> None: ...
+
+class RunMatch(_message.Message):
+    __slots__ = ("run", "source", "field", "value")
+    class Source(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        ID: _ClassVar[RunMatch.Source]
+        INPUT: _ClassVar[RunMatch.Source]
+        VARIABLE: _ClassVar[RunMatch.Source]
+    ID: RunMatch.Source
+    INPUT: RunMatch.Source
+    VARIABLE: RunMatch.Source
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    SOURCE_FIELD_NUMBER: _ClassVar[int]
+    FIELD_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    run: RunSummary
+    source: RunMatch.Source
+    field: str
+    value: str
+    def __init__(self, run: _Optional[_Union[RunSummary, _Mapping]] = ..., source: _Optional[_Union[RunMatch.Source, str]] = ..., field: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+
+class RunMatchList(_message.Message):
+    __slots__ = ("results", "bookmark", "incomplete")
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    BOOKMARK_FIELD_NUMBER: _ClassVar[int]
+    INCOMPLETE_FIELD_NUMBER: _ClassVar[int]
+    results: _containers.RepeatedCompositeFieldContainer[RunMatch]
+    bookmark: bytes
+    incomplete: bool
+    def __init__(self, results: _Optional[_Iterable[_Union[RunMatch, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., incomplete: bool = ...) -> None: ...
 
 class ListSchedulesRequest(_message.Message):
     __slots__ = ("bookmark", "limit", "wf_spec_name")
