@@ -11,6 +11,7 @@ from konik.api.pb import run_requests_pb2 as _run_requests_pb2
 from konik.api.pb import scheduled_wf_run_pb2 as _scheduled_wf_run_pb2
 from konik.api.pb import schemas_pb2 as _schemas_pb2
 from konik.api.pb import security_pb2 as _security_pb2
+from konik.api.pb import step_times_pb2 as _step_times_pb2
 from konik.api.pb import task_requests_pb2 as _task_requests_pb2
 from konik.api.pb import user_task_pb2 as _user_task_pb2
 from konik.api.pb import values_pb2 as _values_pb2
