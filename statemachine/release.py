@@ -189,6 +189,19 @@ _ADDED_IN_5: Final = {
 }
 
 _ADDED_IN_6: Final = {
+    "StopWfRunRequest": "reason",
+    "ResumeWfRunRequest": "reason",
+    "RescueThreadRunRequest": "reason",
+    "FailWfRunRequest": "reason",
+    "RetryCompensationsRequest": "reason",
+    "RepairWfRunRequest": "reason",
+    "AssignUserTaskRunRequest": "reason",
+    "CancelUserTaskRunRequest": "reason",
+    "MigrateWfRunsRequest": "reason",
+    "MigrateWfSpecRequest": "reason",
+    "CreateBulkJobRequest": "reason",
+    "ApplyWorkflowMigrationPlanRequest": "reason caller",
+    "SwitchRule": "reason caller",
     "RunWfRequest": "if_version",
     "BackupReport": "destination kind restorable_ms problem",
     "RecordContinuousBackup": "report",

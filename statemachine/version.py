@@ -431,6 +431,8 @@ SIZE_TAGS: Final = Change(6)
 """The refusal of a command that is too large has a `RefusalTag`."""
 IDEMPOTENCY_KEYS: Final = Change(6)
 """A client id can be the `Idempotency-Key` of an HTTP request."""
+RUN_ACTIONS: Final = Change(6)
+"""Every run records its starter and the actions on it, and a bulk job its caller. See `runs/run_actions.py`."""
 
 
 class UnknownVersion(Exception):

@@ -25,7 +25,7 @@ BULK_JOB_COMPLETED: BulkJobStatus
 BULK_JOB_FAILED: BulkJobStatus
 
 class BulkJob(_message.Message):
-    __slots__ = ("id", "created_at", "status", "bulk_delete_wf_run", "incident_resolution", "bulk_migration", "bulk_retention", "subprocesses", "total_subprocesses", "reason", "is_cancelled")
+    __slots__ = ("id", "created_at", "status", "bulk_delete_wf_run", "incident_resolution", "bulk_migration", "bulk_retention", "subprocesses", "total_subprocesses", "reason", "is_cancelled", "caller", "caller_reason")
     class Subprocess(_message.Message):
         __slots__ = ("id", "status", "last_seen_key", "recovery_term", "last_batch_ms")
         ID_FIELD_NUMBER: _ClassVar[int]
@@ -50,6 +50,8 @@ class BulkJob(_message.Message):
     TOTAL_SUBPROCESSES_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     IS_CANCELLED_FIELD_NUMBER: _ClassVar[int]
+    CALLER_FIELD_NUMBER: _ClassVar[int]
+    CALLER_REASON_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.BulkJobId
     created_at: _timestamp_pb2.Timestamp
     status: BulkJobStatus
@@ -61,7 +63,9 @@ class BulkJob(_message.Message):
     total_subprocesses: int
     reason: str
     is_cancelled: bool
-    def __init__(self, id: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[BulkJobStatus, str]] = ..., bulk_delete_wf_run: _Optional[_Union[BulkDeleteWfRun, _Mapping]] = ..., incident_resolution: _Optional[_Union[_incidents_pb2.IncidentResolution, _Mapping]] = ..., bulk_migration: _Optional[_Union[_bulk_migration_pb2.BulkMigration, _Mapping]] = ..., bulk_retention: _Optional[_Union[_retention_pb2.BulkRetention, _Mapping]] = ..., subprocesses: _Optional[_Iterable[_Union[BulkJob.Subprocess, _Mapping]]] = ..., total_subprocesses: _Optional[int] = ..., reason: _Optional[str] = ..., is_cancelled: bool = ...) -> None: ...
+    caller: str
+    caller_reason: str
+    def __init__(self, id: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[BulkJobStatus, str]] = ..., bulk_delete_wf_run: _Optional[_Union[BulkDeleteWfRun, _Mapping]] = ..., incident_resolution: _Optional[_Union[_incidents_pb2.IncidentResolution, _Mapping]] = ..., bulk_migration: _Optional[_Union[_bulk_migration_pb2.BulkMigration, _Mapping]] = ..., bulk_retention: _Optional[_Union[_retention_pb2.BulkRetention, _Mapping]] = ..., subprocesses: _Optional[_Iterable[_Union[BulkJob.Subprocess, _Mapping]]] = ..., total_subprocesses: _Optional[int] = ..., reason: _Optional[str] = ..., is_cancelled: bool = ..., caller: _Optional[str] = ..., caller_reason: _Optional[str] = ...) -> None: ...
 
 class BulkDeleteWfRun(_message.Message):
     __slots__ = ("wf_spec_name", "earliest_start", "latest_start", "wf_run_status")
@@ -76,14 +80,16 @@ class BulkDeleteWfRun(_message.Message):
     def __init__(self, wf_spec_name: _Optional[str] = ..., earliest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., wf_run_status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ...) -> None: ...
 
 class CreateBulkJobRequest(_message.Message):
-    __slots__ = ("id", "bulk_delete_wf_run", "bulk_retention")
+    __slots__ = ("id", "bulk_delete_wf_run", "bulk_retention", "reason")
     ID_FIELD_NUMBER: _ClassVar[int]
     BULK_DELETE_WF_RUN_FIELD_NUMBER: _ClassVar[int]
     BULK_RETENTION_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
     id: str
     bulk_delete_wf_run: BulkDeleteWfRun
     bulk_retention: _retention_pb2.BulkRetention
-    def __init__(self, id: _Optional[str] = ..., bulk_delete_wf_run: _Optional[_Union[BulkDeleteWfRun, _Mapping]] = ..., bulk_retention: _Optional[_Union[_retention_pb2.BulkRetention, _Mapping]] = ...) -> None: ...
+    reason: str
+    def __init__(self, id: _Optional[str] = ..., bulk_delete_wf_run: _Optional[_Union[BulkDeleteWfRun, _Mapping]] = ..., bulk_retention: _Optional[_Union[_retention_pb2.BulkRetention, _Mapping]] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class GetBulkJobRequest(_message.Message):
     __slots__ = ("id",)

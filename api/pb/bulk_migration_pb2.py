@@ -27,7 +27,7 @@ from konik.api.pb import metadata_requests_pb2 as konik_dot_v1_dot_metadata__req
 from konik.api.pb import repairs_pb2 as konik_dot_v1_dot_repairs__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1dkonik/v1/bulk_migration.proto\x12\x08konik.v1\x1a\x12konik/v1/ids.proto\x1a konik/v1/metadata_requests.proto\x1a\x16konik/v1/repairs.proto\"G\n\x14MigrateWfRunsRequest\x12/\n\x07migrate\x18\x01 \x01(\x0b\x32\x1e.konik.v1.RepairAction.Migrate\"\xab\x01\n\rBulkMigration\x12/\n\x07migrate\x18\x01 \x01(\x0b\x32\x1e.konik.v1.RepairAction.Migrate\x12)\n\x06report\x18\x02 \x01(\x0b\x32\x19.konik.v1.MigrationReport\x12\"\n\x06latest\x18\x03 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x12\x1a\n\x12latest_fingerprint\x18\x04 \x01(\t\"\xa1\x01\n\x0fMigrationReport\x12-\n\x05lines\x18\x01 \x03(\x0b\x32\x1e.konik.v1.MigrationReport.Line\x1a_\n\x04Line\x12\"\n\x07verdict\x18\x01 \x01(\x0b\x32\x11.konik.v1.Verdict\x12\x0f\n\x07wf_runs\x18\x02 \x01(\x03\x12\"\n\x07samples\x18\x03 \x03(\x0b\x32\x11.konik.v1.WfRunId\"\x90\x02\n\x17PreviewMigrationRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12/\n\x07migrate\x18\x02 \x01(\x0b\x32\x1e.konik.v1.RepairAction.Migrate\x12-\n\tcandidate\x18\x03 \x01(\x0b\x32\x1a.konik.v1.PutWfSpecRequest\x12$\n\twf_run_id\x18\x04 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x34\n\x10\x63hild_candidates\x18\x05 \x03(\x0b\x32\x1a.konik.v1.PutWfSpecRequest\x12\x15\n\rverdicts_only\x18\x06 \x01(\x08\x42\x0b\n\t_bookmark\"\xc6\x01\n\x10MigrationPreview\x12)\n\x06report\x18\x01 \x01(\x0b\x32\x19.konik.v1.MigrationReport\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x12)\n\x08switches\x18\x03 \x03(\x0b\x32\x17.konik.v1.VersionSwitch\x12\"\n\x04rule\x18\x04 \x01(\x0b\x32\x14.konik.v1.SwitchRule\x12\x14\n\x0crepeats_rule\x18\x05 \x01(\x08\x42\x0b\n\t_bookmark\"W\n\nSwitchRule\x12&\n\nwf_spec_id\x18\x01 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x12\x0e\n\x06\x61\x63\x63\x65pt\x18\x02 \x03(\t\x12\x11\n\thas_plans\x18\x03 \x01(\x08\"\xaa\x04\n\rVersionSwitch\x12&\n\nwf_spec_id\x18\x01 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x12\x0f\n\x07wf_runs\x18\x02 \x01(\x03\x12\x10\n\x08has_more\x18\x03 \x01(\x08\x12+\n\x05loops\x18\x04 \x03(\x0b\x32\x1c.konik.v1.VersionSwitch.Loop\x12\"\n\x07verdict\x18\x05 \x01(\x0b\x32\x11.konik.v1.Verdict\x12\x16\n\x0eshort_children\x18\x06 \x03(\t\x12#\n\x08refusals\x18\x07 \x03(\x0b\x32\x11.konik.v1.Finding\x1a\xa4\x01\n\x08Variable\x12\x33\n\x04kind\x18\x01 \x01(\x0e\x32%.konik.v1.VersionSwitch.Variable.Kind\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\r\n\x05place\x18\x03 \x01(\t\x12\x0e\n\x06source\x18\x04 \x01(\t\"6\n\x04Kind\x12\x08\n\x04KEPT\x10\x00\x12\x0e\n\nRECOMPUTED\x10\x01\x12\x07\n\x03NEW\x10\x02\x12\x0b\n\x07\x44ROPPED\x10\x03\x1a\x98\x01\n\x04Loop\x12\x0e\n\x06source\x18\x01 \x01(\t\x12\r\n\x05place\x18\x02 \x01(\t\x12\x33\n\tvariables\x18\x03 \x03(\x0b\x32 .konik.v1.VersionSwitch.Variable\x12\"\n\x07verdict\x18\x04 \x01(\x0b\x32\x11.konik.v1.Verdict\x12\x18\n\x10switches_at_wait\x18\x05 \x01(\x08\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1dkonik/v1/bulk_migration.proto\x12\x08konik.v1\x1a\x12konik/v1/ids.proto\x1a konik/v1/metadata_requests.proto\x1a\x16konik/v1/repairs.proto\"X\n\x14MigrateWfRunsRequest\x12/\n\x07migrate\x18\x01 \x01(\x0b\x32\x1e.konik.v1.RepairAction.Migrate\x12\x0f\n\x06reason\x18\xf4\x12 \x01(\t\"\xab\x01\n\rBulkMigration\x12/\n\x07migrate\x18\x01 \x01(\x0b\x32\x1e.konik.v1.RepairAction.Migrate\x12)\n\x06report\x18\x02 \x01(\x0b\x32\x19.konik.v1.MigrationReport\x12\"\n\x06latest\x18\x03 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x12\x1a\n\x12latest_fingerprint\x18\x04 \x01(\t\"\xa1\x01\n\x0fMigrationReport\x12-\n\x05lines\x18\x01 \x03(\x0b\x32\x1e.konik.v1.MigrationReport.Line\x1a_\n\x04Line\x12\"\n\x07verdict\x18\x01 \x01(\x0b\x32\x11.konik.v1.Verdict\x12\x0f\n\x07wf_runs\x18\x02 \x01(\x03\x12\"\n\x07samples\x18\x03 \x03(\x0b\x32\x11.konik.v1.WfRunId\"\x90\x02\n\x17PreviewMigrationRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12/\n\x07migrate\x18\x02 \x01(\x0b\x32\x1e.konik.v1.RepairAction.Migrate\x12-\n\tcandidate\x18\x03 \x01(\x0b\x32\x1a.konik.v1.PutWfSpecRequest\x12$\n\twf_run_id\x18\x04 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x34\n\x10\x63hild_candidates\x18\x05 \x03(\x0b\x32\x1a.konik.v1.PutWfSpecRequest\x12\x15\n\rverdicts_only\x18\x06 \x01(\x08\x42\x0b\n\t_bookmark\"\xc6\x01\n\x10MigrationPreview\x12)\n\x06report\x18\x01 \x01(\x0b\x32\x19.konik.v1.MigrationReport\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x12)\n\x08switches\x18\x03 \x03(\x0b\x32\x17.konik.v1.VersionSwitch\x12\"\n\x04rule\x18\x04 \x01(\x0b\x32\x14.konik.v1.SwitchRule\x12\x14\n\x0crepeats_rule\x18\x05 \x01(\x08\x42\x0b\n\t_bookmark\"y\n\nSwitchRule\x12&\n\nwf_spec_id\x18\x01 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x12\x0e\n\x06\x61\x63\x63\x65pt\x18\x02 \x03(\t\x12\x11\n\thas_plans\x18\x03 \x01(\x08\x12\x0f\n\x06reason\x18\xf4\x12 \x01(\t\x12\x0f\n\x06\x63\x61ller\x18\xf5\x12 \x01(\t\"\xaa\x04\n\rVersionSwitch\x12&\n\nwf_spec_id\x18\x01 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x12\x0f\n\x07wf_runs\x18\x02 \x01(\x03\x12\x10\n\x08has_more\x18\x03 \x01(\x08\x12+\n\x05loops\x18\x04 \x03(\x0b\x32\x1c.konik.v1.VersionSwitch.Loop\x12\"\n\x07verdict\x18\x05 \x01(\x0b\x32\x11.konik.v1.Verdict\x12\x16\n\x0eshort_children\x18\x06 \x03(\t\x12#\n\x08refusals\x18\x07 \x03(\x0b\x32\x11.konik.v1.Finding\x1a\xa4\x01\n\x08Variable\x12\x33\n\x04kind\x18\x01 \x01(\x0e\x32%.konik.v1.VersionSwitch.Variable.Kind\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\r\n\x05place\x18\x03 \x01(\t\x12\x0e\n\x06source\x18\x04 \x01(\t\"6\n\x04Kind\x12\x08\n\x04KEPT\x10\x00\x12\x0e\n\nRECOMPUTED\x10\x01\x12\x07\n\x03NEW\x10\x02\x12\x0b\n\x07\x44ROPPED\x10\x03\x1a\x98\x01\n\x04Loop\x12\x0e\n\x06source\x18\x01 \x01(\t\x12\r\n\x05place\x18\x02 \x01(\t\x12\x33\n\tvariables\x18\x03 \x03(\x0b\x32 .konik.v1.VersionSwitch.Variable\x12\"\n\x07verdict\x18\x04 \x01(\x0b\x32\x11.konik.v1.Verdict\x12\x18\n\x10switches_at_wait\x18\x05 \x01(\x08\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -35,25 +35,25 @@ _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'konik.api.pb.bulk_migration
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
   _globals['_MIGRATEWFRUNSREQUEST']._serialized_start=121
-  _globals['_MIGRATEWFRUNSREQUEST']._serialized_end=192
-  _globals['_BULKMIGRATION']._serialized_start=195
-  _globals['_BULKMIGRATION']._serialized_end=366
-  _globals['_MIGRATIONREPORT']._serialized_start=369
-  _globals['_MIGRATIONREPORT']._serialized_end=530
-  _globals['_MIGRATIONREPORT_LINE']._serialized_start=435
-  _globals['_MIGRATIONREPORT_LINE']._serialized_end=530
-  _globals['_PREVIEWMIGRATIONREQUEST']._serialized_start=533
-  _globals['_PREVIEWMIGRATIONREQUEST']._serialized_end=805
-  _globals['_MIGRATIONPREVIEW']._serialized_start=808
-  _globals['_MIGRATIONPREVIEW']._serialized_end=1006
-  _globals['_SWITCHRULE']._serialized_start=1008
-  _globals['_SWITCHRULE']._serialized_end=1095
-  _globals['_VERSIONSWITCH']._serialized_start=1098
-  _globals['_VERSIONSWITCH']._serialized_end=1652
-  _globals['_VERSIONSWITCH_VARIABLE']._serialized_start=1333
-  _globals['_VERSIONSWITCH_VARIABLE']._serialized_end=1497
-  _globals['_VERSIONSWITCH_VARIABLE_KIND']._serialized_start=1443
-  _globals['_VERSIONSWITCH_VARIABLE_KIND']._serialized_end=1497
-  _globals['_VERSIONSWITCH_LOOP']._serialized_start=1500
-  _globals['_VERSIONSWITCH_LOOP']._serialized_end=1652
+  _globals['_MIGRATEWFRUNSREQUEST']._serialized_end=209
+  _globals['_BULKMIGRATION']._serialized_start=212
+  _globals['_BULKMIGRATION']._serialized_end=383
+  _globals['_MIGRATIONREPORT']._serialized_start=386
+  _globals['_MIGRATIONREPORT']._serialized_end=547
+  _globals['_MIGRATIONREPORT_LINE']._serialized_start=452
+  _globals['_MIGRATIONREPORT_LINE']._serialized_end=547
+  _globals['_PREVIEWMIGRATIONREQUEST']._serialized_start=550
+  _globals['_PREVIEWMIGRATIONREQUEST']._serialized_end=822
+  _globals['_MIGRATIONPREVIEW']._serialized_start=825
+  _globals['_MIGRATIONPREVIEW']._serialized_end=1023
+  _globals['_SWITCHRULE']._serialized_start=1025
+  _globals['_SWITCHRULE']._serialized_end=1146
+  _globals['_VERSIONSWITCH']._serialized_start=1149
+  _globals['_VERSIONSWITCH']._serialized_end=1703
+  _globals['_VERSIONSWITCH_VARIABLE']._serialized_start=1384
+  _globals['_VERSIONSWITCH_VARIABLE']._serialized_end=1548
+  _globals['_VERSIONSWITCH_VARIABLE_KIND']._serialized_start=1494
+  _globals['_VERSIONSWITCH_VARIABLE_KIND']._serialized_end=1548
+  _globals['_VERSIONSWITCH_LOOP']._serialized_start=1551
+  _globals['_VERSIONSWITCH_LOOP']._serialized_end=1703
 # @@protoc_insertion_point(module_scope)

@@ -11,10 +11,12 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class MigrateWfRunsRequest(_message.Message):
-    __slots__ = ("migrate",)
+    __slots__ = ("migrate", "reason")
     MIGRATE_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
     migrate: _repairs_pb2.RepairAction.Migrate
-    def __init__(self, migrate: _Optional[_Union[_repairs_pb2.RepairAction.Migrate, _Mapping]] = ...) -> None: ...
+    reason: str
+    def __init__(self, migrate: _Optional[_Union[_repairs_pb2.RepairAction.Migrate, _Mapping]] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class BulkMigration(_message.Message):
     __slots__ = ("migrate", "report", "latest", "latest_fingerprint")
@@ -74,14 +76,18 @@ class MigrationPreview(_message.Message):
     def __init__(self, report: _Optional[_Union[MigrationReport, _Mapping]] = ..., bookmark: _Optional[bytes] = ..., switches: _Optional[_Iterable[_Union[VersionSwitch, _Mapping]]] = ..., rule: _Optional[_Union[SwitchRule, _Mapping]] = ..., repeats_rule: bool = ...) -> None: ...
 
 class SwitchRule(_message.Message):
-    __slots__ = ("wf_spec_id", "accept", "has_plans")
+    __slots__ = ("wf_spec_id", "accept", "has_plans", "reason", "caller")
     WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
     ACCEPT_FIELD_NUMBER: _ClassVar[int]
     HAS_PLANS_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    CALLER_FIELD_NUMBER: _ClassVar[int]
     wf_spec_id: _ids_pb2.WfSpecId
     accept: _containers.RepeatedScalarFieldContainer[str]
     has_plans: bool
-    def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., accept: _Optional[_Iterable[str]] = ..., has_plans: bool = ...) -> None: ...
+    reason: str
+    caller: str
+    def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., accept: _Optional[_Iterable[str]] = ..., has_plans: bool = ..., reason: _Optional[str] = ..., caller: _Optional[str] = ...) -> None: ...
 
 class VersionSwitch(_message.Message):
     __slots__ = ("wf_spec_id", "wf_runs", "has_more", "loops", "verdict", "short_children", "refusals")

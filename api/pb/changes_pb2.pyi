@@ -4,6 +4,7 @@ from google.protobuf import empty_pb2 as _empty_pb2
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from konik.api.pb import enums_pb2 as _enums_pb2
 from konik.api.pb import output_topic_pb2 as _output_topic_pb2
+from konik.api.pb import run_actions_pb2 as _run_actions_pb2
 from konik.api.pb import wf_run_pb2 as _wf_run_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
@@ -27,6 +28,7 @@ class ChangeKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     CHANGE_TASK_CHECKPOINT: _ClassVar[ChangeKind]
     CHANGE_DEFINITION: _ClassVar[ChangeKind]
     CHANGE_DELETED: _ClassVar[ChangeKind]
+    CHANGE_ACTION: _ClassVar[ChangeKind]
 CHANGE_GAP: ChangeKind
 CHANGE_TASK_RUN: ChangeKind
 CHANGE_WORKFLOW_EVENT: ChangeKind
@@ -38,6 +40,7 @@ CHANGE_CORRELATED_EVENT: ChangeKind
 CHANGE_TASK_CHECKPOINT: ChangeKind
 CHANGE_DEFINITION: ChangeKind
 CHANGE_DELETED: ChangeKind
+CHANGE_ACTION: ChangeKind
 
 class Subscription(_message.Message):
     __slots__ = ("name", "id", "kinds", "max_bytes", "created_at", "workflows", "statuses")
@@ -122,7 +125,7 @@ class AwaitChangesRequest(_message.Message):
     def __init__(self, name: _Optional[str] = ..., id: _Optional[str] = ..., after: _Optional[_Union[FeedCursor, _Mapping]] = ..., no_wait: bool = ...) -> None: ...
 
 class Change(_message.Message):
-    __slots__ = ("id", "position", "kind", "time_ms", "record", "definition", "deleted", "workflow")
+    __slots__ = ("id", "position", "kind", "time_ms", "record", "definition", "deleted", "action", "workflow")
     ID_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
@@ -130,6 +133,7 @@ class Change(_message.Message):
     RECORD_FIELD_NUMBER: _ClassVar[int]
     DEFINITION_FIELD_NUMBER: _ClassVar[int]
     DELETED_FIELD_NUMBER: _ClassVar[int]
+    ACTION_FIELD_NUMBER: _ClassVar[int]
     WORKFLOW_FIELD_NUMBER: _ClassVar[int]
     id: str
     position: int
@@ -138,8 +142,9 @@ class Change(_message.Message):
     record: _output_topic_pb2.OutputTopicRecord
     definition: _output_topic_pb2.MetadataOutputTopicRecord
     deleted: _wf_run_pb2.WfRun
+    action: _run_actions_pb2.RunAction
     workflow: str
-    def __init__(self, id: _Optional[str] = ..., position: _Optional[int] = ..., kind: _Optional[_Union[ChangeKind, str]] = ..., time_ms: _Optional[int] = ..., record: _Optional[_Union[_output_topic_pb2.OutputTopicRecord, _Mapping]] = ..., definition: _Optional[_Union[_output_topic_pb2.MetadataOutputTopicRecord, _Mapping]] = ..., deleted: _Optional[_Union[_wf_run_pb2.WfRun, _Mapping]] = ..., workflow: _Optional[str] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., position: _Optional[int] = ..., kind: _Optional[_Union[ChangeKind, str]] = ..., time_ms: _Optional[int] = ..., record: _Optional[_Union[_output_topic_pb2.OutputTopicRecord, _Mapping]] = ..., definition: _Optional[_Union[_output_topic_pb2.MetadataOutputTopicRecord, _Mapping]] = ..., deleted: _Optional[_Union[_wf_run_pb2.WfRun, _Mapping]] = ..., action: _Optional[_Union[_run_actions_pb2.RunAction, _Mapping]] = ..., workflow: _Optional[str] = ...) -> None: ...
 
 class ChangeBatch(_message.Message):
     __slots__ = ("id", "changes", "cursor", "acknowledged", "has_more")

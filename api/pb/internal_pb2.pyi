@@ -12,6 +12,7 @@ from konik.api.pb import incidents_pb2 as _incidents_pb2
 from konik.api.pb import permits_pb2 as _permits_pb2
 from konik.api.pb import repairs_pb2 as _repairs_pb2
 from konik.api.pb import retention_pb2 as _retention_pb2
+from konik.api.pb import run_actions_pb2 as _run_actions_pb2
 from konik.api.pb import run_requests_pb2 as _run_requests_pb2
 from konik.api.pb import schedules_pb2 as _schedules_pb2
 from konik.api.pb import task_requests_pb2 as _task_requests_pb2
@@ -548,26 +549,30 @@ class BulkRepair(_message.Message):
     def __init__(self, action: _Optional[_Union[_repairs_pb2.RepairAction, _Mapping]] = ..., latest: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., latest_fingerprint: _Optional[str] = ...) -> None: ...
 
 class RepairSlice(_message.Message):
-    __slots__ = ("wf_run_id", "incident", "repair", "result")
+    __slots__ = ("wf_run_id", "incident", "repair", "result", "origin")
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     INCIDENT_FIELD_NUMBER: _ClassVar[int]
     REPAIR_FIELD_NUMBER: _ClassVar[int]
     RESULT_FIELD_NUMBER: _ClassVar[int]
+    ORIGIN_FIELD_NUMBER: _ClassVar[int]
     wf_run_id: _ids_pb2.WfRunId
     incident: str
     repair: BulkRepair
     result: BulkBatchResult
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., incident: _Optional[str] = ..., repair: _Optional[_Union[BulkRepair, _Mapping]] = ..., result: _Optional[_Union[BulkBatchResult, _Mapping]] = ...) -> None: ...
+    origin: _run_actions_pb2.RunAction
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., incident: _Optional[str] = ..., repair: _Optional[_Union[BulkRepair, _Mapping]] = ..., result: _Optional[_Union[BulkBatchResult, _Mapping]] = ..., origin: _Optional[_Union[_run_actions_pb2.RunAction, _Mapping]] = ...) -> None: ...
 
 class MigrationSlice(_message.Message):
-    __slots__ = ("wf_run_id", "migration", "result")
+    __slots__ = ("wf_run_id", "migration", "result", "origin")
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     MIGRATION_FIELD_NUMBER: _ClassVar[int]
     RESULT_FIELD_NUMBER: _ClassVar[int]
+    ORIGIN_FIELD_NUMBER: _ClassVar[int]
     wf_run_id: _ids_pb2.WfRunId
     migration: _bulk_migration_pb2.BulkMigration
     result: BulkBatchResult
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., migration: _Optional[_Union[_bulk_migration_pb2.BulkMigration, _Mapping]] = ..., result: _Optional[_Union[BulkBatchResult, _Mapping]] = ...) -> None: ...
+    origin: _run_actions_pb2.RunAction
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., migration: _Optional[_Union[_bulk_migration_pb2.BulkMigration, _Mapping]] = ..., result: _Optional[_Union[BulkBatchResult, _Mapping]] = ..., origin: _Optional[_Union[_run_actions_pb2.RunAction, _Mapping]] = ...) -> None: ...
 
 class IncidentMembership(_message.Message):
     __slots__ = ("incident", "entry", "rescuable", "causes")
@@ -588,20 +593,22 @@ class IncidentFilling(_message.Message):
     def __init__(self, begin: _Optional[bytes] = ...) -> None: ...
 
 class IncidentAction(_message.Message):
-    __slots__ = ("job", "wf_run_id", "request", "entry", "begin", "task_guid")
+    __slots__ = ("job", "wf_run_id", "request", "entry", "begin", "task_guid", "origin")
     JOB_FIELD_NUMBER: _ClassVar[int]
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     REQUEST_FIELD_NUMBER: _ClassVar[int]
     ENTRY_FIELD_NUMBER: _ClassVar[int]
     BEGIN_FIELD_NUMBER: _ClassVar[int]
     TASK_GUID_FIELD_NUMBER: _ClassVar[int]
+    ORIGIN_FIELD_NUMBER: _ClassVar[int]
     job: _ids_pb2.BulkJobId
     wf_run_id: _ids_pb2.WfRunId
     request: _incidents_pb2.ResolveIncidentRequest
     entry: bytes
     begin: bytes
     task_guid: str
-    def __init__(self, job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., request: _Optional[_Union[_incidents_pb2.ResolveIncidentRequest, _Mapping]] = ..., entry: _Optional[bytes] = ..., begin: _Optional[bytes] = ..., task_guid: _Optional[str] = ...) -> None: ...
+    origin: _run_actions_pb2.RunAction
+    def __init__(self, job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., request: _Optional[_Union[_incidents_pb2.ResolveIncidentRequest, _Mapping]] = ..., entry: _Optional[bytes] = ..., begin: _Optional[bytes] = ..., task_guid: _Optional[str] = ..., origin: _Optional[_Union[_run_actions_pb2.RunAction, _Mapping]] = ...) -> None: ...
 
 class IncidentOutcome(_message.Message):
     __slots__ = ("job", "wf_run_id", "skipped", "refusal")
@@ -616,26 +623,32 @@ class IncidentOutcome(_message.Message):
     def __init__(self, job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., skipped: bool = ..., refusal: _Optional[str] = ...) -> None: ...
 
 class BulkDeletion(_message.Message):
-    __slots__ = ("id", "status", "job", "retention")
+    __slots__ = ("id", "status", "job", "retention", "origin")
     ID_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
     JOB_FIELD_NUMBER: _ClassVar[int]
     RETENTION_FIELD_NUMBER: _ClassVar[int]
+    ORIGIN_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.WfRunId
     status: _enums_pb2.LHStatus
     job: _ids_pb2.BulkJobId
     retention: _retention_pb2.Retention
-    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., retention: _Optional[_Union[_retention_pb2.Retention, _Mapping]] = ...) -> None: ...
+    origin: _run_actions_pb2.RunAction
+    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., retention: _Optional[_Union[_retention_pb2.Retention, _Mapping]] = ..., origin: _Optional[_Union[_run_actions_pb2.RunAction, _Mapping]] = ...) -> None: ...
 
 class MigrationWork(_message.Message):
-    __slots__ = ("plan", "begin", "asked_ms")
+    __slots__ = ("plan", "begin", "asked_ms", "caller", "reason")
     PLAN_FIELD_NUMBER: _ClassVar[int]
     BEGIN_FIELD_NUMBER: _ClassVar[int]
     ASKED_MS_FIELD_NUMBER: _ClassVar[int]
+    CALLER_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
     plan: _ids_pb2.WorkflowMigrationPlanId
     begin: bytes
     asked_ms: int
-    def __init__(self, plan: _Optional[_Union[_ids_pb2.WorkflowMigrationPlanId, _Mapping]] = ..., begin: _Optional[bytes] = ..., asked_ms: _Optional[int] = ...) -> None: ...
+    caller: str
+    reason: str
+    def __init__(self, plan: _Optional[_Union[_ids_pb2.WorkflowMigrationPlanId, _Mapping]] = ..., begin: _Optional[bytes] = ..., asked_ms: _Optional[int] = ..., caller: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class MigrationStart(_message.Message):
     __slots__ = ("work", "plan_created_ms", "partitions")

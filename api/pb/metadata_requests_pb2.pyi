@@ -167,7 +167,7 @@ class DeleteWorkflowMigrationPlanRequest(_message.Message):
     def __init__(self, id: _Optional[_Union[_ids_pb2.WorkflowMigrationPlanId, _Mapping]] = ...) -> None: ...
 
 class ApplyWorkflowMigrationPlanRequest(_message.Message):
-    __slots__ = ("id", "wfRun_id", "migration_vars_by_thread")
+    __slots__ = ("id", "wfRun_id", "migration_vars_by_thread", "reason", "caller")
     class MigrationVarsByThreadEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -178,18 +178,24 @@ class ApplyWorkflowMigrationPlanRequest(_message.Message):
     ID_FIELD_NUMBER: _ClassVar[int]
     WFRUN_ID_FIELD_NUMBER: _ClassVar[int]
     MIGRATION_VARS_BY_THREAD_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    CALLER_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.WorkflowMigrationPlanId
     wfRun_id: _ids_pb2.WfRunId
     migration_vars_by_thread: _containers.MessageMap[str, _workflow_migration_pb2.MigrationVars]
-    def __init__(self, id: _Optional[_Union[_ids_pb2.WorkflowMigrationPlanId, _Mapping]] = ..., wfRun_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., migration_vars_by_thread: _Optional[_Mapping[str, _workflow_migration_pb2.MigrationVars]] = ...) -> None: ...
+    reason: str
+    caller: str
+    def __init__(self, id: _Optional[_Union[_ids_pb2.WorkflowMigrationPlanId, _Mapping]] = ..., wfRun_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., migration_vars_by_thread: _Optional[_Mapping[str, _workflow_migration_pb2.MigrationVars]] = ..., reason: _Optional[str] = ..., caller: _Optional[str] = ...) -> None: ...
 
 class MigrateWfSpecRequest(_message.Message):
-    __slots__ = ("old_wf_spec", "migration")
+    __slots__ = ("old_wf_spec", "migration", "reason")
     OLD_WF_SPEC_FIELD_NUMBER: _ClassVar[int]
     MIGRATION_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
     old_wf_spec: _ids_pb2.WfSpecId
     migration: _wf_spec_pb2.WfSpecVersionMigration
-    def __init__(self, old_wf_spec: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., migration: _Optional[_Union[_wf_spec_pb2.WfSpecVersionMigration, _Mapping]] = ...) -> None: ...
+    reason: str
+    def __init__(self, old_wf_spec: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., migration: _Optional[_Union[_wf_spec_pb2.WfSpecVersionMigration, _Mapping]] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class GetLatestWfSpecRequest(_message.Message):
     __slots__ = ("name", "major_version", "fingerprint")

@@ -58,12 +58,14 @@ class RepairAction(_message.Message):
     def __init__(self, migrate: _Optional[_Union[RepairAction.Migrate, _Mapping]] = ..., assign: _Optional[_Union[RepairAction.Assign, _Mapping]] = ..., rewind: _Optional[_Union[RepairAction.Rewind, _Mapping]] = ...) -> None: ...
 
 class RepairWfRunRequest(_message.Message):
-    __slots__ = ("wf_run_id", "action")
+    __slots__ = ("wf_run_id", "action", "reason")
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
     wf_run_id: _ids_pb2.WfRunId
     action: RepairAction
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., action: _Optional[_Union[RepairAction, _Mapping]] = ...) -> None: ...
+    reason: str
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., action: _Optional[_Union[RepairAction, _Mapping]] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class RepairResult(_message.Message):
     __slots__ = ("is_done", "steps", "verdict", "unread")

@@ -119,27 +119,33 @@ class ScheduleWfRequest(_message.Message):
     def __init__(self, id: _Optional[str] = ..., wf_spec_name: _Optional[str] = ..., major_version: _Optional[int] = ..., revision: _Optional[int] = ..., variables: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., parent_wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., cron_expression: _Optional[str] = ..., options: _Optional[_Union[_schedules_pb2.ScheduleOptions, _Mapping]] = ..., interval_seconds: _Optional[int] = ..., task_signature: _Optional[str] = ...) -> None: ...
 
 class StopWfRunRequest(_message.Message):
-    __slots__ = ("wf_run_id", "thread_run_number")
+    __slots__ = ("wf_run_id", "thread_run_number", "reason")
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     THREAD_RUN_NUMBER_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
     wf_run_id: _ids_pb2.WfRunId
     thread_run_number: int
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., thread_run_number: _Optional[int] = ...) -> None: ...
+    reason: str
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class ResumeWfRunRequest(_message.Message):
-    __slots__ = ("wf_run_id", "thread_run_number")
+    __slots__ = ("wf_run_id", "thread_run_number", "reason")
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     THREAD_RUN_NUMBER_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
     wf_run_id: _ids_pb2.WfRunId
     thread_run_number: int
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., thread_run_number: _Optional[int] = ...) -> None: ...
+    reason: str
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class RescueThreadRunRequest(_message.Message):
-    __slots__ = ("wf_run_id", "thread_run_number", "skip_current_node")
+    __slots__ = ("wf_run_id", "thread_run_number", "skip_current_node", "reason")
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     THREAD_RUN_NUMBER_FIELD_NUMBER: _ClassVar[int]
     SKIP_CURRENT_NODE_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
     wf_run_id: _ids_pb2.WfRunId
     thread_run_number: int
     skip_current_node: bool
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., skip_current_node: bool = ...) -> None: ...
+    reason: str
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., skip_current_node: bool = ..., reason: _Optional[str] = ...) -> None: ...

@@ -8,6 +8,7 @@ from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import incidents_pb2 as _incidents_pb2
 from konik.api.pb import repairs_pb2 as _repairs_pb2
 from konik.api.pb import retention_pb2 as _retention_pb2
+from konik.api.pb import run_actions_pb2 as _run_actions_pb2
 from konik.api.pb import standalone_pb2 as _standalone_pb2
 from konik.api.pb import task_requests_pb2 as _task_requests_pb2
 from konik.api.pb import values_pb2 as _values_pb2
@@ -47,16 +48,20 @@ class TerminateWfRunRequest(_message.Message):
     def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class FailWfRunRequest(_message.Message):
-    __slots__ = ("wf_run_id",)
+    __slots__ = ("wf_run_id", "reason")
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
     wf_run_id: _ids_pb2.WfRunId
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ...) -> None: ...
+    reason: str
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class RetryCompensationsRequest(_message.Message):
-    __slots__ = ("wf_run_id",)
+    __slots__ = ("wf_run_id", "reason")
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
     wf_run_id: _ids_pb2.WfRunId
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ...) -> None: ...
+    reason: str
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class PutRequestRequest(_message.Message):
     __slots__ = ("wf_run_id", "external_event_def_id", "guid", "content")

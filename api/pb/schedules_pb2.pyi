@@ -53,7 +53,7 @@ class ScheduleOptions(_message.Message):
     def __init__(self, time_zone: _Optional[_Union[TimeZone, _Mapping]] = ..., overlap: _Optional[_Union[Overlap, str]] = ..., catch_up_seconds: _Optional[int] = ..., time_variable: _Optional[str] = ..., expires_ms: _Optional[int] = ..., headers: _Optional[_Iterable[_Union[_values_pb2.Header, _Mapping]]] = ...) -> None: ...
 
 class Firing(_message.Message):
-    __slots__ = ("time", "cause", "outcome", "wf_run_id", "status", "error_message", "count", "last_time")
+    __slots__ = ("time", "cause", "outcome", "wf_run_id", "status", "error_message", "count", "last_time", "caller")
     class Cause(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         CRON: _ClassVar[Firing.Cause]
@@ -82,6 +82,7 @@ class Firing(_message.Message):
     ERROR_MESSAGE_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
     LAST_TIME_FIELD_NUMBER: _ClassVar[int]
+    CALLER_FIELD_NUMBER: _ClassVar[int]
     time: _timestamp_pb2.Timestamp
     cause: Firing.Cause
     outcome: Firing.Outcome
@@ -90,10 +91,11 @@ class Firing(_message.Message):
     error_message: str
     count: int
     last_time: _timestamp_pb2.Timestamp
-    def __init__(self, time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., cause: _Optional[_Union[Firing.Cause, str]] = ..., outcome: _Optional[_Union[Firing.Outcome, str]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., error_message: _Optional[str] = ..., count: _Optional[int] = ..., last_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    caller: str
+    def __init__(self, time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., cause: _Optional[_Union[Firing.Cause, str]] = ..., outcome: _Optional[_Union[Firing.Outcome, str]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., error_message: _Optional[str] = ..., count: _Optional[int] = ..., last_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., caller: _Optional[str] = ...) -> None: ...
 
 class ScheduleState(_message.Message):
-    __slots__ = ("paused", "next_time", "major_version", "revision", "started", "skipped_overlap", "skipped_missed", "skipped_paused", "failed_to_start", "recent", "running", "queued", "backfill", "backfill_total", "failed", "failures", "backfill_id")
+    __slots__ = ("paused", "next_time", "major_version", "revision", "started", "skipped_overlap", "skipped_missed", "skipped_paused", "failed_to_start", "recent", "running", "queued", "backfill", "backfill_total", "failed", "failures", "backfill_id", "backfill_caller")
     PAUSED_FIELD_NUMBER: _ClassVar[int]
     NEXT_TIME_FIELD_NUMBER: _ClassVar[int]
     MAJOR_VERSION_FIELD_NUMBER: _ClassVar[int]
@@ -111,6 +113,7 @@ class ScheduleState(_message.Message):
     FAILED_FIELD_NUMBER: _ClassVar[int]
     FAILURES_FIELD_NUMBER: _ClassVar[int]
     BACKFILL_ID_FIELD_NUMBER: _ClassVar[int]
+    BACKFILL_CALLER_FIELD_NUMBER: _ClassVar[int]
     paused: bool
     next_time: _timestamp_pb2.Timestamp
     major_version: int
@@ -128,14 +131,17 @@ class ScheduleState(_message.Message):
     failed: int
     failures: _containers.RepeatedCompositeFieldContainer[Firing]
     backfill_id: str
-    def __init__(self, paused: bool = ..., next_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., major_version: _Optional[int] = ..., revision: _Optional[int] = ..., started: _Optional[int] = ..., skipped_overlap: _Optional[int] = ..., skipped_missed: _Optional[int] = ..., skipped_paused: _Optional[int] = ..., failed_to_start: _Optional[int] = ..., recent: _Optional[_Iterable[_Union[Firing, _Mapping]]] = ..., running: _Optional[_Iterable[_Union[Firing, _Mapping]]] = ..., queued: _Optional[_Iterable[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]]] = ..., backfill: _Optional[_Iterable[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]]] = ..., backfill_total: _Optional[int] = ..., failed: _Optional[int] = ..., failures: _Optional[_Iterable[_Union[Firing, _Mapping]]] = ..., backfill_id: _Optional[str] = ...) -> None: ...
+    backfill_caller: str
+    def __init__(self, paused: bool = ..., next_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., major_version: _Optional[int] = ..., revision: _Optional[int] = ..., started: _Optional[int] = ..., skipped_overlap: _Optional[int] = ..., skipped_missed: _Optional[int] = ..., skipped_paused: _Optional[int] = ..., failed_to_start: _Optional[int] = ..., recent: _Optional[_Iterable[_Union[Firing, _Mapping]]] = ..., running: _Optional[_Iterable[_Union[Firing, _Mapping]]] = ..., queued: _Optional[_Iterable[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]]] = ..., backfill: _Optional[_Iterable[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]]] = ..., backfill_total: _Optional[int] = ..., failed: _Optional[int] = ..., failures: _Optional[_Iterable[_Union[Firing, _Mapping]]] = ..., backfill_id: _Optional[str] = ..., backfill_caller: _Optional[str] = ...) -> None: ...
 
 class ScheduledBy(_message.Message):
-    __slots__ = ("schedule_id", "time", "cause")
+    __slots__ = ("schedule_id", "time", "cause", "caller")
     SCHEDULE_ID_FIELD_NUMBER: _ClassVar[int]
     TIME_FIELD_NUMBER: _ClassVar[int]
     CAUSE_FIELD_NUMBER: _ClassVar[int]
+    CALLER_FIELD_NUMBER: _ClassVar[int]
     schedule_id: _ids_pb2.ScheduledWfRunId
     time: _timestamp_pb2.Timestamp
     cause: Firing.Cause
-    def __init__(self, schedule_id: _Optional[_Union[_ids_pb2.ScheduledWfRunId, _Mapping]] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., cause: _Optional[_Union[Firing.Cause, str]] = ...) -> None: ...
+    caller: str
+    def __init__(self, schedule_id: _Optional[_Union[_ids_pb2.ScheduledWfRunId, _Mapping]] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., cause: _Optional[_Union[Firing.Cause, str]] = ..., caller: _Optional[str] = ...) -> None: ...

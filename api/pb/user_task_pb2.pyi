@@ -121,16 +121,18 @@ class UserTaskEscalation(_message.Message):
     def __init__(self, time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., user_id: _Optional[str] = ..., user_group: _Optional[str] = ..., is_done: bool = ...) -> None: ...
 
 class AssignUserTaskRunRequest(_message.Message):
-    __slots__ = ("user_task_run_id", "override_claim", "user_group", "user_id")
+    __slots__ = ("user_task_run_id", "override_claim", "user_group", "user_id", "reason")
     USER_TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     OVERRIDE_CLAIM_FIELD_NUMBER: _ClassVar[int]
     USER_GROUP_FIELD_NUMBER: _ClassVar[int]
     USER_ID_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
     user_task_run_id: _ids_pb2.UserTaskRunId
     override_claim: bool
     user_group: str
     user_id: str
-    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., override_claim: bool = ..., user_group: _Optional[str] = ..., user_id: _Optional[str] = ...) -> None: ...
+    reason: str
+    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., override_claim: bool = ..., user_group: _Optional[str] = ..., user_id: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class CompleteUserTaskRunRequest(_message.Message):
     __slots__ = ("user_task_run_id", "results", "user_id", "scheduled_time", "check_constraints")
@@ -179,10 +181,12 @@ class SaveUserTaskRunProgressRequest(_message.Message):
     def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., results: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., user_id: _Optional[str] = ..., policy: _Optional[_Union[SaveUserTaskRunProgressRequest.SaveUserTaskRunAssignmentPolicy, str]] = ...) -> None: ...
 
 class CancelUserTaskRunRequest(_message.Message):
-    __slots__ = ("user_task_run_id",)
+    __slots__ = ("user_task_run_id", "reason")
     USER_TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
     user_task_run_id: _ids_pb2.UserTaskRunId
-    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ...) -> None: ...
+    reason: str
+    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class PutUserTaskRunCommentRequest(_message.Message):
     __slots__ = ("user_task_run_id", "user_id", "comment")
@@ -229,7 +233,7 @@ class UserTaskTriggerReference(_message.Message):
     def __init__(self, node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., user_task_event_number: _Optional[int] = ..., user_id: _Optional[str] = ..., user_group: _Optional[str] = ...) -> None: ...
 
 class UserTaskEvent(_message.Message):
-    __slots__ = ("time", "task_executed", "assigned", "cancelled", "saved", "comment_added", "comment_edited", "comment_deleted", "completed", "caller")
+    __slots__ = ("time", "task_executed", "assigned", "cancelled", "saved", "comment_added", "comment_edited", "comment_deleted", "completed", "caller", "reason")
     class UTECancelled(_message.Message):
         __slots__ = ("message",)
         MESSAGE_FIELD_NUMBER: _ClassVar[int]
@@ -296,6 +300,7 @@ class UserTaskEvent(_message.Message):
     COMMENT_DELETED_FIELD_NUMBER: _ClassVar[int]
     COMPLETED_FIELD_NUMBER: _ClassVar[int]
     CALLER_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
     time: _timestamp_pb2.Timestamp
     task_executed: UserTaskEvent.UTETaskExecuted
     assigned: UserTaskEvent.UTEAssigned
@@ -306,4 +311,5 @@ class UserTaskEvent(_message.Message):
     comment_deleted: UserTaskEvent.UTECommentDeleted
     completed: UserTaskEvent.UTECompleted
     caller: str
-    def __init__(self, time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., task_executed: _Optional[_Union[UserTaskEvent.UTETaskExecuted, _Mapping]] = ..., assigned: _Optional[_Union[UserTaskEvent.UTEAssigned, _Mapping]] = ..., cancelled: _Optional[_Union[UserTaskEvent.UTECancelled, _Mapping]] = ..., saved: _Optional[_Union[UserTaskEvent.UTESaved, _Mapping]] = ..., comment_added: _Optional[_Union[UserTaskEvent.UTECommented, _Mapping]] = ..., comment_edited: _Optional[_Union[UserTaskEvent.UTECommented, _Mapping]] = ..., comment_deleted: _Optional[_Union[UserTaskEvent.UTECommentDeleted, _Mapping]] = ..., completed: _Optional[_Union[UserTaskEvent.UTECompleted, _Mapping]] = ..., caller: _Optional[str] = ...) -> None: ...
+    reason: str
+    def __init__(self, time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., task_executed: _Optional[_Union[UserTaskEvent.UTETaskExecuted, _Mapping]] = ..., assigned: _Optional[_Union[UserTaskEvent.UTEAssigned, _Mapping]] = ..., cancelled: _Optional[_Union[UserTaskEvent.UTECancelled, _Mapping]] = ..., saved: _Optional[_Union[UserTaskEvent.UTESaved, _Mapping]] = ..., comment_added: _Optional[_Union[UserTaskEvent.UTECommented, _Mapping]] = ..., comment_edited: _Optional[_Union[UserTaskEvent.UTECommented, _Mapping]] = ..., comment_deleted: _Optional[_Union[UserTaskEvent.UTECommentDeleted, _Mapping]] = ..., completed: _Optional[_Union[UserTaskEvent.UTECompleted, _Mapping]] = ..., caller: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...

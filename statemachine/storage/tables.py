@@ -53,6 +53,7 @@ from konik.api.pb.metrics_pb2 import MetricWindow
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.permits_pb2 import LimitId
 from konik.api.pb.retention_pb2 import RetentionRules
+from konik.api.pb.run_actions_pb2 import RunAction
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.schedules_pb2 import ScheduleState
 from konik.api.pb.security_pb2 import Principal, Quota, Tenant
@@ -132,6 +133,7 @@ CHECKPOINTS = Table(Checkpoint, keys.PART_CHECKPOINT)
 VARIABLE_WAITERS = Table(NodeRunId, keys.PART_VARIABLE_WAITER)
 HEARTBEATS = Table(Timestamp, keys.PART_HEARTBEAT)
 """The time of a running TaskRun's last heartbeat, if it has had one."""
+RUN_ACTIONS = Table(RunAction, keys.PART_ACTION)
 INCIDENTS = Table(Incident)
 INCIDENT_MEMBERSHIPS = Table(IncidentMembership, keys.PART_INCIDENT_MEMBERSHIP)
 RETENTION_RULES = Table(RetentionRules)

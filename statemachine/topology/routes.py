@@ -143,6 +143,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
     _by(slots.of_wf_run, "task_run.wf_run_id"): "GetCheckpoint",
     _by(slots.of_wf_run, "wf_run_id"): """
         StopWfRun ResumeWfRun AbortWfRun TerminateWfRun RescueThreadRun GetInactiveThreadRun ListThreadRuns
+        ListRunActions
         GetNodeRun ListNodeRuns GetTaskRun ListTaskRuns GetUserTaskRun ListUserTaskRuns GetVariable ListVariables
         PutExternalEvent GetExternalEvent ListExternalEvents PutRequest AwaitReply GetOutcome
         RepairWfRun GetVariablesAtStep
