@@ -201,7 +201,8 @@ class Reader:
 
     def require(self, permission: Permission, name: str) -> None:
         """Raises PERMISSION_DENIED unless the caller also has this permission, for an object besides the subject."""
-        access.authorise(self.txn, self.tenant, self._caller, permission, lambda: name)
+        alternatives = access.query_alternatives(permission)
+        access.authorise(self.txn, self.tenant, self._caller, permission, lambda: name, alternatives)
 
     def inactive_indexes(self, table: Table[Any]) -> frozenset[bytes]:
         """Returns the table's indexes whose version is not active yet."""

@@ -404,11 +404,11 @@ CARRIER_NAMES: Final = Change(6)
 EXPLICIT_ABORTS: Final = Change(6)
 """The abort of an incident reaches runs that only wait for a worker only if the request says so."""
 RANKED_FORMS: Final = Change(6)
-"""Open forms are indexed by their due time, and answered forms by the time of their answer."""
+"""Open forms are indexed by their due time, and answered forms by their time, workflow and person."""
 FORM_OPTIONS: Final = Change(6)
 """A `@workflow` run records its starter, and its forms their due times. Programs can read who started and answered."""
 PEOPLE: Final = Change(6)
-"""Commands carry groups, which can have ACLs. ANSWER and REASSIGN can be granted, and a form records its callers."""
+"""Commands carry groups, which can have ACLs. ANSWER, REASSIGN and VIEW can be granted. Forms record their callers."""
 UNREAD_OUTPUTS: Final = Change(6)
 """A rescue repeats a step whose result, event or answer the code could not read."""
 CHECKED_ANSWERS: Final = Change(6)

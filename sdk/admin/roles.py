@@ -34,11 +34,11 @@ ROLES: Final = {
     "supervisor": Role(
         "A reviewer who also sees all forms, and reassigns them.", _acls(("READ ANSWER REASSIGN", "USER_TASK"))
     ),
-    "auditor": Role(
-        "Reads runs, forms and events, and changes nothing.",
-        # READ on tasks would also allow polling for them.
-        _acls(("READ", "WORKFLOW USER_TASK EXTERNAL_EVENT WORKFLOW_EVENT STRUCT TASK_WORKER_GROUP")),
+    "support": Role(
+        "Finds and reads runs and jobs, and the times of their steps. Changes nothing.",
+        _acls(("VIEW", "WORKFLOW TASK USER_TASK EXTERNAL_EVENT WORKFLOW_EVENT STRUCT TASK_WORKER_GROUP")),
     ),
+    "auditor": Role("Reads everything in the tenant, and changes nothing.", _acls(("VIEW", "ALL_RESOURCES"))),
     "operator": Role(
         "Starts, stops and repairs runs and jobs. Cannot deploy, or answer forms.",
         _acls(

@@ -14,6 +14,7 @@ from konik.api.pb.security_pb2 import (
     ANSWER,
     REASSIGN,
     REPAIR,
+    VIEW,
     WRITE_METADATA,
     ACLAction,
     DeletePrincipalRequest,
@@ -40,7 +41,7 @@ from konik.statemachine.storage.encoding import set_timestamp
 from konik.statemachine.storage.tables import PRINCIPALS, QUOTAS, TENANTS, principal_key, quota_key, tenant_key
 from konik.statemachine.storage.transaction import View
 
-_ACTIONS_SINCE = {REPAIR: version.REPAIR_PERMISSION, ANSWER: version.PEOPLE, REASSIGN: version.PEOPLE}
+_ACTIONS_SINCE = {REPAIR: version.REPAIR_PERMISSION, **dict.fromkeys((ANSWER, REASSIGN, VIEW), version.PEOPLE)}
 
 # The initial state: the tenant `default`, and the principal `anonymous` with all permissions.
 #

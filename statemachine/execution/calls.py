@@ -55,7 +55,10 @@ class CallRunner:
             if request is None or registered.traits.filters_names
             else lambda: name_of(view, tenant, registered, self._read(registered, request, view))
         )
-        access.authorise(view, tenant, principal, registered.permission, name, registered.traits.alternatives)
+        alternatives = registered.traits.alternatives
+        if registered.kind is Kind.QUERY:
+            alternatives += access.query_alternatives(registered.permission)
+        access.authorise(view, tenant, principal, registered.permission, name, alternatives)
         return parsed
 
     def narrowed(self, method: str, tenant: str, principal: str, request: bytes) -> str:

@@ -23,7 +23,9 @@ from konik.api.pb.security_pb2 import (
     ACL_WORKFLOW,
     ALL_ACTIONS,
     ANSWER,
+    READ,
     RUN,
+    VIEW,
     ACLAction,
     ACLResource,
     Principal,
@@ -97,7 +99,15 @@ def allows(
     state: Readable, tenant: str, principal: str, permission: tuple[ACLResource, ACLAction], name: str | None
 ) -> bool:
     """Whether the caller has the permission for that name. The empty name stands for all, and None for any one."""
-    return _any_allows(state, _holders(state, principal), tenant, permission, None if name is None else lambda: name)
+    (resource, action), holders = permission, _holders(state, principal)
+    subject = None if name is None else lambda: name
+    actions = (action, *query_alternatives(permission))
+    return any(_any_allows(state, holders, tenant, (resource, each), subject) for each in actions)
+
+
+def query_alternatives(permission: Permission) -> tuple[ACLAction, ...]:
+    """VIEW shows all that READ does. Only READ admits a command or a stream, such as a worker's poll."""
+    return (VIEW,) if permission is not None and permission[1] == READ else ()
 
 
 def require_tenant(state: Readable, tenant: str) -> None:
@@ -223,7 +233,7 @@ def _require_task(state: Readable, holders: tuple[Holder, ...], tenant: str, nam
 
 
 def _grants(acl: ServerACL, resource: ACLResource, action: ACLAction) -> bool:
-    """Returns whether this one ACL has both the resource and the action, ignoring names. No action implies another."""
+    """Returns whether this one ACL has both the resource and the action, ignoring names."""
     resources, actions = acl.resources, acl.allowed_actions
     return (resource in resources or ACL_ALL_RESOURCES in resources) and (action in actions or ALL_ACTIONS in actions)
 

@@ -205,7 +205,7 @@ def test_before_version_6_the_log_has_only_the_name_and_nothing_new_can_be_grant
     put(call, "sam", GRANTS["backend"])
     assert call(SAM, "AssignUserTaskRun", user_id="sam")[0] is Code.PERMISSION_DENIED
     assert call.logged.principal == "sam"
-    for id, action in (("/credit", "READ"), ("ada", "ANSWER"), ("ada", "REASSIGN")):
+    for id, action in (("/credit", "READ"), ("ada", "ANSWER"), ("ada", "REASSIGN"), ("ada", "VIEW")):
         assert call(OWNER, "PutPrincipal", id=id, global_acls=acls("ACL_USER_TASK", action))[0] is Code.INVALID_ARGUMENT
 
 
