@@ -255,7 +255,10 @@ _FORMS: Final = Listing(
 )
 
 INDEXES: Final[Mapping[bytes, NewIndex]] = MappingProxyType(
-    {indexes.RANKED_FORMS: NewIndex(version.RANKED_FORMS, USER_TASK_RUNS, _FORMS)}
+    {
+        indexes.RANKED_FORMS: NewIndex(version.RANKED_FORMS, USER_TASK_RUNS, _FORMS),
+        indexes.ANSWERS: NewIndex(version.RANKED_FORMS, USER_TASK_RUNS, _FORMS),
+    }
 )
 """The new indexes, by the byte that identifies each in keys. As with `FIELDS`, never remove one."""
 

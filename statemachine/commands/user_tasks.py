@@ -177,6 +177,8 @@ def complete_user_task_run(context: Context, request: CompleteUserTaskRunRequest
     for field, value in _ingest_results(context, request.results).items():
         task.results[field].CopyFrom(value)
     task.status = DONE
+    if run is not None and version.RANKED_FORMS.is_active(context.txn):
+        task.wf_spec_name = run.wf_run.wf_spec_id.name
     _add_event(context, task).completed.SetInParent()
     four_eyes.record(context, task, names)
     save(context, task)

@@ -23,11 +23,11 @@ from konik.api.pb.metrics_pb2 import MetricWindow
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.security_pb2 import Principal
 from konik.api.pb.task_run_pb2 import TaskRun
-from konik.api.pb.user_task_pb2 import CANCELLED, DONE, UserTaskDef, UserTaskRun
+from konik.api.pb.user_task_pb2 import CANCELLED, DONE, UserTaskDef, UserTaskEvent, UserTaskRun
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.statemachine.indexing.index_keys import ANY, bounded_text, optional, under, version
+from konik.statemachine.indexing.index_keys import ANY, bounded_text, folded, optional, under, version
 from konik.statemachine.names import TASK_PREFIX, is_task_name
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.security.access import is_admin
@@ -85,6 +85,7 @@ _WF_RUN_BY_SWITCH: Final = b"\x28"
 _WF_SPEC_BY_FINGERPRINT: Final = b"\x30"
 _WF_SPEC_WITH_MODULE: Final = b"\x31"
 RANKED_FORMS: Final = b"\x61"
+ANSWERS: Final = b"\x62"
 
 LAST_RANK: Final = 2**63
 """The rank of an open form without a due time."""
@@ -236,6 +237,14 @@ def named_user_task_runs(tenant: str) -> bytes:
 def ranked_forms(tenant: str, status: int, name: str | None, user: str | None, group: str | None) -> bytes:
     """UserTaskRuns that are not cancelled, by a user, by a group or by neither. The key continues with their rank."""
     return keys.INDEX + keys.text(tenant) + RANKED_FORMS + keys.number(status) + _optional_texts(name, user, group)
+
+
+def answers(tenant: str, wf_spec: str | None, person: str | None, name: str | None) -> bytes:
+    """Answered UserTaskRuns. The key continues with their rank.
+
+    `person` is the `folded` user or caller. An answer from before version 6 has the empty `wf_spec`.
+    """
+    return keys.INDEX + keys.text(tenant) + ANSWERS + _optional_texts(wf_spec, person, name)
 
 
 def _optional_texts(*texts: str | None) -> bytes:
@@ -438,25 +447,34 @@ def _principal_groups(tenant: str, facts: Facts) -> tuple[bytes, ...]:
 def _user_task_run_facts(context: IndexedContext, task: UserTaskRun) -> Facts:
     user = task.user_id if task.HasField("user_id") else None
     group = task.user_group if task.HasField("user_group") else None
-    return task.status, task.user_task_def_id.name, user, group, _rank(task)
+    answer = (task.wf_spec_name, task.user_id, completion(task).caller) if task.status == DONE else None
+    return task.status, task.user_task_def_id.name, user, group, _rank(task), answer
+
+
+def completion(task: UserTaskRun) -> UserTaskEvent:
+    return next((each for each in reversed(task.events) if each.HasField("completed")), UserTaskEvent())
 
 
 def _rank(task: UserTaskRun) -> int:
     """Returns the form's place in an inbox, which lists the earliest due time or the latest answer first."""
     if task.status == DONE:
-        return LAST_RANK - next((milliseconds(x.time) for x in reversed(task.events) if x.HasField("completed")), 0)
+        return LAST_RANK - milliseconds(completion(task).time)
     return min(max(milliseconds(task.due_time), 0), LAST_RANK) if task.HasField("due_time") else LAST_RANK
 
 
 def _user_task_run_groups(tenant: str, facts: Facts) -> tuple[bytes, ...]:
-    """Returns a group for every non-empty combination of the criteria that are set, and those of `ranked_forms`."""
-    *criteria, rank = facts
+    """Returns a group for every non-empty combination of the criteria that are set, and the ranked groups."""
+    *criteria, rank, answer = facts
     groups = list[bytes]()
     for status, name, user, group in product(*((None,) if each is None else (None, each) for each in criteria)):
         if (status, name, user, group) != (None, None, None, None):
             groups.append(user_task_runs(tenant, status, name, user, group))
         if status is not None and status != CANCELLED and None in (user, group):
             groups.append(ranked_forms(tenant, status, name, user, group) + keys.long(rank))
+    if answer is not None:
+        wf_spec, *people = answer
+        for each in product((None, wf_spec), (None, *sorted(set(map(folded, people)) - {""})), (None, criteria[1])):
+            groups.append(answers(tenant, *each) + keys.long(rank))
     return tuple(groups)
 
 

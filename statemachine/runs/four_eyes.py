@@ -14,7 +14,7 @@ from konik.api.pb.internal_pb2 import DistinctAnswer
 from konik.api.pb.retracing_pb2 import KeptRepair
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.statemachine.context import Context, Reader
-from konik.statemachine.programs.strings.unicode import is_assigned
+from konik.statemachine.indexing.index_keys import folded
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import NODE_RUNS, WF_RUNS, node_run_part
@@ -27,11 +27,11 @@ def refusal(reader: Reader, form: UserTaskRun, names: Sequence[str]) -> str:
     if not form.excluded and not form.distinct:
         return ""
     subject = f"the form {form.user_task_def_id.name}"
-    if not names or not all(map(_folded, names)):
+    if not names or not all(map(folded, names)):
         return f"not everybody may answer {subject}, so it needs the name of a user"
-    excluded = set(map(_folded, form.excluded))
+    excluded = set(map(folded, form.excluded))
     for name in names:
-        if _folded(name) in excluded:
+        if folded(name) in excluded:
             return f"{name} is excluded from {subject}. Somebody else must answer it"
         if form.distinct and (earlier := _counted_answer(reader, form, name)) is not None:
             if (earlier.thread, earlier.position) != (form.node_run_id.thread_run_number, form.node_run_id.position):
@@ -60,15 +60,8 @@ def on_form_dropped(context: Context, form: UserTaskRun) -> None:
                 context.txn.delete(_key(context, form, name))
 
 
-def _folded(name: str) -> str:
-    """A character that only some Python versions know stays as it is, so that all replicas agree."""
-    if name.isascii():
-        return name.strip().lower()
-    return "".join(each.casefold() if is_assigned(each) else each for each in name.strip())
-
-
 def _key(reader: Reader, form: UserTaskRun, name: str) -> bytes:
-    parts = (blake2b(each.encode(), digest_size=_DIGEST_BYTES).digest() for each in (form.distinct, _folded(name)))
+    parts = (blake2b(each.encode(), digest_size=_DIGEST_BYTES).digest() for each in (form.distinct, folded(name)))
     return keys.wf_run(reader.tenant, form.id.wf_run_id) + keys.PART_DISTINCT_ANSWER + b"".join(parts)
 
 

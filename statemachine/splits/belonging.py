@@ -81,6 +81,7 @@ _INDEXES: Final[dict[bytes, _Home]] = {
     letter(indexes.external_events("", "")): _in_wf_run(ids.ExternalEventId),
     letter(indexes.user_task_runs("", None, None, None, None)): _in_wf_run(ids.UserTaskRunId),
     indexes.RANKED_FORMS: _in_wf_run(ids.UserTaskRunId),
+    indexes.ANSWERS: _in_wf_run(ids.UserTaskRunId),
     letter(indexes.workflow_events("", "")): _in_wf_run(ids.WorkflowEventId),
     letter(indexes.correlated_events("", "")): _correlation,
     letter(indexes.scheduled_wf_runs("", "", None, None)): _schedule,

@@ -15,8 +15,8 @@ MUTANTS = (
     Mutant(
         "distinct separates its keys",
         "konik.statemachine.runs.four_eyes",
-        "(form.distinct, _folded(name))",
-        '("", _folded(name))',
+        "(form.distinct, folded(name))",
+        '("", folded(name))',
         TESTS + "test_nobody_answers_two_forms_with_one_key_even_while_the_run_is_paused",
     ),
     Mutant(

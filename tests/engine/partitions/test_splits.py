@@ -339,4 +339,5 @@ def test_a_decision_exists_for_every_table_and_index() -> None:
     assert {found for name, found in letters.items() if not name.startswith(of_definitions)} | {
         call_lists.LETTER,
         indexes.RANKED_FORMS,
+        indexes.ANSWERS,
     } == belonging._INDEXES.keys()
