@@ -596,6 +596,21 @@ ARGUMENTS_SUMMARISED_MAX = 8
 TASK_RUNS_TIMED_MAX = 200
 """The number of recent TaskRuns from which a TaskDef's timings are computed."""
 
+RUNS_TIMED_MAX = 250
+"""The size of the sample from which the times of a workflow's steps are computed."""
+
+RUNS_RANKED_MAX = 5_000
+"""Index entries that are read in each level to choose that sample. A sixteenth of them must still fill it."""
+
+NODE_RUNS_TIMED_MAX = 4_000
+"""NodeRuns after which a partition adds no further run to that sample."""
+
+NODE_RUNS_TIMED_PER_RUN_MAX = 100
+"""The latest NodeRuns that are read of a sampled run's thread 0, and again of its other threads together."""
+
+SLOWEST_RUNS_MAX = 10
+"""Runs that are listed with the times of a step."""
+
 METRIC_WINDOWS_LISTED_MAX = 100
 """Metric windows in one list, which has no pagination."""
 

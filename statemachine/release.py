@@ -4,11 +4,11 @@ from collections.abc import Callable, Mapping
 from types import MappingProxyType
 from typing import Any, Final, NamedTuple
 
-from konik.api.pb.ids_pb2 import UserTaskRunId
+from konik.api.pb.ids_pb2 import UserTaskRunId, WfRunId
 from konik.statemachine import version
-from konik.statemachine.indexing import indexes
+from konik.statemachine.indexing import indexes, samples
 from konik.statemachine.registry import METHODS, Method
-from konik.statemachine.storage.tables import USER_TASK_RUNS, Table, user_task_run_key
+from konik.statemachine.storage.tables import USER_TASK_RUNS, WF_RUNS, Table, user_task_run_key, wf_run_key
 from konik.statemachine.storage.transaction import Readable
 from konik.statemachine.version import FIRST, KNOWN, Change, active
 
@@ -253,10 +253,12 @@ class NewIndex(NamedTuple):
 _FORMS: Final = Listing(
     indexes.named_user_task_runs, lambda tenant, id: user_task_run_key(tenant, UserTaskRunId.FromString(id))
 )
+_RUNS: Final = Listing(indexes.all_wf_runs, lambda tenant, id: wf_run_key(tenant, WfRunId.FromString(id)))
 
 INDEXES: Final[Mapping[bytes, NewIndex]] = MappingProxyType(
     {
         indexes.RANKED_FORMS: NewIndex(version.RANKED_FORMS, USER_TASK_RUNS, _FORMS),
+        samples.LETTER: NewIndex(version.SAMPLED_RUNS, WF_RUNS, _RUNS),
         indexes.ANSWERS: NewIndex(version.RANKED_FORMS, USER_TASK_RUNS, _FORMS),
     }
 )

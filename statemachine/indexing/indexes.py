@@ -27,6 +27,7 @@ from konik.api.pb.user_task_pb2 import CANCELLED, DONE, UserTaskDef, UserTaskEve
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.statemachine.indexing import samples
 from konik.statemachine.indexing.index_keys import ANY, bounded_text, folded, optional, under, version
 from konik.statemachine.names import TASK_PREFIX, is_task_name
 from konik.statemachine.plan.compiled import Plan
@@ -306,15 +307,16 @@ def _wf_run_facts(context: IndexedContext, wf_run: WfRun) -> Facts:
     id = wf_run.id
     parent = keys.wf_run_text(id.parent_wf_run_id) if id.HasField("parent_wf_run_id") else None
     origin = _version_of(wf_run.switched_from) if wf_run.HasField("switched_from") else None
-    return _version_of(wf_run.wf_spec_id), parent, origin, wf_run.status
+    spec = _version_of(wf_run.wf_spec_id)
+    return spec, parent, origin, samples.top_level(spec[0], keys.wf_run_text(id)), wf_run.status
 
 
 @lru_cache(maxsize=CACHED_GROUPS)
 def _wf_run_groups(tenant: str, facts: Facts) -> tuple[bytes, ...]:
-    (name, *version), parent, origin, status = facts
+    (name, *version), parent, origin, level, status = facts
     known = [(None, None)] if is_task_name(name) else [(None, None), (version[0], None), version]
     groups = [wf_runs(tenant, name, major, revision, end) for major, revision in known for end in (None, status)]
-    groups += [all_wf_runs(tenant), all_wf_runs(tenant, status)]
+    groups += [all_wf_runs(tenant), all_wf_runs(tenant, status), *samples.groups(tenant, level, name, *version)]
     if origin is not None:
         groups.append(switched_wf_runs(tenant, name, origin[1], origin[2], status))
     if parent is not None:

@@ -14,7 +14,7 @@ from google.protobuf.message import Message
 from konik.api.pb import ids_pb2 as ids
 from konik.api.pb.forks_pb2 import SplitState
 from konik.api.pb.incidents_pb2 import IncidentRun
-from konik.statemachine.indexing import call_lists, indexes
+from konik.statemachine.indexing import call_lists, indexes, samples
 from konik.statemachine.indexing.index_keys import letter
 from konik.statemachine.runs.incidents import records as incidents
 from konik.statemachine.storage import keys
@@ -74,6 +74,7 @@ _INDEXES: Final[dict[bytes, _Home]] = {
     letter(indexes.wf_runs_of_parent("", ids.WfRunId())): _wf_run_itself,
     letter(indexes.switched_wf_runs("", "", 0, 0, 0)): _wf_run_itself,
     letter(indexes.wf_runs_with_input("", "", "", "")): _wf_run_itself,
+    samples.LETTER: _wf_run_itself,
     letter(indexes.task_runs("", "")): _in_wf_run(ids.TaskRunId),
     call_lists.LETTER: _in_wf_run(ids.TaskRunId),
     letter(indexes.node_runs("", "")): _in_wf_run(ids.NodeRunId),

@@ -7,11 +7,11 @@ from konik.api.pb.internal_pb2 import RunInputs, Timer
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live.scheduling import backlog
 from konik.statemachine.entry import KeyChanged
-from konik.statemachine.indexing import indexes
+from konik.statemachine.indexing import indexes, samples
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.runs import deletion, retention_rules, twins
 from konik.statemachine.storage import counts, keys
@@ -31,11 +31,12 @@ class Runs:
     def __init__(self, context: Context, plan: Plan) -> None:
         if not guards.WORKFLOW.fits(plan.spec.SerializeToString()):
             raise Declined("option of the workflow")
-        tenant, version = context.tenant, (plan.name, plan.spec.id.major_version, plan.spec.id.revision)
-        self.subject = tenant, WORKFLOW_METRIC, *version
-        self.node_runs = counts.node_runs(tenant, *version)
+        tenant, spec = context.tenant, (plan.name, plan.spec.id.major_version, plan.spec.id.revision)
+        self._spec = spec
+        self.subject = tenant, WORKFLOW_METRIC, *spec
+        self.node_runs = counts.node_runs(tenant, *spec)
         groups = indexes.INDEXED[WF_RUNS].groups
-        self.running, self.completed = (groups(tenant, (version, None, None, each)) for each in (RUNNING, COMPLETED))
+        self.running, self.completed = (groups(tenant, (spec, None, None, 0, each)) for each in (RUNNING, COMPLETED))
         self.moves = [(old, new) for old, new in zip(self.running, self.completed, strict=True) if old != new]
         self.retention = retention_rules.choose(context, plan.name, plan.retention)
         self.is_retention_declared = self.retention == plan.retention
@@ -45,6 +46,12 @@ class Runs:
         """The parts of a run to which no other key refers."""
         if not plan.indexed_variables:
             self.bare_parts.add(keys.PART_VARIABLE)
+
+    def sampled(self, context: Context, id: str) -> list[bytes]:
+        """Returns the run's key prefixes in the index of samples. Most runs have none."""
+        level = samples.top_level(self._spec[0], id)
+        is_sampled = level and version.SAMPLED_RUNS.is_active(context.txn)
+        return samples.groups(context.tenant, level, *self._spec) if is_sampled else []
 
 
 def end_job(call: FirstAttempt, wf_run: WfRun, output: VariableValue) -> None:
@@ -110,7 +117,7 @@ def on_retention_expired(context: Context, timer: Timer) -> None:
 
     context.effects.append(KeyChanged(prefix))
     suffix, offset, node_runs = keys.long(milliseconds(wf_run.start_time)) + keys.rare_text(name), len(prefix), 0
-    deleted = [key, *[group + suffix for group in runs.completed]]
+    deleted = [key, *[group + suffix for group in (*runs.completed, *runs.sampled(context, name))]]
     for key, raw in parts:
         part = key[offset : offset + 1]
         if part in runs.bare_parts:

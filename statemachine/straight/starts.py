@@ -139,7 +139,7 @@ class RunTemplate:
         context.counted.append((runs.subject, "started", 0))
 
         writes = self._new_variables(context, prefix, name, values)
-        groups = [*runs.running]
+        groups = [*runs.running, *runs.sampled(context, name)]
         if texts := self._texts(values):
             record = RunInputs(id=id, wf_spec_name=plan.name, start_time=now)
             for path, text in texts:

@@ -20,7 +20,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits
 from konik.statemachine.commands import bulk_jobs
 from konik.statemachine.entry import ClientId
-from konik.statemachine.indexing import call_lists, indexes
+from konik.statemachine.indexing import call_lists, indexes, samples
 from konik.statemachine.partitions import homes
 from konik.statemachine.rejection import Code
 from konik.statemachine.splits import belonging, census, fork, plans, records
@@ -338,6 +338,7 @@ def test_a_decision_exists_for_every_table_and_index() -> None:
     letters = {name: found for name, found in vars(indexes).items() if name[0] == "_" and isinstance(found, bytes)}
     assert {found for name, found in letters.items() if not name.startswith(of_definitions)} | {
         call_lists.LETTER,
+        samples.LETTER,
         indexes.RANKED_FORMS,
         indexes.ANSWERS,
     } == belonging._INDEXES.keys()
