@@ -162,6 +162,7 @@ _FIELDS_BY_LIMIT: Final = {
         ThreadSpecMigration.node_migrations[] NodeMigration.new_node_name
         AuditRequest.wf_run_id AuditRequest.principal AwaitWorkflowEventsRequest.after
         CountNodeRunRequest.WfSpecFilter.wf_spec_name CountRecentRunsRequest.wf_spec_name
+        GetStepTimesRequest.wf_spec_name
         CountTaskRunRequest.task_def_name GetLatestUserTaskDefRequest.name GetLatestWfSpecRequest.name
         ListIncidentRunsRequest.wf_spec_name ListIncidentsRequest.wf_spec_name ListSchedulesRequest.wf_spec_name
         SearchExternalEventDefRequest.prefix SearchPrincipalRequest.tenant_id SearchQuotaRequest.tenant_id

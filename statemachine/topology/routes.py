@@ -191,7 +191,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
         SearchVariable SearchNodeRun SearchTaskRun SearchUserTaskRun SearchScheduledWfRun ListSchedules
         ListRetentionChanges ListForms
         SearchExternalEvent SearchWorkflowEvent SearchCorrelatedEvent ListIncidents ListIncidentRuns
-        CountNodeRun CountTaskRun CountSteps CountRecentRuns ListTaskQueues ListCalls GetTaskTimes
+        CountNodeRun CountTaskRun CountSteps CountRecentRuns ListTaskQueues ListCalls GetTaskTimes GetStepTimes
         ListWfMetrics ListTaskMetrics GetMetricWindow SearchWfMetricWindow
         GetWfSpecMetricsWindow GetTaskDefMetricsWindow PollTask ListLimits ListLimitKeys ListSubscriptions
     """,

@@ -43,6 +43,7 @@ MERGES: Final[Mapping[str, Merge]] = MappingProxyType(
         "CountNodeRun": summaries.COUNT,
         "CountTaskRun": summaries.COUNT,
         "CountSteps": summaries.STEPS,
+        "GetStepTimes": summaries.STEP_TIMES,
         "PreviewMigration": summaries.MIGRATION,
         "GetTaskTimes": summaries.TASK_TIMES,
         "ListTaskQueues": summaries.TASK_QUEUES,

@@ -12,8 +12,17 @@ from konik.api.pb.limits_pb2 import LimitSummary
 from konik.api.pb.overview_pb2 import TaskQueue, TaskQueueList, TaskTimes
 from konik.api.pb.queries_pb2 import Count, ScheduledWfRunIdList, SearchScheduledWfRunRequest
 from konik.api.pb.shares_pb2 import TaskTime
-from konik.statemachine.limits import PAGE_RESULTS_MAX, TASK_RUNS_TIMED_MAX
-from konik.statemachine.queries import migration_previews, overview, queues, schedules, steps, switch_previews
+from konik.api.pb.step_times_pb2 import GetStepTimesRequest, RunVisits, StepTimes
+from konik.statemachine.limits import PAGE_RESULTS_MAX, RUNS_TIMED_MAX, TASK_RUNS_TIMED_MAX
+from konik.statemachine.queries import (
+    migration_previews,
+    overview,
+    queues,
+    schedules,
+    step_times,
+    steps,
+    switch_previews,
+)
 from konik.statemachine.queries.forms import set_count
 from konik.statemachine.queries.incidents import only_reported
 from konik.statemachine.queries.merging import pages
@@ -41,6 +50,26 @@ def _combine_steps(shares: Shares) -> StepCountList:
 
 
 STEPS = Merge(_combine_steps, _collect_steps)
+
+
+def _collect_visits(reader: ShareReader, request: GetStepTimesRequest) -> None:
+    """Adds one row for each sampled WfRun, by rank. Each partition then counts in proportion to its runs."""
+    share, (totals, by_rank, bound) = reader.share, step_times.sample(reader, request)
+    share.response, share.limit = totals.SerializeToString(), RUNS_TIMED_MAX
+    share.clock_ms = reader.now_ms + reader.lag_ms
+    for rank, visits in by_rank.items():
+        reader.add(rank, visits.SerializeToString())
+    if bound is not None:
+        share.bookmark = bound
+
+
+def _combine_visits(shares: Shares) -> StepTimes:
+    runs = [RunVisits.FromString(row) for row in pages.next_rows(shares._replace(last_first=False))[0]]
+    totals = [StepTimes.FromString(share.response) for share in shares.each]
+    return step_times.summarised(shares.request, totals, runs, max(share.clock_ms for share in shares.each))
+
+
+STEP_TIMES = Merge(_combine_visits, _collect_visits)
 
 
 def _collect_verdicts(reader: ShareReader, request: PreviewMigrationRequest) -> None:

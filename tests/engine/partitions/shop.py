@@ -26,6 +26,7 @@ from konik.api.pb.external_event_pb2 import CorrelatedEventConfig
 from konik.api.pb.forms_pb2 import ListFormsRequest
 from konik.api.pb.ids_pb2 import MetricWindowId, TaskDefId, WfRunId, WfSpecId
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest, RunWfRequest, ScheduleWfRequest, StopWfRunRequest
+from konik.api.pb.step_times_pb2 import GetStepTimesRequest
 from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerRequest
 from konik.api.pb.task_run_pb2 import LHTaskError
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
@@ -223,6 +224,7 @@ class Shop:
         yield "CountNodeRun", queries.CountNodeRunRequest(**some(wf_spec_filter={"wf_spec_name": name}))
         yield "CountTaskRun", queries.CountTaskRunRequest(task_def_name=task, status=enums.TASK_SCHEDULED)
         yield "CountSteps", incidents.CountStepsRequest(wf_spec_id=spec)
+        yield "GetStepTimes", GetStepTimesRequest(wf_spec_name=name)
         yield "GetTaskTimes", TaskDefId(name=choice((*TASKS, "unknown")))
         yield "ListTaskQueues", overview.ListTaskQueuesRequest()
         for state in "QUEUED", "RUNNING":

@@ -15,7 +15,7 @@ READERS = {
     "SearchWfRun SearchNodeRun SearchVariable SearchWfSpec SearchTaskDef RegisterTaskWorker "
     "GetRetention ListRetentionChanges GetWorkflowSchema GetOutcome "
     "AwaitWfRun AwaitReply AwaitWorkflowEvents CountSteps CountRecentRuns ListIncidents ListIncidentRuns "
-    "CountNodeRun GetBulkJob "
+    "CountNodeRun GetBulkJob GetStepTimes "
     "CancelBulkJob SearchBulkJob ListWfMetrics ListTaskMetrics GetMetricWindow SearchWfMetricWindow "
     "GetTaskDefMetricsWindow GetWfSpecMetricsWindow ListRuns ListSchedules PreviewMigration GetVariablesAtStep "
     "ListLimits ListLimitKeys GetLimitKey ListClaims ListSubscriptions AwaitChanges ReadStream GetStreamAddress",

@@ -71,6 +71,7 @@ OF_WF_SPECS: dict[str, dict[str, Any]] = {
     "GetOutcome": {"wf_run_id": RUN},
     "AwaitReply": {"wf_run_id": RUN, "external_event_def_id": PAID},
     "CountRecentRuns": {"wf_spec_name": "order"},
+    "GetStepTimes": {"wf_spec_name": "order"},
     "CountSteps": {"wf_spec_id": WfSpecId(name="order")},
     "PutSwitchRule": {"wf_spec_id": WfSpecId(name="order")},
     "MigrateWfRuns": {"migrate": {"wf_spec_id": WfSpecId(name="order")}},

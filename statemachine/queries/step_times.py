@@ -1,0 +1,155 @@
+"""Computes how long the runs of a workflow stay at each step, from a uniform sample (`indexing/samples.py`)."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from itertools import islice
+from typing import Final, NamedTuple
+
+from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.incidents_pb2 import Step
+from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
+from konik.api.pb.step_times_pb2 import GetStepTimesRequest, RunVisits, StepTime, StepTimes
+from konik.statemachine import index_backfill, limits
+from konik.statemachine.context import Reader
+from konik.statemachine.indexing import indexes, samples
+from konik.statemachine.names import is_task_name
+from konik.statemachine.queries.shared.lookups import require_version
+from konik.statemachine.queries.shared.pagination import Pair, created, in_key
+from konik.statemachine.queries.shared.visits import VisitReader
+from konik.statemachine.registry import query
+from konik.statemachine.rejection import invalid
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
+
+_ROUNDING_ERROR: Final = 1e-9
+
+
+class Sample(NamedTuple):
+    """The sample of one partition. It has every selected run with a rank below `bound`, or all if that is None."""
+
+    totals: StepTimes
+    by_rank: dict[bytes, RunVisits]
+    bound: bytes | None
+
+
+class _Stay(NamedTuple):
+    """A visit. Of equally long ones, the finished ones sort first, as Kaplan-Meier requires."""
+
+    ms: int
+    is_waiting: bool
+    run: int
+    """The run's index in the sample."""
+    start_ms: int
+
+
+@query("GetStepTimes", GetStepTimesRequest, (ACL_WORKFLOW, READ), "wf_spec_name")
+def get_step_times(reader: Reader, request: GetStepTimesRequest) -> StepTimes:
+    """Raises INVALID_ARGUMENT for a job or an unknown version, and UNAVAILABLE if it needs an incomplete index."""
+    found = sample(reader, request)
+    return summarised(request, [found.totals], list(found.by_rank.values()), reader.now_ms + reader.lag_ms)
+
+
+def sample(reader: Reader, request: GetStepTimesRequest) -> Sample:
+    """It ignores `is_overdue`, because the figures must not depend on the node's load."""
+    level, ranked = _candidates(reader, request)
+    totals = StepTimes(wf_runs=len(ranked) * samples.FAN_OUT**level, is_estimate=level > 0)
+    visits, by_rank = VisitReader(reader), dict[bytes, RunVisits]()
+    for rank, id in ranked:
+        if len(by_rank) == limits.RUNS_TIMED_MAX or visits.is_exhausted:
+            return Sample(totals, by_rank, rank)
+        wf_run = reader.load(WF_RUNS, wf_run_key(reader.tenant, WfRunId.FromString(id)))
+        assert wf_run is not None, "an index entry without its WfRun"
+        by_rank[rank] = visits.of(wf_run)
+    return Sample(totals, by_rank, samples.BOUNDS.get(level))
+
+
+def _candidates(reader: Reader, request: GetStepTimesRequest) -> tuple[int, list[Pair]]:
+    """Returns the lowest level that can be read completely, and its runs' ranks and ids in order."""
+    name, (major, revision) = request.wf_spec_name, _version(request) or (None, None)
+    if is_task_name(name):
+        raise invalid(f"{name} is a job, which has no steps; GetTaskTimes has the times of its task")
+    require_version(reader, name, major, revision)
+    level, prefix = 0, indexes.wf_runs(reader.tenant, name, major, revision)
+    while True:
+        _, start, stop = created(prefix, request)
+        entries = list(islice(reader.scan(start, stop), limits.RUNS_RANKED_MAX + 1)) if start < stop else []
+        if len(entries) <= limits.RUNS_RANKED_MAX or level == samples.LEVEL_MAX:
+            id_offset = len(prefix + keys.long(0))
+            return level, sorted((samples.rank(key[id_offset:]), id) for key, id in entries)
+        level += 1
+        prefix = samples.prefix(reader.tenant, level, name, major, revision)
+        index_backfill.require_complete(reader, prefix)
+
+
+def _version(request: GetStepTimesRequest) -> tuple[int, int] | None:
+    given = request.HasField("wf_spec_major_version"), request.HasField("wf_spec_revision")
+    version = request.wf_spec_major_version, request.wf_spec_revision
+    if any(given) != all(given) or not all(map(in_key, version)):
+        raise invalid("a version needs both wf_spec_major_version and wf_spec_revision, and neither can be negative")
+    return version if all(given) else None
+
+
+def summarised(
+    request: GetStepTimesRequest, totals: Sequence[StepTimes], runs: Sequence[RunVisits], now_ms: int
+) -> StepTimes:
+    """Returns the answer for the partitions' totals and their merged sample."""
+    stays = defaultdict[bytes, list[_Stay]](list)
+    for number, run in enumerate(runs):
+        for visit in run.visits:
+            is_waiting, start_ms = not visit.HasField("end_ms"), visit.start_ms
+            ms = max(0, (now_ms if is_waiting else visit.end_ms) - start_ms)
+            stays[visit.step].append(_Stay(ms, is_waiting, number, start_ms))
+    steps = sorted((_step_time(step, sorted(own), runs) for step, own in stays.items()), key=_order)
+    steps = [each for each in steps if _version(request) in (None, _order(each)[:2])]
+    if timed := [each for each in steps if each.total_ms and each.step.kind != Step.BRANCHES]:
+        max(timed, key=lambda each: each.total_ms).is_slowest = True
+    return StepTimes(
+        steps=steps,
+        wf_runs=sum(each.wf_runs for each in totals),
+        is_estimate=any(each.is_estimate for each in totals),
+        sampled=len(runs),
+        truncated=sum(each.is_truncated for each in runs),
+    )
+
+
+def _order(step: StepTime) -> tuple[int, int, str, str]:
+    return step.wf_spec_id.major_version, step.wf_spec_id.revision, step.thread_spec_name, step.node_name
+
+
+def _step_time(step: bytes, ordered: Sequence[_Stay], runs: Sequence[RunVisits]) -> StepTime:
+    found = StepTime(
+        passed=len({each.run for each in ordered if not each.is_waiting}),
+        waiting=len({each.run for each in ordered if each.is_waiting}),
+        visits=len(ordered),
+        median=_percentile(ordered, 0.5),
+        p95=_percentile(ordered, 0.95),
+        total_ms=_total_ms(ordered),
+    )
+    found.MergeFromString(step)
+    longest = {each.run: each for each in ordered}
+    for each in sorted(longest.values(), reverse=True)[: limits.SLOWEST_RUNS_MAX]:
+        found.slowest_runs.add(wf_run_id=runs[each.run].wf_run_id, ms=each.ms, is_waiting=each.is_waiting)
+    return found
+
+
+def _percentile(ordered: Sequence[_Stay], share: float) -> StepTime.Percentile:
+    """Returns the Kaplan-Meier estimate, which is the nearest rank if all visits have finished.
+
+    Leaving out unfinished visits would hide a stuck step. Taking their times so far would let new arrivals hide it.
+    """
+    staying = 1.0
+    for index, stay in enumerate(ordered):
+        if not stay.is_waiting:
+            staying -= staying / (len(ordered) - index)
+            if staying <= 1 - share + _ROUNDING_ERROR:
+                return StepTime.Percentile(ms=stay.ms)
+    return StepTime.Percentile(ms=ordered[-1].ms, is_lower_bound=True)
+
+
+def _total_ms(stays: Iterable[_Stay]) -> int:
+    """Adds up the time during which each run had at least one of these visits."""
+    total_ms, covered_ms = 0, defaultdict[int, int](int)
+    for ms, _, run, start_ms in sorted(stays, key=lambda each: each.start_ms):
+        if (added_ms := min(ms, start_ms + ms - covered_ms[run])) > 0:
+            total_ms, covered_ms[run] = total_ms + added_ms, start_ms + ms
+    return total_ms
