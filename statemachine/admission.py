@@ -85,10 +85,15 @@ _FIELDS_BY_LIMIT: Final = {
         WorkRequest.process WorkRequest.shared_polls[] SharedPoll.worker SharedPoll.excluded
         TaskSet.Queue.task_def TaskSet.Queue.queue QueueSelection.task QueueSelection.queue
         ResolveIncidentRequest.to_queue ListTaskQueuesRequest.task ListCallsRequest.worker_id
-        ListFormsRequest.user_groups[] ListFormsRequest.name ListFormsRequest.title
+        ListFormsRequest.user_groups[] ListFormsRequest.name ListFormsRequest.title ListAnswersRequest.wf_spec_name
         PartitionCut.entry_digest PartitionCut.state_checksum PartitionCut.computed_by BackupRequest.resume_id
         BackupReport.destination BackupReport.problem ForgetContinuousBackupRequest.destination
         HeldAttempts.process TransferLeadershipRequest.node AddMemberRequest.node RemoveMemberRequest.node
+        StopWfRunRequest.reason ResumeWfRunRequest.reason RescueThreadRunRequest.reason FailWfRunRequest.reason
+        RetryCompensationsRequest.reason RepairWfRunRequest.reason MigrateWfRunsRequest.reason
+        AssignUserTaskRunRequest.reason CancelUserTaskRunRequest.reason CreateBulkJobRequest.reason
+        ApplyWorkflowMigrationPlanRequest.reason ApplyWorkflowMigrationPlanRequest.caller MigrateWfSpecRequest.reason
+        SwitchRule.reason SwitchRule.caller
     """,
     CRON_BYTES_MAX: "ScheduleWfRequest.cron_expression",
     RUN_ID_BYTES_MAX: "RunWfRequest.id",
@@ -118,7 +123,7 @@ _FIELDS_BY_LIMIT: Final = {
         ListIncidentsRequest.bookmark ListNodeRunsRequest.bookmark ListSchedulesRequest.bookmark
         ListTaskQueuesRequest.bookmark ListTaskRunsRequest.bookmark ListThreadRunsRequest.bookmark
         ListUserTaskRunRequest.bookmark ListVariablesRequest.bookmark ListWorkflowEventsRequest.bookmark
-        ListRetentionChangesRequest.bookmark
+        ListRetentionChangesRequest.bookmark ListRunActionsRequest.bookmark
         SearchBulkJobRequest.bookmark SearchCorrelatedEventRequest.bookmark SearchExternalEventDefRequest.bookmark
         SearchExternalEventRequest.bookmark SearchNodeRunRequest.bookmark SearchPrincipalRequest.bookmark
         SearchQuotaRequest.bookmark SearchStructDefRequest.bookmark SearchTaskDefRequest.bookmark
@@ -128,6 +133,7 @@ _FIELDS_BY_LIMIT: Final = {
         SearchWorkflowEventRequest.bookmark SearchWorkflowMigrationPlanRequest.bookmark
         PreviewMigrationRequest.bookmark ListLimitsRequest.bookmark ListLimitKeysRequest.bookmark
         ListCallsRequest.bookmark ListFormsRequest.bookmark ListFormsRequest.user_id GetFormRequest.user_id
+        ListAnswersRequest.bookmark ListAnswersRequest.user_id
         ListSchemasRequest.bookmark
         ListClaimsRequest.bookmark ReadStreamRequest.after StreamChunk.pieces[] StreamChunk.tags[] Header.value
     """,

@@ -76,6 +76,9 @@ INCIDENTS_FILLED_PER_BATCH = 100
 INCIDENTS_PER_WF_SPEC_MAX = 200
 """Incidents of one WfSpec. Beyond that, WfRuns with a new error are grouped only by their step."""
 
+ACTION_TEXT_BYTES_MAX = 1_024
+"""The reason or the detail of an action in a run's history."""
+
 INCIDENT_ERROR_BYTES_MAX = 300
 """An error in an incident or in the summary of a WfRun."""
 

@@ -406,7 +406,7 @@ EXPLICIT_ABORTS: Final = Change(6)
 RANKED_FORMS: Final = Change(6)
 """Open forms are indexed by their due time, and answered forms by their time, workflow and person."""
 FORM_OPTIONS: Final = Change(6)
-"""A `@workflow` run records its starter, and its forms their due times. Programs can read who started and answered."""
+"""The forms of a `@workflow` run record their due times. Programs can read who started and answered."""
 PEOPLE: Final = Change(6)
 """Commands carry groups, which can have ACLs. ANSWER, REASSIGN and VIEW can be granted. Forms record their callers."""
 UNREAD_OUTPUTS: Final = Change(6)

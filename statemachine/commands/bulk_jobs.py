@@ -17,6 +17,7 @@ from konik.api.pb.bulk_job_pb2 import (
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, HALTED, LHStatus
 from konik.api.pb.ids_pb2 import BulkJobId, WfRunId
 from konik.api.pb.internal_pb2 import BulkBatch, BulkBatchResult, BulkDeletion, BulkRepair, BulkWork, IncidentOutcome
+from konik.api.pb.run_actions_pb2 import RunAction
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, REPAIR, RUN, WRITE_METADATA
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
@@ -27,7 +28,8 @@ from konik.statemachine.queries.calls import union
 from konik.statemachine.queries.shared.pagination import between, created
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
-from konik.statemachine.runs import bulk_migration, bulk_retention, deletion, deliveries, wf_runs
+from konik.statemachine.runs import bulk_migration, bulk_retention, deletion, deliveries, run_actions, wf_runs
+from konik.statemachine.runs.failures import cut
 from konik.statemachine.runs.incidents import bulk_repair, resolution
 from konik.statemachine.runs.jobs import progress, queue
 from konik.statemachine.runs.queues import actions
@@ -74,17 +76,19 @@ def create_bulk_job(context: Context, request: CreateBulkJobRequest) -> BulkJob:
         if not request.bulk_retention.wf_spec_name.strip():
             raise invalid("wf_spec_name is missing")
         job.bulk_retention.CopyFrom(request.bulk_retention)
-        return start(context, job)
+        return start(context, job, request.reason)
     if not request.HasField("bulk_delete_wf_run"):
         raise invalid("the operation is missing: bulk_delete_wf_run")
     _check(request.bulk_delete_wf_run)
     job.bulk_delete_wf_run.CopyFrom(request.bulk_delete_wf_run)
-    return start(context, job)
+    return start(context, job, request.reason)
 
 
-def start(context: Context, job: BulkJob) -> BulkJob:
+def start(context: Context, job: BulkJob, reason: str) -> BulkJob:
     """Stores a new job, which has its id and its operation, and adds it to its queue."""
     job.status = BULK_JOB_RUNNING
+    if version.RUN_ACTIONS.is_active(context.txn):
+        job.caller, job.caller_reason = context.principal, cut(reason, limits.ACTION_TEXT_BYTES_MAX)
     progress.cover(context, job)
     for share, term in zip(job.subprocesses, deliveries.latest_review(context).scope.terms, strict=False):
         share.recovery_term = term
@@ -191,8 +195,9 @@ def _delete_batch(context: Context, job: BulkJob, begin: bytes) -> BulkBatchResu
     first, scan = max(first, begin), union(context, prefixes, prefixes[0])
     found, cursor = batches.take(scan(first, stop) if first < stop else (), limits.BULK_DELETED_PER_BATCH)
     id = job.id if version.JOB_QUEUES.is_active(context.txn) else None
+    status, origin = operation.wf_run_status, run_actions.by_job(job)
     for _, raw in found:
-        context.send(_DELETION, BulkDeletion(id=WfRunId.FromString(raw), status=operation.wf_run_status, job=id))
+        context.send(_DELETION, BulkDeletion(id=WfRunId.FromString(raw), status=status, job=id, origin=origin))
     result = BulkBatchResult(reached=len(found), next=cursor)
     if found:
         last = context.load(WF_RUNS, wf_run_key(context.tenant, WfRunId.FromString(found[-1][1])))
@@ -217,6 +222,7 @@ def _on_deletion(context: Context, request: BulkDeletion) -> None:
     if wf_run is not None and wf_run.status == request.status:
         if request.HasField("job") and (run := wf_runs.find(context, request.id)) is not None:
             deletion.require_unneeded(run)
+            run_actions.record(run, RunAction.DELETED, request.origin)
         deletion.delete(context, request.id)
 
 

@@ -12,7 +12,7 @@ from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.queries import switch_previews
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import failed_precondition
-from konik.statemachine.runs import bulk_migration, migration_reports, switch_plans
+from konik.statemachine.runs import bulk_migration, migration_reports, run_actions, switch_plans
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import SWITCH_RULES, switch_plan_key, switch_rule_key
 
@@ -27,7 +27,9 @@ def migrate_wf_runs(context: Context, request: MigrateWfRunsRequest) -> BulkJob:
         raise failed_precondition(
             "the workflow has no rule with that version and those consents; call PutSwitchRule first"
         )
-    return bulk_jobs.start(context, BulkJob(id=BulkJobId(id=context.new_id()), bulk_migration=migration))
+    return bulk_jobs.start(
+        context, BulkJob(id=BulkJobId(id=context.new_id()), bulk_migration=migration), request.reason
+    )
 
 
 def _has_plans(reader: Reader, plan: Plan) -> bool:
@@ -51,5 +53,6 @@ def put_switch_rule(context: Context, request: SwitchRule) -> SwitchRule:
     plan = migration_reports.target(context, request.wf_spec_id)
     id = plan.spec.id
     rule = SwitchRule(wf_spec_id=id, accept=request.accept, has_plans=_has_plans(context, plan))
+    rule.caller, rule.reason = run_actions.caller(context), request.reason
     context.save(SWITCH_RULES, switch_rule_key(context.tenant, id.name), rule)
     return SwitchRule(wf_spec_id=id, accept=request.accept)

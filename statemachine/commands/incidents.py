@@ -78,7 +78,7 @@ def resolve_incident(context: Context, request: ResolveIncidentRequest) -> BulkJ
             value.Clear()
     else:
         _check_action(request, incident)
-    return bulk_jobs.start(context, job)
+    return bulk_jobs.start(context, job, request.reason)
 
 
 def _new_job(context: Context, request: ResolveIncidentRequest, incident: IncidentTotals) -> BulkJob:
@@ -106,7 +106,7 @@ def _act_on_calls(context: Context, request: ResolveIncidentRequest, found: Inci
         stored.to_queue = request.to_queue
     elif request.action != ResolveIncidentRequest.ABORT:
         raise failed_precondition("these calls have not failed; start a worker for them, move them or abort them")
-    return bulk_jobs.start(context, job)
+    return bulk_jobs.start(context, job, request.reason)
 
 
 def _repair(context: Context, request: ResolveIncidentRequest, incident: IncidentTotals) -> BulkRepair:

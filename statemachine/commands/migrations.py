@@ -20,6 +20,7 @@ from konik.api.pb.metadata_requests_pb2 import (
     MigrateWfSpecRequest,
     PutWorkflowMigrationPlanRequest,
 )
+from konik.api.pb.run_actions_pb2 import RunAction
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, RUN, WRITE_METADATA
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
@@ -31,7 +32,7 @@ from konik.statemachine.plan import migrations
 from konik.statemachine.plan.checks.python import refuse_extensions
 from konik.statemachine.registry import StoredAnswer, command
 from konik.statemachine.rejection import already_exists, failed_precondition, invalid, not_found
-from konik.statemachine.runs import migration_reports, wf_runs
+from konik.statemachine.runs import migration_reports, run_actions, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage import keys
@@ -110,6 +111,11 @@ def apply_workflow_migration_plan(context: Context, request: ApplyWorkflowMigrat
 
     Raises NOT_FOUND, INVALID_ARGUMENT for a wrong value, or FAILED_PRECONDITION if it has finished or has a plan.
     """
+    _apply(context, request, context.principal)
+    return StoredAnswer(WF_RUNS, wf_run_key(context.tenant, request.wfRun_id))
+
+
+def _apply(context: Context, request: ApplyWorkflowMigrationPlanRequest, caller: str) -> None:
     run = wf_runs.require(context, request.wfRun_id)
     if run.wf_run.status in TERMINAL:
         raise failed_precondition("the WfRun has ended: there is nothing to migrate")
@@ -126,13 +132,14 @@ def apply_workflow_migration_plan(context: Context, request: ApplyWorkflowMigrat
     if _reads_values(request):  # It could copy a masked value to a visible variable, which only a WfSpec may do.
         context.require((ACL_WORKFLOW, WRITE_METADATA), run.wf_run.wf_spec_id.name)
     _check_values(context, plan, request)
+    origin = RunAction(caller=caller, reason=request.reason, via=RunAction.MIGRATION_PLAN, via_id=request.id.name)
+    run_actions.record(run, RunAction.MIGRATED, origin, run_actions.to_version(wf_runs.destination(plan)))
     run.follow(plan)
     for thread in sorted(request.migration_vars_by_thread):
         run.wf_run.migration_variables[thread].CopyFrom(request.migration_vars_by_thread[thread])
     engine_of(run.plan).migrate(run)
     run.save()
     wf_runs.wake(context, request.wfRun_id)
-    return StoredAnswer(WF_RUNS, wf_run_key(context.tenant, request.wfRun_id))
 
 
 def _reads_values(request: ApplyWorkflowMigrationPlanRequest) -> bool:
@@ -166,6 +173,7 @@ def migrate_wf_spec(context: Context, request: MigrateWfSpecRequest) -> WfSpec:
             "value for each run to ApplyWorkflowMigrationPlan"
         )
     work = MigrationWork(plan=plan.workflow_migration_plan_id, asked_ms=context.now_ms)
+    work.caller, work.reason = run_actions.caller(context), request.reason
     if version.JOB_QUEUES.is_active(context.txn) and _leads_to_function(context, plan):
         latest = migration_reports.latest(context, old.name)
         plan.latest.CopyFrom(latest.id)
@@ -228,7 +236,9 @@ def _on_batch_due(context: Context, work: MigrationWork, created_ms: int) -> Non
         return
     found, cursor = batches.take(_unfinished(context, plan.old_wfSpec, work), limits.MIGRATED_PER_BATCH)
     for _, id in found:
-        context.send(_on_migrate, ApplyWorkflowMigrationPlanRequest(id=work.plan, wfRun_id=WfRunId.FromString(id)))
+        request = ApplyWorkflowMigrationPlanRequest(id=work.plan, wfRun_id=WfRunId.FromString(id))
+        request.caller, request.reason = work.caller, work.reason
+        context.send(_on_migrate, request)
     if cursor is not None:
         work.begin = cursor
         _schedule_batch(context, work, created_ms)
@@ -251,4 +261,4 @@ def _unfinished(context: Context, old: WfSpecId, work: MigrationWork) -> Iterato
 @messages.on("MigrateWfRun", ApplyWorkflowMigrationPlanRequest, otherwise=lambda context, request, reason: None)
 def _on_migrate(context: Context, request: ApplyWorkflowMigrationPlanRequest) -> None:
     """Gives the plan to one WfRun. A WfRun that refuses it, for example because it has another plan, is skipped."""
-    apply_workflow_migration_plan(context, request)
+    _apply(context, request, request.caller)

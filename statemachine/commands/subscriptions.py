@@ -30,11 +30,11 @@ _ID_BYTES = 10
 @command("PutSubscription", PutSubscriptionRequest, _PERMISSION, since=version.CHANGE_FEED)
 def put_subscription(context: Context, request: PutSubscriptionRequest) -> Subscription:
     """Raises INVALID_ARGUMENT, PERMISSION_DENIED or RESOURCE_EXHAUSTED."""
-    _check(request)
+    _check(context, request)
     known = subscriptions.find(context, request.name)
     if known is not None and request.unless_known:
         return known
-    kinds = sorted(set(request.kinds or subscriptions.RESOURCES))
+    kinds = sorted(set(request.kinds or subscriptions.DEFAULT_KINDS))
     subscriptions.require_readable(context, kinds)
     others = [each for each in subscriptions.of(context) if each.name != request.name]
     if len(others) >= limits.SUBSCRIPTIONS_MAX:
@@ -62,9 +62,10 @@ def _new_id(context: Context) -> str:
     return meta.seed(context.txn, f"{context.new_id()}-{context.now_ms}".encode())[:_ID_BYTES].hex()
 
 
-def _check(request: PutSubscriptionRequest) -> None:
+def _check(context: Context, request: PutSubscriptionRequest) -> None:
     require_name("Subscription", request.name)
-    if unknown := set(request.kinds) - subscriptions.RESOURCES.keys():
+    known = subscriptions.RESOURCES if version.RUN_ACTIONS.is_active(context.txn) else subscriptions.DEFAULT_KINDS
+    if unknown := set(request.kinds).difference(known):
         raise invalid(f"{min(unknown)} is not a kind of change that a subscription can select")
     for workflow in request.workflows:
         require_name("WfSpec", workflow.removeprefix(TASK_PREFIX))

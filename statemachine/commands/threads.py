@@ -3,6 +3,7 @@
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
+from konik.api.pb.run_actions_pb2 import RunAction
 from konik.api.pb.run_requests_pb2 import RescueThreadRunRequest, ResumeWfRunRequest, StopWfRunRequest
 from konik.api.pb.runs_pb2 import AbortWfRunRequest, FailWfRunRequest, RetryCompensationsRequest, TerminateWfRunRequest
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, REPAIR, RUN
@@ -10,7 +11,7 @@ from konik.statemachine import version
 from konik.statemachine.context import Context
 from konik.statemachine.registry import StoredAnswer, command
 from konik.statemachine.rejection import failed_precondition, invalid
-from konik.statemachine.runs import failures, wf_runs
+from konik.statemachine.runs import failures, run_actions, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.incidents import compensations, holds
 from konik.statemachine.runs.tasks import supervision
@@ -28,6 +29,8 @@ def stop_wf_run(context: Context, request: StopWfRunRequest) -> Empty:
     run = wf_runs.require(context, request.wf_run_id)
     _require_thread(run, request.thread_run_number)
     if (thread := run.active_thread(request.thread_run_number)) is not None:
+        if thread.status not in wf_runs.TERMINAL:
+            _record(run, RunAction.PAUSED, request)
         engine_of(run.plan).pause(run, thread)
     return Empty()
 
@@ -41,6 +44,8 @@ def resume_wf_run(context: Context, request: ResumeWfRunRequest) -> Empty:
     run = wf_runs.require(context, request.wf_run_id)
     _require_thread(run, request.thread_run_number)
     if (thread := run.active_thread(request.thread_run_number)) is not None:
+        if thread.halt_reasons and thread.status not in wf_runs.TERMINAL:
+            _record(run, RunAction.RESUMED, request)
         engine_of(run.plan).resume(run, thread)
     return Empty()
 
@@ -49,6 +54,7 @@ def resume_wf_run(context: Context, request: ResumeWfRunRequest) -> Empty:
 def abort_wf_run(context: Context, request: AbortWfRunRequest) -> Empty:
     """Cancels the run. Its `finally` blocks and compensations still run. Raises NOT_FOUND."""
     run = wf_runs.require(context, request.wf_run_id)
+    run_actions.record_if_live(run, RunAction.ABORTED, run_actions.by_caller(context, request.reason))
     engine_of(run.plan).abort(run, request.reason)
     return Empty()
 
@@ -57,6 +63,7 @@ def abort_wf_run(context: Context, request: AbortWfRunRequest) -> Empty:
 def terminate_wf_run(context: Context, request: TerminateWfRunRequest) -> Empty:
     """Ends the run without its `finally` blocks and compensations. Raises NOT_FOUND."""
     run = wf_runs.require(context, request.wf_run_id)
+    run_actions.record_if_live(run, RunAction.TERMINATED, run_actions.by_caller(context, request.reason))
     engine_of(run.plan).terminate(run, failures.terminated(request.reason))
     return Empty()
 
@@ -70,6 +77,7 @@ def rescue_thread_run(context: Context, request: RescueThreadRunRequest) -> Stor
     """
     run = wf_runs.require(context, request.wf_run_id)
     _require_thread(run, request.thread_run_number)
+    _record(run, RunAction.SKIPPED if request.skip_current_node else RunAction.RESCUED, request)
     has_failed = run.wf_run.threads_held or run.wf_run.status in wf_runs.TERMINAL
     if has_failed or request.skip_current_node or not supervision.rescue(run):
         engine_of(run.plan).rescue(run, request.thread_run_number, skip=request.skip_current_node)
@@ -83,6 +91,7 @@ def fail_wf_run(context: Context, request: FailWfRunRequest) -> Empty:
     if not run.wf_run.threads_held:
         id = keys.wf_run_text(run.wf_run.id)
         raise failed_precondition(f"WfRun {id} holds no failure. To end a live run, abort or terminate it")
+    run_actions.record(run, RunAction.FAILED, run_actions.by_caller(context, request.reason))
     holds.decide(run, ResolveIncidentRequest.FAIL)
     return Empty()
 
@@ -96,8 +105,17 @@ def fail_wf_run(context: Context, request: FailWfRunRequest) -> Empty:
 )
 def retry_compensations(context: Context, request: RetryCompensationsRequest) -> Empty:
     """Retries the run's failed compensations. Raises NOT_FOUND or FAILED_PRECONDITION."""
-    compensations.retry_all(wf_runs.require(context, request.wf_run_id))
+    run = wf_runs.require(context, request.wf_run_id)
+    run_actions.record(run, RunAction.RESCUED, run_actions.by_caller(context, request.reason), "compensations")
+    compensations.retry_all(run)
     return Empty()
+
+
+def _record(
+    run: Run, kind: RunAction.Kind, request: StopWfRunRequest | ResumeWfRunRequest | RescueThreadRunRequest
+) -> None:
+    detail = f"thread {request.thread_run_number}" if request.thread_run_number else ""
+    run_actions.record(run, kind, run_actions.by_caller(run.context, request.reason), detail)
 
 
 def _require_thread(run: Run, number: int) -> None:

@@ -68,15 +68,17 @@ def assign_user_task_run(context: Context, request: AssignUserTaskRunRequest) ->
         if user_id == context.principal and user_group is None:
             user_group = _group_of(task)  # A claim keeps the group.
         if not people.has(context, task, REASSIGN):
-            _claim_or_release(context, task, user_id, user_group)
+            _claim_or_release(context, task, user_id, user_group, request.reason)
             return Empty()
     if task.HasField("user_id") and not request.override_claim:
         raise failed_precondition("the task is assigned to a user already; set override_claim to take it away")
-    _assign(_thread_position(context, task), task, user_id, user_group)
+    _assign(_thread_position(context, task), task, user_id, user_group, request.reason)
     return Empty()
 
 
-def _claim_or_release(context: Context, task: UserTaskRun, user_id: str | None, user_group: str | None) -> None:
+def _claim_or_release(
+    context: Context, task: UserTaskRun, user_id: str | None, user_group: str | None, reason: str
+) -> None:
     """Changes only whether the caller is the task's user. A repetition does nothing."""
     name = people.acting_name(context, task, context.principal)
     if user_id not in (None, name) or (user_group is not None and not _is_group_of(task, user_group)):
@@ -87,15 +89,15 @@ def _claim_or_release(context: Context, task: UserTaskRun, user_id: str | None, 
     at = _thread_position(context, task)
     people.require_unclaimed(context, task)
     if task.user_id != (user_id or ""):
-        _assign(at, task, user_id, _group_of(task))
+        _assign(at, task, user_id, _group_of(task), reason)
 
 
-def _assign(at: At, task: UserTaskRun, user_id: str | None, user_group: str | None) -> None:
+def _assign(at: At, task: UserTaskRun, user_id: str | None, user_group: str | None, reason: str) -> None:
     if user_id is not None:
         _require_eligible(at.run.context, task, [user_id])
     number = len(task.events)
     user_tasks.assign(at, task, user_id, user_group)
-    _sign(at.run.context, task.events[number])
+    _sign(at.run.context, task.events[number], reason)
 
 
 def _add_event(context: Context, task: UserTaskRun) -> UserTaskEvent:
@@ -104,10 +106,10 @@ def _add_event(context: Context, task: UserTaskRun) -> UserTaskEvent:
     return event
 
 
-def _sign(context: Context, event: UserTaskEvent) -> None:
+def _sign(context: Context, event: UserTaskEvent, reason: str = "") -> None:
     """Records the authenticated caller, which can differ from the name in the request."""
     if version.PEOPLE.is_active(context.txn):
-        event.caller = context.principal
+        event.caller, event.reason = context.principal, reason
 
 
 def _group_of(task: UserTaskRun) -> str | None:
@@ -235,7 +237,7 @@ def cancel_user_task_run(context: Context, request: CancelUserTaskRunRequest) ->
     except EvaluationError as error:
         raise invalid(f"the name of the exception cannot be evaluated: {error}") from error
     user_tasks.cancel(context, task)
-    _sign(context, task.events[-1])
+    _sign(context, task.events[-1], request.reason)
     wf_runs.wake_thread(context, task.node_run_id)
     return Empty()
 

@@ -8,6 +8,7 @@ from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.run_actions_pb2 import RunAction
 from konik.api.pb.run_requests_pb2 import (
     IF_EXISTS_FAIL,
     IF_EXISTS_REPLACE,
@@ -42,6 +43,7 @@ from konik.statemachine.runs import (
     deletion,
     expiry,
     ids,
+    run_actions,
     standalone,
     starts,
     termination,
@@ -174,7 +176,7 @@ def _start(
             _require_nothing_owed(finished := wf_runs.require(context, id))
             inherited, received = successors.left_by(finished), memory.received(context, finished.prefix)
         wf_run.generation = existing.generation + 1
-        termination.replace(wf_runs.require(context, id))
+        termination.replace(wf_runs.require(context, id), starter)
         memory.set_received(context, keys.wf_run(context.tenant, id), received)
     delays.schedule(context, request, wf_run)
     if request.HasField("expires_ms"):
@@ -330,5 +332,7 @@ def plan_to_start(
 @command("DeleteWfRun", DeleteWfRunRequest, (ACL_WORKFLOW, WRITE_METADATA), "id")
 def delete_wf_run(context: Context, request: DeleteWfRunRequest) -> Empty:
     """Deletes the WfRun and everything that belongs to it, in any status. Succeeds if it does not exist."""
+    if version.RUN_ACTIONS.is_active(context.txn) and (run := wf_runs.find(context, request.id)) is not None:
+        run_actions.record(run, RunAction.DELETED, run_actions.by_caller(context))
     deletion.delete(context, request.id)
     return Empty()

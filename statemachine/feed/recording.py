@@ -50,6 +50,7 @@ _KINDS: Final[dict[Table[Any], pb.ChangeKind]] = {
     tables.CORRELATED_EVENTS: pb.CHANGE_CORRELATED_EVENT,
     tables.QUEUED_EVENTS: pb.CHANGE_CORRELATED_EVENT,
     tables.CHECKPOINTS: pb.CHANGE_TASK_CHECKPOINT,
+    tables.RUN_ACTIONS: pb.CHANGE_ACTION,
     **dict.fromkeys(_DEFINITION_FIELDS, pb.CHANGE_DEFINITION),
 }
 

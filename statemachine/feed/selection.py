@@ -26,6 +26,7 @@ _RUN_IDS: Final[dict[Table[Any], Callable[[Any], Any]]] = {
     tables.USER_TASK_RUNS: attrgetter("id.wf_run_id"),
     tables.WORKFLOW_EVENTS: attrgetter("id.wf_run_id"),
     tables.EXTERNAL_EVENTS: attrgetter("id.wf_run_id"),
+    tables.RUN_ACTIONS: attrgetter("wf_run_id"),
     tables.CHECKPOINTS: attrgetter("id.task_run.wf_run_id"),
 }
 """For those that name only their run."""

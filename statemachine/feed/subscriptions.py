@@ -27,8 +27,12 @@ RESOURCES: Final = {
         *(acl.ACL_WORKFLOW_EVENT, acl.ACL_USER_TASK, acl.ACL_STRUCT),
     ),
     pb.CHANGE_DELETED: (acl.ACL_WORKFLOW,),
+    pb.CHANGE_ACTION: (acl.ACL_WORKFLOW,),
 }
 """The kinds that a subscription can have, each with the resources that it shows."""
+
+DEFAULT_KINDS: Final = RESOURCES.keys() - {pb.CHANGE_ACTION}
+"""A reader of an earlier release would fail at any other kind."""
 
 
 def exist(view: View, plans: Plans) -> bool:

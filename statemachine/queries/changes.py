@@ -20,10 +20,11 @@ from konik.statemachine.rejection import not_yet
 from konik.statemachine.storage.encoding import set_timestamp
 from konik.statemachine.topology import routing, slots
 
+_OWN_FIELDS: Final = {pb.CHANGE_DEFINITION: "definition", pb.CHANGE_DELETED: "deleted", pb.CHANGE_ACTION: "action"}
 _RECORD_FIELDS: Final = {
     kind: pb.ChangeKind.Name(kind).removeprefix("CHANGE_").lower()
     for kind in subscriptions.RESOURCES
-    if kind not in (pb.CHANGE_DEFINITION, pb.CHANGE_DELETED)
+    if kind not in _OWN_FIELDS
 }
 """The field of OutputTopicRecord for each kind that has one."""
 
@@ -31,6 +32,7 @@ _OF_RUN: Final = attrgetter("id.wf_run_id")
 _RUN_IDS: Final[dict[pb.ChangeKind, Callable[[Any], Any]]] = {
     pb.CHANGE_WF_RUN: attrgetter("id"),
     pb.CHANGE_DELETED: attrgetter("id"),
+    pb.CHANGE_ACTION: attrgetter("wf_run_id"),
     pb.CHANGE_TASK_CHECKPOINT: attrgetter("id.task_run.wf_run_id"),
 }
 """Return the WfRunId of an object, where `_OF_RUN` does not."""
@@ -107,7 +109,7 @@ def _fill(reader: Reader, queue: Queue, own: range, batch: pb.ChangeBatch) -> No
 def _show(change: pb.Change, stored: bytes) -> Any:
     """Puts the masked object into the change, and returns it."""
     if (field := _RECORD_FIELDS.get(change.kind)) is None:
-        content: Any = change.definition if change.kind == pb.CHANGE_DEFINITION else change.deleted
+        content = getattr(change, _OWN_FIELDS[change.kind])
         content.MergeFromString(stored)
         return content
     record = change.record

@@ -16,8 +16,7 @@ from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.definitions import is_latest
 from konik.statemachine.rejection import failed_precondition
-from konik.statemachine.runs import migration_reports, switch_rules, wf_runs
-from konik.statemachine.runs.engine import engine_of
+from konik.statemachine.runs import migration_reports, run_actions, switch_rules, wf_runs
 from konik.statemachine.runs.jobs import progress
 from konik.statemachine.storage import keys
 
@@ -81,7 +80,10 @@ def run_batch(context: Context, job: BulkJob, work: BulkWork) -> None:
             operation = BulkMigration(
                 migrate=migration.migrate, latest=migration.latest, latest_fingerprint=migration.latest_fingerprint
             )
-            context.send(_on_slice, MigrationSlice(wf_run_id=wf_run.id, migration=operation, result=result))
+            origin = run_actions.by_job(job)
+            context.send(
+                _on_slice, MigrationSlice(wf_run_id=wf_run.id, migration=operation, result=result, origin=origin)
+            )
             return
         if passed == limits.MIGRATION_PASSED_PER_BATCH:
             break
@@ -115,7 +117,7 @@ def _on_slice(context: Context, request: MigrationSlice) -> None:
     elif work.slices == limits.MIGRATION_SLICES_MAX:
         _conclude(context, request, migration_reports.staying("it has too many steps for a job; migrate it alone"))
     elif (
-        done := engine_of(run.plan).repair(run, RepairAction(migrate=request.migration.migrate), is_of_job=True)
+        done := run_actions.repair(run, RepairAction(migrate=request.migration.migrate), request.origin, is_of_job=True)
     ).is_done:
         _conclude(context, request, done.verdict)
     else:

@@ -37,11 +37,11 @@ def start_wf_run(
     standalone task begins at its TASK node, and in this transaction, which saves a NodeRun and a message.
     `origin` comes from `ids.origin`.
     """
-    if plan.semantics.has_incarnations and version.INCARNATIONS.is_in(active := version.active(context.txn)):
+    if version.RUN_ACTIONS.is_in(active := version.active(context.txn)):
+        wf_run.started_by = starter
+    if plan.semantics.has_incarnations and version.INCARNATIONS.is_in(active):
         wf_run.machine_version = active
         record_passed(wf_run, plan, inputs, passed)
-        if records_starter(plan, active):
-            wf_run.started_by = starter
         if not is_id_generated:
             wf_run.incarnation = ids.incarnation(context, origin)
     wf_run.wf_spec_id.CopyFrom(plan.spec.id)
@@ -63,11 +63,6 @@ def start_wf_run(
     else:
         delayed_runs.add(run)
         wake(context, wf_run.id)
-
-
-def records_starter(plan: Plan, machine_version: int) -> bool:
-    """Every `@workflow` run does, because it may later move to code that asks. A standalone task has no such code."""
-    return version.FORM_OPTIONS.is_in(machine_version) and not plan.is_task
 
 
 def record_passed(wf_run: WfRun, plan: Plan, inputs: Container[str], known: Mapping[str, bool] | None = None) -> None:

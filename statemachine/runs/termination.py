@@ -3,11 +3,12 @@
 from itertools import islice
 
 from konik.api.pb.node_run_pb2 import Failure
+from konik.api.pb.run_actions_pb2 import RunAction
 from konik.api.pb.runs_pb2 import TerminateWfRunRequest
 from konik.statemachine import limits, messages
 from konik.statemachine.context import Context
 from konik.statemachine.rejection import failed_precondition
-from konik.statemachine.runs import deletion, failures, wf_runs
+from konik.statemachine.runs import deletion, failures, run_actions, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.nodes.user_task import USER_TASK_NODE
@@ -35,10 +36,11 @@ def stop_work(at: At, failure: Failure) -> None:
 def _on_parent_terminated(context: Context, request: TerminateWfRunRequest) -> None:
     run = wf_runs.find(context, request.wf_run_id)
     if run is not None:
+        run_actions.record_if_live(run, RunAction.TERMINATED, run_actions.by_parent(run))
         engine_of(run.plan).terminate(run, failures.terminated(request.reason))
 
 
-def replace(run: Run) -> None:
+def replace(run: Run, caller: str) -> None:
     """Terminates and deletes the run within this transaction, so that a new run can take its id.
 
     Raises FAILED_PRECONDITION if it is too large for one transaction.
@@ -52,6 +54,7 @@ def replace(run: Run) -> None:
     if run.plan.semantics.owns_children and run.next_retention().HasField("seconds"):
         _delete_finished_children(run)
     engine_of(run.plan).terminate(run, failures.terminated("a new run has replaced it"), is_deleted_next=True)
+    run_actions.record(run, RunAction.DELETED, RunAction(caller=caller), "for a new run")
     deletion.delete_at_once(context, id)
 
 

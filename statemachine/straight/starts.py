@@ -79,7 +79,7 @@ class RunTemplate:
         if plan.semantics.has_incarnations:
             wf_run.machine_version = version.active(context.txn)
             starts.record_passed(wf_run, plan, given)
-        self._has_starter = starts.records_starter(plan, wf_run.machine_version)
+        self._has_starter = version.RUN_ACTIONS.is_active(context.txn)
         self._wf_run, self._entrypoint = (
             wf_run.SerializeToString(),
             main.nodes[main.entrypoint].fresh.SerializeToString(),

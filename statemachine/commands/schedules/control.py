@@ -11,7 +11,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.queries.schedules import add_parent, shown_state
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import failed_precondition, invalid
-from konik.statemachine.runs import ids
+from konik.statemachine.runs import ids, run_actions
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 
 
@@ -41,7 +41,7 @@ def trigger_schedule(context: Context, request: ScheduledWfRunId) -> Firing:
             "not finished; wait for that run or abort it"
         )
     runs.check_inputs(context, schedule.request(context.now_ms))
-    firing = firings.start(schedule, context.now_ms, Firing.TRIGGER)
+    firing = firings.start(schedule, context.now_ms, Firing.TRIGGER, run_actions.caller(context))
     schedule.save()
     add_parent(schedule.definition, firing)
     return firing
@@ -70,7 +70,7 @@ def backfill_schedule(context: Context, request: BackfillScheduleRequest) -> Sch
         time_ms = schedule.time_after(time_ms)
     if not state.backfill:
         raise invalid(f"schedule {request.id.id} has no scheduled time in that period")
-    state.backfill_total = len(state.backfill)
+    state.backfill_total, state.backfill_caller = len(state.backfill), run_actions.caller(context)
     if version.RESTORABLE_IDS.is_active(context.txn):
         state.backfill_id = ids.generate(context)
     return _saved(schedule)

@@ -116,7 +116,7 @@ def advance(schedule: Schedule) -> None:
         start(schedule, milliseconds(state.queued.pop(0)), Firing.CRON)
     # A backfill starts one run at a time under any overlap policy, and also while the schedule is paused.
     if state.backfill and not is_blocked(schedule) and all(each.cause != Firing.BACKFILL for each in state.running):
-        start(schedule, milliseconds(state.backfill.pop(0)), Firing.BACKFILL)
+        start(schedule, milliseconds(state.backfill.pop(0)), Firing.BACKFILL, state.backfill_caller)
 
 
 def _new_run_id(schedule: Schedule, time_ms: int, cause: Firing.Cause) -> WfRunId:
@@ -131,10 +131,10 @@ def _new_run_id(schedule: Schedule, time_ms: int, cause: Firing.Cause) -> WfRunI
     return WfRunId(id=ids.of_firing(context, schedule.definition, time_ms, backfill))
 
 
-def start(schedule: Schedule, time_ms: int, cause: Firing.Cause) -> Firing:
+def start(schedule: Schedule, time_ms: int, cause: Firing.Cause, caller: str = "") -> Firing:
     """Requests a run. It counts as running from now on, so no second one starts before the message arrives."""
     context, state = schedule.context, schedule.state
-    firing = Firing(cause=cause, wf_run_id=_new_run_id(schedule, time_ms, cause), status=RUNNING)
+    firing = Firing(cause=cause, wf_run_id=_new_run_id(schedule, time_ms, cause), status=RUNNING, caller=caller)
     set_timestamp(firing.time, time_ms)
     context.send(runs.START, request_for(schedule, firing))
     state.started += 1
@@ -149,7 +149,9 @@ def start(schedule: Schedule, time_ms: int, cause: Firing.Cause) -> Firing:
 def request_for(schedule: Schedule, firing: Firing) -> ScheduledRunRequest:
     request = ScheduledRunRequest(
         run=schedule.request(milliseconds(firing.time)),
-        scheduled_by=ScheduledBy(schedule_id=schedule.definition.id, time=firing.time, cause=firing.cause),
+        scheduled_by=ScheduledBy(
+            schedule_id=schedule.definition.id, time=firing.time, cause=firing.cause, caller=firing.caller
+        ),
         has_options=schedule.definition.HasField("options"),
     )
     request.run.id = firing.wf_run_id.id

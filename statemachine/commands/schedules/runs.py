@@ -5,6 +5,7 @@ from contextlib import suppress
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.internal_pb2 import ScheduledRunReport, ScheduledRunRequest
 from konik.api.pb.reviews_pb2 import DeliveryRecord, ScheduledRunCheck
+from konik.api.pb.run_actions_pb2 import RunAction
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.runs_pb2 import AbortWfRunRequest
 from konik.api.pb.schedules_pb2 import Firing
@@ -15,7 +16,7 @@ from konik.statemachine.commands.wf_runs import plan_to_start, start_or_use
 from konik.statemachine.context import Context
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.rejection import invalid
-from konik.statemachine.runs import deliveries, failures, starts, variables, wf_runs
+from konik.statemachine.runs import deliveries, failures, run_actions, starts, variables, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.topology import slots
 from konik.statemachine.values.errors import InvalidValue
@@ -111,6 +112,8 @@ def _report(request: ScheduledRunRequest) -> ScheduledRunReport:
 def _on_abort(context: Context, request: AbortWfRunRequest) -> None:
     run = wf_runs.find(context, request.wf_run_id)
     if run is not None:
+        origin = RunAction(via=RunAction.SCHEDULE, via_id=run.wf_run.scheduled_by.schedule_id.id, reason=request.reason)
+        run_actions.record_if_live(run, RunAction.ABORTED, origin)
         engine_of(run.plan).abort(run, request.reason)
 
 

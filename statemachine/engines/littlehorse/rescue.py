@@ -6,7 +6,7 @@ from konik.statemachine import version
 from konik.statemachine.engines.littlehorse import advance
 from konik.statemachine.plan.compiled import LITTLEHORSE
 from konik.statemachine.rejection import Rejection, failed_precondition
-from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs import run_actions, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.incidents import steps
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
@@ -65,6 +65,7 @@ def _revive(run: Run, thread: ThreadRun, *, skip: bool) -> None:
     if run.node_run(thread).failures:
         raise failed_precondition(f"the thread fails again at {name}: {run.node_run(thread).failures[-1].message}")
     if thread.number == 0:
+        run_actions.on_reopened(run)
         run.set_status(RUNNING)
         run.wf_run.ClearField("end_time")
         if (parent := wf_runs.awaiting_parent(run)) is not None and parent.plan.semantics is LITTLEHORSE:

@@ -11,8 +11,7 @@ from konik.api.pb.repairs_pb2 import Finding, RepairAction, Verdict
 from konik.statemachine import limits, messages
 from konik.statemachine.context import Context
 from konik.statemachine.rejection import failed_precondition
-from konik.statemachine.runs import bulk_migration, repairs, switch_rules, wf_runs
-from konik.statemachine.runs.engine import engine_of
+from konik.statemachine.runs import bulk_migration, repairs, run_actions, switch_rules, wf_runs
 from konik.statemachine.runs.failures import cut
 from konik.statemachine.runs.incidents import records, resolution
 from konik.statemachine.runs.jobs import progress
@@ -30,7 +29,8 @@ def run_batch(context: Context, job: BulkJob, work: BulkWork, repair: BulkRepair
     if result.next != work.begin:
         result.work.slices = 0
     id, incident = IncidentRun.FromString(found[1]).wf_run_id, job.incident_resolution.request.id
-    context.send(_on_slice, RepairSlice(wf_run_id=id, incident=incident, repair=repair, result=result))
+    origin = run_actions.by_job(job)
+    context.send(_on_slice, RepairSlice(wf_run_id=id, incident=incident, repair=repair, result=result, origin=origin))
 
 
 def _on_refused(context: Context, request: RepairSlice, reason: str) -> None:
@@ -50,7 +50,7 @@ def _on_slice(context: Context, request: RepairSlice) -> None:
         raise failed_precondition("the run has too many steps for a job; repair it alone")
     if action.HasField("migrate") and switch_rules.is_later(run.wf_run.wf_spec_id, request.repair.latest):
         raise failed_precondition("the run has a version that was deployed after the job's start")
-    done = engine_of(run.plan).repair(run, action, is_of_job=True)
+    done = run_actions.repair(run, action, request.origin, is_of_job=True)
     if not done.is_done:
         bulk_migration.continue_later(context, request.result)
     elif action.HasField("migrate") and not done.verdict.moves:

@@ -11,10 +11,11 @@ from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.ids_pb2 import NodeRunId, TaskRunId
 from konik.api.pb.incidents_pb2 import Incident, IncidentRun, ResolveIncidentRequest
 from konik.api.pb.internal_pb2 import BulkBatchResult, IncidentAction, IncidentMembership, IncidentOutcome
+from konik.api.pb.run_actions_pb2 import RunAction
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.rejection import failed_precondition
-from konik.statemachine.runs import standalone, wf_runs
+from konik.statemachine.runs import run_actions, standalone, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.incidents import compensations, holds, losses, membership, records, steps
@@ -39,11 +40,11 @@ def entries(context: Context, job: BulkJob, begin: bytes) -> Iterator[tuple[byte
 
 def run_batch(context: Context, job: BulkJob, begin: bytes) -> BulkBatchResult:
     """Acts on this partition's next WfRuns."""
-    request = job.incident_resolution.request
+    request, origin = job.incident_resolution.request, run_actions.by_job(job)
     batch = list(islice(entries(context, job, begin), limits.BULK_RESOLVED_PER_BATCH))
     for entry, raw in batch:
         id = IncidentRun.FromString(raw).wf_run_id
-        context.send(_on_action, IncidentAction(job=job.id, wf_run_id=id, request=request, entry=entry))
+        context.send(_on_action, IncidentAction(job=job.id, wf_run_id=id, request=request, entry=entry, origin=origin))
     return BulkBatchResult(reached=len(batch), next=batch[-1][0] + b"\0" if batch else None)
 
 
@@ -54,14 +55,23 @@ def _on_refused(context: Context, action: IncidentAction, reason: str) -> None:
 @messages.on("ActOnWfRunOfIncident", IncidentAction, otherwise=_on_refused)
 def _on_action(context: Context, action: IncidentAction) -> None:
     run, request = wf_runs.find(context, action.wf_run_id), action.request
-    is_abort = request.action == ResolveIncidentRequest.ABORT
     outcome = IncidentOutcome(job=action.job, wf_run_id=action.wf_run_id)
     joined = None if run is None else context.load(INCIDENT_MEMBERSHIPS, records.membership_key(run.prefix, request.id))
     is_handled = progress.is_handled(context, action.wf_run_id, action.job)
     # Another entry means that the run has left the incident and joined it again since the batch listed it.
     if run is None or joined is None or joined.entry != action.entry or is_handled:
         outcome.skipped = True
-    elif (incident := _incident(context, joined)).state == Incident.HELD and not is_abort:
+    else:
+        _act(run, action, joined)
+    _conclude(context, outcome)
+
+
+def _act(run: Run, action: IncidentAction, joined: IncidentMembership) -> None:
+    context, request, incident = run.context, action.request, _incident(run.context, joined)
+    is_abort = request.action == ResolveIncidentRequest.ABORT
+    detail = "compensations" if incident.step.is_failed_compensation else ""
+    run_actions.record(run, _kind(run, request, incident), action.origin, detail)
+    if incident.state == Incident.HELD and not is_abort:
         holds.decide(run, request.action, request.id)
     elif incident.state == Incident.STUCK and losses.dismiss(run, request.id):
         if is_abort and run.wf_run.status not in TERMINAL:
@@ -85,7 +95,16 @@ def _on_action(context: Context, action: IncidentAction) -> None:
             context.send(wf_runs.DELETE_WITH_CHILDREN, NodeRunId(wf_run_id=run.wf_run.id))
     else:
         engine_of(run.plan).rescue(run, None, skip=request.action == ResolveIncidentRequest.SKIP)
-    _conclude(context, outcome)
+
+
+def _kind(run: Run, request: ResolveIncidentRequest, incident: Incident) -> RunAction.Kind:
+    if request.action == ResolveIncidentRequest.RESCUE:
+        return RunAction.RESCUED
+    if incident.step.is_failed_compensation:
+        return RunAction.DISMISSED
+    if request.action == ResolveIncidentRequest.ABORT:
+        return RunAction.DISMISSED if run.wf_run.status in TERMINAL else RunAction.ABORTED
+    return RunAction.SKIPPED if request.action == ResolveIncidentRequest.SKIP else RunAction.FAILED
 
 
 def _conclude(context: Context, outcome: IncidentOutcome) -> None:

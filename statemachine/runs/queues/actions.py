@@ -12,11 +12,12 @@ from konik.api.pb.calls_pb2 import OpenCall, QueueSelection
 from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.incidents_pb2 import Incident, IncidentTotals, ResolveIncidentRequest
 from konik.api.pb.internal_pb2 import BulkBatchResult, IncidentAction, IncidentOutcome, RemainingKeys
+from konik.api.pb.run_actions_pb2 import RunAction
 from konik.statemachine import limits, messages, meta, version
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.indexing import call_lists
 from konik.statemachine.indexing.call_lists import CallGroup
-from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs import run_actions, wf_runs
 from konik.statemachine.runs.incidents import resolution
 from konik.statemachine.runs.jobs import progress
 from konik.statemachine.runs.queues import backfill, delayed_runs, groups
@@ -56,12 +57,14 @@ def _selected(reader: Reader, request: ResolveIncidentRequest, begin: bytes = b"
 
 def run_batch(context: Context, job: BulkJob, begin: bytes) -> BulkBatchResult:
     """Acts on this partition's next calls. Those that were made after the job's creation are left alone."""
-    request = job.incident_resolution.request
+    request, origin = job.incident_resolution.request, run_actions.by_job(job)
     until_ms = max(milliseconds(job.created_at), request.totals.last_joined_ms)
     batch = list(islice(_remaining(context, request, begin), limits.BULK_RESOLVED_PER_BATCH))
     ids = [id for _, id in batch if _made_ms(context, id) <= until_ms]
     for id in ids:
-        action = IncidentAction(job=job.id, wf_run_id=id.wf_run_id, request=request, task_guid=id.task_guid)
+        action = IncidentAction(
+            job=job.id, wf_run_id=id.wf_run_id, request=request, task_guid=id.task_guid, origin=origin
+        )
         context.send(_on_action, action)
     return BulkBatchResult(reached=len(ids), next=batch[-1][0] if batch else None)
 
@@ -105,12 +108,15 @@ def _on_action(context: Context, action: IncidentAction) -> None:
         if request.id and not request.include_waiting and version.EXPLICIT_ABORTS.is_active(context.txn):
             outcome.refusal = _ONLY_WAITING
         elif not progress.is_handled(context, id.wf_run_id, action.job):  # A workflow can have many calls.
+            run_actions.record(run, RunAction.ABORTED, action.origin)
             resolution.abort(run, request.reason)
             progress.mark_handled(context, id.wf_run_id, action.job)
-    elif task is None:
-        delayed_runs.move(run, request.to_queue)
     else:
-        changes.move(task, "" if request.to_queue == call_lists.DEFAULT_QUEUE else request.to_queue)
+        run_actions.record(run, RunAction.MOVED, action.origin, f"to the queue {request.to_queue}")
+        if task is None:
+            delayed_runs.move(run, request.to_queue)
+        else:
+            changes.move(task, "" if request.to_queue == call_lists.DEFAULT_QUEUE else request.to_queue)
     context.send(progress.OUTCOME, outcome)
 
 

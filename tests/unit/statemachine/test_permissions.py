@@ -8,9 +8,9 @@ from konik.statemachine.registry import METHODS, Kind
 
 READERS = {
     "ACL_USER_TASK": "GetUserTaskDef GetLatestUserTaskDef SearchUserTaskDef GetUserTaskRun ListUserTaskRuns "
-    "SearchUserTaskRun GetForm ListForms",
+    "SearchUserTaskRun GetForm ListForms ListAnswers",
     "ACL_WORKFLOW": "GetWfSpec GetLatestWfSpec GetWfRun GetNodeRun GetTaskRun GetVariable ListNodeRuns ListVariables "
-    "GetInactiveThreadRun ListThreadRuns AwaitWorkflowEvent GetScheduledWfRun SearchScheduledWfRun "
+    "GetInactiveThreadRun ListThreadRuns ListRunActions AwaitWorkflowEvent GetScheduledWfRun SearchScheduledWfRun "
     "GetWorkflowMigrationPlan SearchWorkflowMigrationPlan "
     "SearchWfRun SearchNodeRun SearchVariable SearchWfSpec SearchTaskDef RegisterTaskWorker "
     "GetRetention ListRetentionChanges GetWorkflowSchema GetOutcome "

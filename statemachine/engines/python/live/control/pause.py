@@ -6,9 +6,10 @@ there when they are woken, or when one of their attempts is due.
 """
 
 from konik.api.pb.enums_pb2 import HALTED, RUNNING
+from konik.api.pb.run_actions_pb2 import RunAction
 from konik.api.pb.wf_run_pb2 import ManualHalt, ParentHalted, ThreadHaltReason, ThreadRun
 from konik.statemachine.engines.python.live.scheduling import threads, wakeups
-from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs import run_actions, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.tasks import pauses
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
@@ -85,4 +86,6 @@ def _pass_to_child_run(run: Run, thread: ThreadRun, *, is_paused: bool) -> None:
     child = wf_runs.find(run.context, waiting.child_wf_run_id) if waiting.HasField("child_wf_run_id") else None
     if child is not None:
         engine = engine_of(child.plan)
+        kind = RunAction.PAUSED if is_paused else RunAction.RESUMED
+        run_actions.record_if_live(child, kind, run_actions.by_parent(child))
         (engine.pause if is_paused else engine.resume)(child, child.threads[0], by_parent=True)

@@ -22,7 +22,7 @@ from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.failures import RAISED
 from konik.statemachine.programs.session import Session
 from konik.statemachine.programs.storage.cells import take_over_result
-from konik.statemachine.runs import four_eyes, wf_runs
+from konik.statemachine.runs import four_eyes, run_actions, wf_runs
 from konik.statemachine.runs.events import guids
 from konik.statemachine.runs.tasks import attempts, queue, task_runs
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
@@ -160,6 +160,8 @@ def _drop_steps(run: Run, thread: ThreadRun, last: int) -> Iterator[None]:
     """Drops the thread's NodeRuns up to position `last`."""
     while thread.dropped_steps < last:
         node_run = run.node_run(thread, thread.dropped_steps + 1)
+        if thread.number == 0:
+            yield from run_actions.drop(run, node_run.id.position)
         yield from _drop_node_run(run, node_run)
         thread.dropped_steps += 1
         threads.save(run, thread)

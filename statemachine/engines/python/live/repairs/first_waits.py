@@ -23,7 +23,7 @@ from konik.statemachine.engines.python.live.switches import attempts
 from konik.statemachine.engines.python.live.switches.drafts import CannotSwitch, DraftHeap
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.probe import ProbingSession
-from konik.statemachine.runs import failures, switch_plans, switch_rules, wf_runs
+from konik.statemachine.runs import failures, run_actions, switch_plans, switch_rules, wf_runs
 from konik.statemachine.runs.node_type import At, current_node
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.encoding import milliseconds
@@ -42,7 +42,9 @@ def _on_waiting(context: Context, id: WfRunId) -> None:
     if (run := wf_runs.find(context, id)) is None:
         return
     if (rule := switch_rules.covering(context, run.plan)) is not None:
-        switch(run, switch_rules.target(context, rule), rule.accept)
+        verdict = switch(run, switch_rules.target(context, rule), rule.accept)
+        if verdict is not None and verdict.moves:
+            run_actions.on_switched(run, rule)
     else:
         run.wf_run.ClearField("pending_switch")
         run.save()

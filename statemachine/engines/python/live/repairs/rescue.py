@@ -23,7 +23,7 @@ from konik.statemachine.engines.python.live.scheduling import threads, wakeups
 from konik.statemachine.engines.python.live.steps import child_wf, group
 from konik.statemachine.plan.compiled import PYTHON
 from konik.statemachine.rejection import Rejection, failed_precondition
-from konik.statemachine.runs import node_type, repairs, wf_runs
+from konik.statemachine.runs import node_type, repairs, run_actions, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.incidents import compensations, holds, membership
 from konik.statemachine.runs.node_type import At, at_node
@@ -309,6 +309,8 @@ def _revive(at: At, *, skip: bool) -> None:
 
 
 def _reopen_thread(run: Run, thread: ThreadRun) -> None:
+    if thread.number == 0:
+        run_actions.on_reopened(run)
     threads.reopen(run, thread)
     wakeups.wake(run, thread.number)
     if thread.type == INTERRUPT:

@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 
+from konik.api.pb.run_actions_pb2 import RunAction
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.control import abort, discarding
@@ -10,7 +11,7 @@ from konik.statemachine.engines.python.live.sessions import masks, recording
 from konik.statemachine.engines.python.live.steps import child_ids, current_version
 from konik.statemachine.engines.python.live.steps.step import StepType
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs import run_actions, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.failures import NodeFailed, of_arguments, of_child
 from konik.statemachine.runs.node_type import At
@@ -92,6 +93,7 @@ def _abort(at: At) -> bool:
     if child is None:
         return True
     if abort.is_new_for_children(at) or not version.REPEATED_ABORTS.is_active(at.run.context.txn):
+        run_actions.record_if_live(child, RunAction.ABORTED, run_actions.by_parent(child))
         engine_of(child.plan).abort(child, abort.reason_for_children(at.node_run), by_parent=True)
     return child.wf_run.status in TERMINAL
 

@@ -25,7 +25,7 @@ from konik.statemachine.plan.rounds.code import plain_name
 from konik.statemachine.programs.session import ProgramFailed, Session
 from konik.statemachine.programs.storage.cells import name_key
 from konik.statemachine.released.rounds import comparison as released
-from konik.statemachine.runs import indexed_inputs, lost_values, switch_plans, switch_reports, switch_rules
+from konik.statemachine.runs import indexed_inputs, lost_values, run_actions, switch_plans, switch_reports, switch_rules
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.wf_runs import Run
@@ -55,6 +55,7 @@ def at_head(run: Run, rule: SwitchRule, head: str) -> Switch | None:
     if prepared is None:
         note_refusal(run, plan, verdict, rule.accept)
         return None
+    run_actions.on_switched(run, rule)
     return apply(run, prepared)
 
 

@@ -295,6 +295,7 @@ def test_no_bookmark_shows_anything_of_another_tenant(
 
 OF_THE_CLUSTER = ("SearchTenant",)
 REFUSED_EARLIER = {
+    "ListRunActions": Code.NOT_FOUND,
     "ListThreadRuns": Code.NOT_FOUND,
     "CountSteps": Code.NOT_FOUND,
     "PreviewMigration": Code.NOT_FOUND,
