@@ -147,6 +147,17 @@ OVERVIEW = [
         {"{{tenant}}/{{wf_spec}}": backlog("sum", "tenant, wf_spec", "incident_runs", 'state="held"')},
         "They fail unless they are rescued before their hold ends.",
     ),
+    Panel(
+        "Open forms",
+        "none",
+        {"{{tenant}}/{{form}}": f"topk(10, {backlog('sum', 'tenant, form', 'open_forms')})"},
+        "`konik form list` has the most urgent ones.",
+    ),
+    Panel(
+        "Age of the oldest open form",
+        "s",
+        {"{{tenant}}/{{form}}": "time() - " + backlog("min", "tenant, form", "oldest_open_form_timestamp_seconds")},
+    ),
     Panel("Calls per second", "ops", {"{{method}}": f"topk(10, sum by (method) ({rate('rpcs_total')}))"}),
     Panel(
         "Calls per second that were refused or failed",

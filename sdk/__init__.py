@@ -48,6 +48,7 @@ from konik.sdk.errors import (
 
 if TYPE_CHECKING:
     from konik.sdk.builder import ThreadBuilder, Workflow
+    from konik.sdk.client.answers import AnsweredForm, AnswerPage
     from konik.sdk.client.async_client import Client
     from konik.sdk.client.changes import Change, SubscriptionStatus, SyncChange
     from konik.sdk.client.collector import collect_objects
@@ -127,6 +128,8 @@ __all__ = [
     "AddressError",
     "AlreadyExists",
     "Answer",
+    "AnswerPage",
+    "AnsweredForm",
     "Assignment",
     "BulkJob",
     "CarriedVariable",
@@ -259,6 +262,7 @@ __all__ = [
 
 _NAMES_BY_MODULE = {
     "builder": "ThreadBuilder Workflow",
+    "client.answers": "AnswerPage AnsweredForm",
     "client.async_client": "Client",
     "client.changes": "Change SubscriptionStatus SyncChange",
     "client.collector": "collect_objects",

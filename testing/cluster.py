@@ -451,6 +451,7 @@ class Cluster:
         self._do(open_forms.complete(self._client, FormId.parse(id), form, user))
 
     inbox = _call(Client.inbox)
+    answers = _call(Client.answers)
     form = _call(Client.form)
     claim_form = _command(Client.claim_form)
     release_form = _command(Client.release_form)

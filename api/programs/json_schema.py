@@ -5,7 +5,7 @@ spellings. `statemachine/programs/codec/linker.py` has the grammar of types.
 """
 
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from enum import Enum, auto
 from functools import partial
 from typing import Any, Final, NamedTuple
@@ -390,3 +390,21 @@ def _constrained(schema: Schema, note: Note) -> Schema:
         if note.is_email:
             schema["format"] = "email"
     return schema
+
+
+def has_keyword(root: Schema, schema: Schema, keyword: str) -> bool:
+    """Whether the schema, or that of any of its parts, has the keyword."""
+    seen = set[int]()
+
+    def search(part: Schema) -> bool:
+        seen.add(id(part))
+        return keyword in part or any(id(each) not in seen and search(each) for each in parts_of(root, part))
+
+    return search(schema)
+
+
+def parts_of(root: Schema, schema: Schema) -> Iterator[Schema]:
+    if reference := schema.get("$ref"):
+        yield root if reference == "#" else root["$defs"][reference.removeprefix("#/$defs/")]
+    yield from (*schema.get("anyOf", ()), *schema.get("prefixItems", ()), *schema.get("properties", {}).values())
+    yield from (schema[key] for key in ("items", "additionalProperties") if isinstance(schema.get(key), dict))

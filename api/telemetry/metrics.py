@@ -89,6 +89,8 @@ FIGURES: Final[dict[str, str]] = {
     "subscription_gap": "1 if a subscription has dropped changes and no reader has acknowledged that, otherwise 0.",
     "last_dropped_change_timestamp_seconds": "The time of the latest change that a subscription has dropped, or 0.",
     "incident_runs": "WfRuns in the incidents of a WfSpec, by state. A WfRun counts once for each of its incidents.",
+    "open_forms": "Forms of one name that wait for an answer, claimed or not. A partition counts up to 100,000.",
+    "oldest_open_form_timestamp_seconds": "When the oldest of those forms opened.",
     "backlogs_counted_timestamp_seconds": "When queues, limits, subscriptions and incidents were last counted, or 0.",
     "failing_task_attempts_total": "Attempts of the 100 tasks with the latest errors, since the first error of each.",
     "status_changes_total": "WfRuns, TaskRuns and attempts that have changed their status, as applied here.",

@@ -1,4 +1,4 @@
-"""The metrics of a partition's backlogs: task queues, limits, subscriptions and incidents.
+"""The metrics of a partition's backlogs: task queues, limits, subscriptions, incidents and open forms.
 
 Users decide how many of these exist, so both the work and the number of series have a limit. A scrape counts for a few
 slices of time, and exports the latest complete count; the next scrape continues an unfinished one. Only the largest
@@ -74,6 +74,9 @@ _KINDS: Final[dict[type, _BacklogKind]] = {
         },
     ),
     backlogs.IncidentBacklog: _BacklogKind(("tenant", "wf_spec", "state"), {"incident_runs": sum}),
+    backlogs.FormBacklog: _BacklogKind(
+        ("tenant", "form"), {"open_forms": sum, "oldest_open_form_timestamp_seconds": min}
+    ),
 }
 
 

@@ -75,7 +75,7 @@ def atomic_file(file: Path, *, replace: bool = False) -> Generator[BinaryIO]:
             raise
         _sync_directory(file.absolute().parent)
     except FileExistsError:
-        raise NotBackedUp(f"{part} already exists; if no other backup is being written to it, remove it") from None
+        raise NotBackedUp(f"{part} already exists; if no other command is writing to it, remove it") from None
     except OSError as error:
         raise NotBackedUp(f"{file} cannot be written: {error}") from error
 

@@ -28,7 +28,18 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
 from konik.sdk.arguments import NO_CONTENT, content_for, require_event, require_incident, require_workflow
-from konik.sdk.client import changes, completion, inbox, incidents, open_forms, queues, standalone, start_batches
+from konik.sdk.client import (
+    answers,
+    changes,
+    completion,
+    inbox,
+    incidents,
+    open_forms,
+    queues,
+    standalone,
+    start_batches,
+)
+from konik.sdk.client.answers import AnswerPage
 from konik.sdk.client.changes import Change, Kind, SubscriptionStatus
 from konik.sdk.client.deployment import plans, rollouts
 from konik.sdk.client.feed_reader import Readers
@@ -549,6 +560,22 @@ class Client(Connection):
         `title` matches any part of a title, in any letter case.
         """
         return await inbox.page(self, inbox.list_request(box, user, groups, name, title, due_before), limit, after)
+
+    async def answers(
+        self,
+        *,
+        since: datetime | None = None,
+        until: datetime | None = None,
+        user: str | None = None,
+        workflow: str | None = None,
+        limit: int = 50,
+        after: str | None = None,
+    ) -> AnswerPage:
+        """Returns a page of the forms that were answered from `since` on and before `until`, the latest first.
+
+        `user` is the name that was given or the authenticated caller, in any letter case.
+        """
+        return await answers.page(self, answers.list_request(since, until, user, workflow), limit, after)
 
     async def form(self, id: str, *, user: str | None = None) -> FormDetails:
         """Describes a form, also one that has finished. Its `refusal` is about `user`, by default the caller."""

@@ -11,6 +11,7 @@ from typing import Any, Final
 from konik.api.pb.enums_pb2 import BYTES, DOUBLE, TIMESTAMP, WF_RUN_ID, VariableType
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.json_schema import Schema, has_keyword, parts_of
 from konik.sdk.client.marked_places import is_enclosed
 from konik.sdk.ids import wf_run_id, wf_run_id_text
 from konik.sdk.values.codec import times
@@ -19,8 +20,6 @@ from konik.sdk.values.codec.messages import document_of
 from konik.sdk.values.codec.shape import Document
 from konik.sdk.values.conversion import to_value, within_json
 from konik.sdk.values.narrowing import is_dict, is_list
-
-Schema = dict[str, Any]
 
 _ENVELOPE: Final = "x-envelope"
 _RUST_SYNTAX: Final = re.compile(r"\[[^]]*(\[|&&|--|~~|\|\|)|\\[<>]|\\b\{")
@@ -74,7 +73,7 @@ def _is_exposed(root: Schema, schema: Schema, document: Document) -> bool:
     if _ENVELOPE in schema:
         return not (marking_of_envelope(document) and is_enclosed(document, schema[_ENVELOPE]))
     if "$ref" in schema or "anyOf" in schema:
-        marked = (each for each in _parts(root, schema) if has_keyword(root, each, _ENVELOPE))
+        marked = (each for each in parts_of(root, schema) if has_keyword(root, each, _ENVELOPE))
         return all(_is_exposed(root, each, document) for each in marked)
     if not (is_dict(document) or is_list(document)):
         return True
@@ -92,7 +91,7 @@ def _missed(root: Schema, schema: Schema, document: Document, path: str) -> Iter
     if document == schema.get("default"):
         return
     if "$ref" in schema or "anyOf" in schema:
-        members = [each for each in _parts(root, schema) if each.get("type") != "null"]
+        members = [each for each in parts_of(root, schema) if each.get("type") != "null"]
         if len(members) == 1:  # Only the decoder can choose among several.
             yield from _missed(root, members[0], document, path)
     elif isinstance(document, str):
@@ -128,21 +127,3 @@ def _members(schema: Schema, document: Document) -> Iterator[tuple[object, Schem
         return
     for key, each in parts.items():
         yield key, of if is_dict(of := known.get(key, other)) else None, each
-
-
-def has_keyword(root: Schema, schema: Schema, keyword: str) -> bool:
-    """Whether the schema, or that of any of its parts, has the keyword."""
-    seen = set[int]()
-
-    def search(part: Schema) -> bool:
-        seen.add(id(part))
-        return keyword in part or any(id(each) not in seen and search(each) for each in _parts(root, part))
-
-    return search(schema)
-
-
-def _parts(root: Schema, schema: Schema) -> Iterator[Schema]:
-    if reference := schema.get("$ref"):
-        yield root if reference == "#" else root["$defs"][reference.removeprefix("#/$defs/")]
-    yield from (*schema.get("anyOf", ()), *schema.get("prefixItems", ()), *schema.get("properties", {}).values())
-    yield from (schema[key] for key in ("items", "additionalProperties") if is_dict(schema.get(key)))

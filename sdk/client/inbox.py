@@ -6,12 +6,12 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, Literal, get_args
+from typing import TYPE_CHECKING, Any, Literal, TypeVar, get_args
 
 import grpc
 from google.protobuf.empty_pb2 import Empty
 
-from konik.api.pb.forms_pb2 import FormList, ListFormsRequest
+from konik.api.pb.forms_pb2 import AnswerList, FormList, ListFormsRequest
 from konik.api.pb.user_task_pb2 import (
     ASSIGNED,
     CANCELLED,
@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import ApiClient
 
 Box = Literal["open", "mine", "groups", "answered"]
+Page = TypeVar("Page", FormList, AnswerList)
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,20 +103,26 @@ def list_request(
 
 
 async def page(client: "ApiClient", request: ListFormsRequest, limit: int, after: str | None) -> InboxPage:
-    """The cluster may end a page early, so this asks until the page is full or the box has no further form."""
+    found, following = await full_page(client, "ListForms", request, FormList, limit, after)
+    forms = list(map(open_forms.summary, found.results))
+    return InboxPage(forms, following, None if after else found.count, found.is_count_capped)
+
+
+async def full_page(
+    client: "ApiClient", method: str, request: Any, page_type: type[Page], limit: int, after: str | None
+) -> tuple[Page, str | None]:
+    """Returns a page and its `next`. The cluster may end a page early, so this asks until it is full or the last."""
     try:
         request.bookmark = b64decode(after or "", b"-_", validate=True)
     except ValueError:
-        raise InvalidArgument("ListForms", grpc.StatusCode.INVALID_ARGUMENT, "after must be a page's `next`") from None
+        raise InvalidArgument(method, grpc.StatusCode.INVALID_ARGUMENT, "after must be a page's `next`") from None
     request.limit = limit
-    first = last = await client.call("ListForms", request, FormList)
-    found = list(first.results)
-    while last.bookmark and len(found) < limit:
-        request.bookmark, request.limit = last.bookmark, limit - len(found)
-        last = await client.call("ListForms", request, FormList)
-        found += last.results
-    forms, following = list(map(open_forms.summary, found)), urlsafe_b64encode(last.bookmark).decode()
-    return InboxPage(forms, following or None, None if after else first.count, first.is_count_capped)
+    found = last = await client.call(method, request, page_type)
+    while last.bookmark and len(found.results) < limit:
+        request.bookmark, request.limit = last.bookmark, limit - len(found.results)
+        last = await client.call(method, request, page_type)
+        found.results.extend(last.results)
+    return found, urlsafe_b64encode(last.bookmark).decode() or None
 
 
 async def details(client: "ApiClient", id: FormId, user: str | None) -> FormDetails:

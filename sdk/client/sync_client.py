@@ -271,6 +271,7 @@ class SyncClient:
         self.wait_for(self._client.answer(run if isinstance(run, str) else run.id, form, user, id=id))
 
     inbox = _of_client(Client.inbox)
+    answers = _of_client(Client.answers)
     form = _of_client(Client.form)
     claim_form = _of_client(Client.claim_form)
     release_form = _of_client(Client.release_form)

@@ -12,10 +12,11 @@ from typing import Final, NamedTuple
 from konik.api.pb.enums_pb2 import TASK_SCHEDULED
 from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.incidents_pb2 import Incident, IncidentRun
+from konik.api.pb.user_task_pb2 import ASSIGNED, UNASSIGNED
 from konik.statemachine.context import Reader
 from konik.statemachine.feed import queues, subscriptions
 from konik.statemachine.indexing import call_lists, indexes
-from konik.statemachine.queries import calls
+from konik.statemachine.queries import calls, forms
 from konik.statemachine.queries.incidents import is_business_error
 from konik.statemachine.queries.queues import of_task
 from konik.statemachine.runs.incidents import records
@@ -25,6 +26,9 @@ from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import INCIDENTS, LIMIT_DEFS, TASK_DEFS, TASK_RUNS, TENANTS, task_run_key
 
 _PAGE_ROWS: Final = 32
+_COUNTED_PER_STEP: Final = 1_000
+_OPEN_FORMS_MAX: Final = 100_000
+"""Forms have no stored count. Counting more of one name would delay the other metrics."""
 
 
 class TaskBacklog(NamedTuple):
@@ -72,11 +76,18 @@ class IncidentBacklog(NamedTuple):
     wf_runs: int
 
 
+class FormBacklog(NamedTuple):
+    """The open UserTaskRuns of one UserTaskDef."""
+
+    open: int
+    since_s: float
+
+
 class NamedBacklog(NamedTuple):
     """One backlog. `of` is its tenant and its name, followed by a queue's name or the incidents' state."""
 
     of: tuple[str, ...]
-    values: TaskBacklog | QueueBacklog | LimitBacklog | SubscriptionBacklog | IncidentBacklog
+    values: TaskBacklog | QueueBacklog | LimitBacklog | SubscriptionBacklog | IncidentBacklog | FormBacklog
 
 
 Steps = Iterator[NamedBacklog | None]
@@ -88,7 +99,7 @@ Read = Callable[[str], Reader]
 
 def read_all(read: Read) -> Steps:
     for _, raw in _rows(read, keys.TENANT):
-        for of_kind in (_tasks, _queues, _limits, _subscriptions, _incidents):
+        for of_kind in (_tasks, _queues, _limits, _subscriptions, _incidents, _forms):
             yield from of_kind(read, TENANTS.parse(raw).id.id)
         yield None
 
@@ -173,3 +184,19 @@ def _state_of(reader: Reader, incident: Incident) -> str | None:
     if is_business_error(reader, incident, IncidentRun.FromString(first[1])):
         return "business_error"
     return Incident.State.Name(incident.state).lower()
+
+
+def _forms(read: Read, tenant: str) -> Steps:
+    name = None
+    while (name := next(forms.stored_names(read(tenant), after=name), None)) is not None:
+        count, oldest_ms = 0, list[int]()
+        for status in (UNASSIGNED, ASSIGNED):
+            start = prefix = indexes.user_task_runs(tenant, status, name, None, None)
+            while page := list(islice(read(tenant).scan(start, keys.after(prefix)), _COUNTED_PER_STEP)):
+                if start == prefix:
+                    oldest_ms.append(milliseconds(forms.load(read(tenant), page[0][1]).scheduled_time))
+                count, start = min(count + len(page), _OPEN_FORMS_MAX), page[-1][0] + b"\0"
+                yield None
+                if count == _OPEN_FORMS_MAX:
+                    break
+        yield NamedBacklog((tenant, name), FormBacklog(count, min(oldest_ms) / 1000)) if count else None

@@ -14,6 +14,7 @@ from konik.api.pb.user_task_pb2 import ASSIGNED, DONE, UNASSIGNED, UserTaskRun, 
 from konik.statemachine import index_backfill, limits
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
+from konik.statemachine.indexing.index_keys import bounded_text
 from konik.statemachine.queries import schemas
 from konik.statemachine.queries.calls import union
 from konik.statemachine.queries.plain_json.outgoing import plain
@@ -56,7 +57,7 @@ def get_form(reader: Reader, request: GetFormRequest) -> Form:
     if task.status in _OPEN:
         form.refusal = four_eyes.refusal(reader, task, people.bound_names(reader, user))
     if request.with_json:
-        form.json = _as_json(reader, task)
+        form.json = as_json(reader, task)
     return form
 
 
@@ -67,7 +68,7 @@ def require_form(reader: Reader, request: GetFormRequest | ConvertAnswerRequest)
     return task
 
 
-def _as_json(reader: Reader, task: UserTaskRun) -> str:
+def as_json(reader: Reader, task: UserTaskRun) -> str:
     plan, answer, shown = schemas.types_of_form(reader, task)
     document = {"shown": plain(task.shown, Place.of_value(reader, plan, shown))}
     values = task.results if task.status == DONE else {**task.initial, **task.results}
@@ -86,7 +87,7 @@ def list_forms(reader: Reader, request: ListFormsRequest) -> FormList:
     index = indexes.ranked_forms if is_ranked else indexes.user_task_runs
 
     def pick(id: bytes) -> bytes | None:
-        task = _load(reader, id)
+        task = load(reader, id)
         return _summary(task).SerializeToString() if _matches(task, request) else None
 
     page, box = FormList(), keys.number(request.box)
@@ -118,7 +119,7 @@ def _permitted(reader: Reader, request: ListFormsRequest) -> list[_Selection]:
         if reader.allows(_ANSWER, ""):
             return own
     found = list[_Selection]()
-    for name in _stored_names(reader):
+    for name in stored_names(reader):
         visible = whole if reader.allows(_READ, name) else own if reader.allows(_ANSWER, name) else []
         reader.spend(work.PER_OBJECT * (1 + len(visible)))
         found += (each._replace(name=name) for each in visible)
@@ -152,12 +153,13 @@ def _of_groups(groups: Iterable[str], *statuses: UserTaskRunStatus) -> list[_Sel
     return [_Selection(status, group=each) for each in spellings for status in statuses]
 
 
-def _stored_names(reader: Reader) -> Iterator[str]:
+def stored_names(reader: Reader, after: str | None = None) -> Iterator[str]:
     """Yields the name of each UserTaskDef that has forms, also of a deleted one. A key has only a long name's start."""
-    start = prefix = indexes.named_user_task_runs(reader.tenant)
+    prefix = indexes.named_user_task_runs(reader.tenant)
+    start = prefix if after is None else keys.after(prefix + bounded_text(after))
     while (found := reader.first(start, keys.after(prefix))) is not None:
         key, id = found
-        yield _load(reader, id).user_task_def_id.name
+        yield load(reader, id).user_task_def_id.name
         start = keys.after(key[: keys.end_of_text(key, len(prefix))])
 
 
@@ -186,7 +188,7 @@ def set_count(page: FormList, count: int) -> None:
     page.is_count_capped |= count > limits.FORMS_COUNTED_MAX
 
 
-def _load(reader: Reader, id: bytes) -> UserTaskRun:
+def load(reader: Reader, id: bytes) -> UserTaskRun:
     return get(reader, USER_TASK_RUNS, user_task_run_key(reader.tenant, UserTaskRunId.FromString(id)))
 
 

@@ -13,7 +13,9 @@ from rich.table import Column, Table
 from rich.text import Text
 
 from konik.api.inputs.times import parse_time
+from konik.api.programs.json_schema import has_keyword
 from konik.sdk.cli.arguments import ListsByDefault, Yes
+from konik.sdk.cli.commands import answers
 from konik.sdk.cli.commands.forms import Fields, parsed_fields
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
@@ -21,7 +23,7 @@ from konik.sdk.cli.inputs import inputs_of
 from konik.sdk.cli.output import Format, Output, console, print_all, print_one, printable
 from konik.sdk.cli.previews import CountOnly, approved, counted
 from konik.sdk.cli.values import actor, as_json, moment
-from konik.sdk.client import form_values, inbox, open_forms
+from konik.sdk.client import inbox, open_forms
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.inbox import FormDetails
 from konik.sdk.client.open_forms import FormId, OpenForm
@@ -31,7 +33,7 @@ from konik.sdk.values.narrowing import is_dict
 app = typer.Typer(
     cls=ListsByDefault,
     add_completion=False,
-    help="List, show, claim, release, save, comment on and move forms.\n\n"
+    help="List, show, claim, release, save, comment on, move and export forms.\n\n"
     "Without a command, it lists the open forms. See also `konik answer` and `konik assign`.",
 )
 
@@ -170,6 +172,10 @@ def move(
             raise typer.Exit(1)
 
 
+app.command("answers")(answers.list_answers)
+app.command()(answers.export)
+
+
 def _as_dict(form: OpenForm) -> dict[str, Any]:
     document: dict[str, Any] = json.loads(as_json(asdict(form)))
     return document
@@ -222,7 +228,7 @@ def _section(heading: str, rows: list[Any]) -> list[RenderableType]:
 
 
 def _value(form: FormDetails, name: str) -> str:
-    is_masked = form_values.has_keyword(form.schema, form.schema["properties"][name], "x-masked")
+    is_masked = has_keyword(form.schema, form.schema["properties"][name], "x-masked")
     return "*****" if is_masked and name in form.values else _text(form.values.get(name, ""))
 
 

@@ -8,6 +8,7 @@ from google.protobuf.message import Message
 
 from konik.api.pb import queries_pb2 as queries
 from konik.api.pb.calls_pb2 import OpenCallList
+from konik.api.pb.forms_pb2 import AnswerList
 from konik.api.pb.incidents_pb2 import IncidentRunList
 from konik.api.pb.limits_pb2 import LimitKeyList, LimitList
 from konik.api.pb.overview_pb2 import RunList, ScheduleList
@@ -35,6 +36,7 @@ MERGES: Final[Mapping[str, Merge]] = MappingProxyType(
         "SearchNodeRun": paged(queries.NodeRunIdList),
         "SearchUserTaskRun": paged(queries.UserTaskRunIdList),
         "ListForms": summaries.FORMS,
+        "ListAnswers": paged(AnswerList),
         "SearchExternalEvent": paged(queries.ExternalEventIdList, absent=Code.INVALID_ARGUMENT),
         "SearchWorkflowEvent": paged(queries.WorkflowEventIdList, absent=Code.INVALID_ARGUMENT),
         "SearchCorrelatedEvent": paged(queries.CorrelatedEventIdList),

@@ -23,7 +23,7 @@ from konik.api.pb.event_requests_pb2 import (
     PutWorkflowEventDefRequest,
 )
 from konik.api.pb.external_event_pb2 import CorrelatedEventConfig
-from konik.api.pb.forms_pb2 import ListFormsRequest
+from konik.api.pb.forms_pb2 import ListAnswersRequest, ListFormsRequest
 from konik.api.pb.ids_pb2 import MetricWindowId, TaskDefId, WfRunId, WfSpecId
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest, RunWfRequest, ScheduleWfRequest, StopWfRunRequest
 from konik.api.pb.step_times_pb2 import GetStepTimesRequest
@@ -213,6 +213,7 @@ class Shop:
         yield "SearchTaskRun", queries.SearchTaskRunRequest(task_def_name=task, **status, **times)
         yield "SearchNodeRun", queries.SearchNodeRunRequest(external_event_def={"name": "paid"}, **times)
         yield "SearchUserTaskRun", queries.SearchUserTaskRunRequest(user_group="sales", **times)
+        yield "ListAnswers", ListAnswersRequest(format="CSV")
         yield "ListForms", ListFormsRequest(**some(box="GROUPS", user_groups=["sales"], name="approval"))
         event = {"name": choice(("paid", "paid", "retired", "unknown"))}
         yield "SearchExternalEvent", queries.SearchExternalEventRequest(external_event_def_id=event, **times)

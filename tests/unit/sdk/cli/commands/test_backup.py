@@ -166,7 +166,7 @@ async def test_two_do_not_write_to_one_file(nodes: Any, run: Any, tmp_path: Path
     (tmp_path / "backup.part").write_bytes(b"somebody else's")
     nodes[0].streams["Backup"] = gives(*backup())
     result = await run()
-    assert result.exit_code == 1 and "if no other backup is being written to it, remove it" in result.output
+    assert result.exit_code == 1 and "if no other command is writing to it, remove it" in result.output
     assert files(tmp_path) == {"backup.part": b"somebody else's"}
 
 

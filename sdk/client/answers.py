@@ -1,0 +1,97 @@
+"""Lists and exports answered forms."""
+
+import json
+from collections.abc import AsyncIterator
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Any, Final
+
+from konik.api.pb import forms_pb2
+from konik.api.pb.forms_pb2 import AnswerList, ListAnswersRequest
+from konik.sdk.client.inbox import full_page
+from konik.sdk.client.open_forms import FormId
+from konik.sdk.resources.machine_version import FORM_OPTIONS, require_version
+from konik.sdk.resources.searches import pages
+
+if TYPE_CHECKING:
+    from konik.sdk.transport.interfaces import ApiClient
+
+_EXPORTED_PER_PAGE: Final = 500
+
+
+@dataclass(frozen=True, slots=True)
+class AnsweredForm:
+    """Who answered a form, what they saw, and what they answered. Its values are JSON, and masked ones are `*****`."""
+
+    answered: datetime
+    user: str | None
+    """The name that was given."""
+    caller: str | None
+    """The authenticated caller. None for an answer from before 0.6.0."""
+    workflow: str
+    run: str
+    name: str
+    title: str
+    notes: str
+    shown: Any
+    initial: dict[str, Any]
+    """The workflow's proposal."""
+    values: dict[str, Any]
+    """The answer."""
+    group: str | None
+    created: datetime
+    id: str
+    """Pass it to `Client.form` for the schemas and the comments."""
+
+
+@dataclass(frozen=True, slots=True)
+class AnswerPage:
+    """One page of `Client.answers`."""
+
+    forms: list[AnsweredForm]
+    next: str | None
+    """Pass it as `after` to get the next page. None on the last page."""
+
+
+def list_request(
+    since: datetime | None, until: datetime | None, user: str | None, workflow: str | None
+) -> ListAnswersRequest:
+    if "" in (user, workflow):  # The cluster would list all answers.
+        raise ValueError(f"{'user' if user == '' else 'workflow'} is empty; pass a name, or leave it out")
+    if any(each is not None and each.utcoffset() is None for each in (since, until)):
+        raise ValueError("since and until need a time zone")
+    return ListAnswersRequest(since=since, until=until, user_id=user, wf_spec_name=workflow)
+
+
+async def page(client: "ApiClient", request: ListAnswersRequest, limit: int, after: str | None) -> AnswerPage:
+    await require_version(client, "The list of answers", needed=FORM_OPTIONS)
+    found, following = await full_page(client, "ListAnswers", request, AnswerList, limit, after)
+    return AnswerPage(list(map(_answered, found.results)), following)
+
+
+async def exported(client: "ApiClient", request: ListAnswersRequest) -> AsyncIterator[tuple[bytes, int]]:
+    """Yields each piece of an export in the request's format, and its number of forms."""
+    await require_version(client, "The export of answers", needed=FORM_OPTIONS)
+    request.limit = _EXPORTED_PER_PAGE
+    async for found in pages(client, "ListAnswers", request, AnswerList):
+        yield "".join([found.header, *(each.line for each in found.results)]).encode(), len(found.results)
+
+
+def _answered(form: forms_pb2.AnsweredForm) -> AnsweredForm:
+    id, document = FormId(form.id, form.scheduled_time.ToMilliseconds()), json.loads(form.json)
+    return AnsweredForm(
+        answered=form.answered_time.ToDatetime(UTC),
+        user=form.user_id or None,
+        caller=form.caller or None,
+        workflow=form.wf_spec_name,
+        run=id.run,
+        name=form.name,
+        title=form.title,
+        notes=form.notes,
+        shown=document["shown"],
+        initial=document["initial"],
+        values=document["values"],
+        group=form.user_group or None,
+        created=form.scheduled_time.ToDatetime(UTC),
+        id=str(id),
+    )
