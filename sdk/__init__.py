@@ -57,6 +57,7 @@ if TYPE_CHECKING:
     from konik.sdk.client.incidents import Incident, Resolution, StepCount
     from konik.sdk.client.open_forms import OpenForm
     from konik.sdk.client.queues import Queue
+    from konik.sdk.client.step_times import StepTime, StepTimes
     from konik.sdk.client.sync_client import SyncClient, SyncRun, SyncSchedule
     from konik.sdk.clock import Clock, SystemClock
     from konik.sdk.ids import task_run_id_text, wf_run_id, wf_run_id_text
@@ -194,6 +195,8 @@ __all__ = [
     "SettingError",
     "StartsFailed",
     "StepCount",
+    "StepTime",
+    "StepTimes",
     "Stored",
     "Stream",
     "StreamReader",
@@ -271,6 +274,7 @@ _NAMES_BY_MODULE = {
     "client.inbox": "FormComment FormDetails InboxPage",
     "client.open_forms": "OpenForm",
     "client.queues": "Queue",
+    "client.step_times": "StepTime StepTimes",
     "client.sync_client": "SyncClient SyncRun SyncSchedule",
     "clock": "Clock SystemClock",
     "ids": "task_run_id_text wf_run_id wf_run_id_text",

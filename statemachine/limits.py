@@ -608,8 +608,8 @@ RUNS_RANKED_MAX = 5_000
 NODE_RUNS_TIMED_MAX = 4_000
 """NodeRuns after which a partition adds no further run to that sample."""
 
-NODE_RUNS_TIMED_PER_RUN_MAX = 100
-"""The latest NodeRuns that are read of a sampled run's thread 0, and again of its other threads together."""
+NODE_RUNS_TIMED_PER_END_MAX = 100
+"""NodeRuns that are read from each end of a sampled run's thread 0, and again of its other threads together."""
 
 SLOWEST_RUNS_MAX = 10
 """Runs that are listed with the times of a step."""

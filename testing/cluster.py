@@ -501,6 +501,7 @@ class Cluster:
     fail_incident = _call(Client.fail_incident)
     repair_incident = _command(Client.repair_incident)
     step_counts = _call(Client.step_counts)
+    step_times = _call(Client.step_times)
 
     @property
     def now(self) -> datetime:

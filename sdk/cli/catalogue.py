@@ -30,7 +30,7 @@ COMMANDS: Final = {
     "assign": "forms:assign",
     "list": "runs:list_runs",
     "tail": "runs:tail",
-    "steps": "incidents:steps",
+    "steps": "steps:steps",
     "events": "outcomes:events",
     "show": "show:show",
     "record": "show:record_run",

@@ -38,6 +38,7 @@ from konik.sdk.client import (
     queues,
     standalone,
     start_batches,
+    step_times,
 )
 from konik.sdk.client.answers import AnswerPage
 from konik.sdk.client.changes import Change, Kind, SubscriptionStatus
@@ -48,6 +49,7 @@ from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCou
 from konik.sdk.client.marked_places import require_searchable
 from konik.sdk.client.open_forms import FormId, OpenForm
 from konik.sdk.client.queues import NamedTask, Queue
+from konik.sdk.client.step_times import StepTimes
 from konik.sdk.client.task_arguments import with_stored_paths
 from konik.sdk.clock import Clock
 from konik.sdk.deprecation import warn_deprecated
@@ -750,6 +752,18 @@ class Client(Connection):
     async def step_counts(self, workflow: Runnable[Any] | str) -> list[StepCount]:
         """Returns how many runs wait, retry or have failed at each step of the workflow."""
         return await incidents.step_counts(self, standalone.typed(workflow))
+
+    async def step_times(
+        self,
+        workflow: WorkflowFunction[..., Any] | str,
+        *,
+        since: datetime | None = None,
+        until: datetime | None = None,
+        version: str | None = None,
+    ) -> StepTimes:
+        """Returns how long runs stay at each step, from a random sample of those that started in the period."""
+        typed = standalone.typed(workflow)
+        return await step_times.read(self, typed if isinstance(typed, str) else typed.name, since, until, version)
 
     def changes(self, name: str, *, follow: bool = True) -> AsyncGenerator[Change]:
         """Yields the changes of a subscription that are not acknowledged: at least once, and in order for each run.

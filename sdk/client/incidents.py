@@ -337,7 +337,7 @@ async def _step_counts(client: ApiClient, spec: WfSpecId) -> list[StepCount]:
         total.failed += count.failed
         total.held += count.held
     version = version_text(spec)
-    ordered = sorted(sums.values(), key=lambda each: _source_order(each.step.place))
+    ordered = sorted(sums.values(), key=lambda each: source_order(each.step.place))
     return [
         StepCount(version, each.step.label, each.step.place, each.waiting, each.retrying, each.failed, each.held)
         for each in ordered
@@ -353,7 +353,7 @@ def _name_of(workflow: "WorkflowFunction[..., Any] | str") -> str:
     return workflow if isinstance(workflow, str) else workflow.name
 
 
-def _source_order(place: str) -> tuple[str, int, str]:
+def source_order(place: str) -> tuple[str, int, str]:
     file, _, line = place.rpartition(":")
     return file, len(line), line
 

@@ -291,6 +291,7 @@ class SyncClient:
     fail_incident = _of_client(Client.fail_incident)
     repair_incident = _of_client(Client.repair_incident)
     step_counts = _of_client(Client.step_counts)
+    step_times = _of_client(Client.step_times)
 
     def changes(self, name: str, *, follow: bool = True) -> Iterator[SyncChange]:
         """Yields the changes of a subscription that are not acknowledged, like `Client.changes`."""

@@ -1,4 +1,4 @@
-"""`konik incidents` groups failed and retrying runs and resolves them, and `konik steps` counts runs by step."""
+"""`konik incidents` groups failed and retrying runs and resolves them."""
 
 import asyncio
 import time
@@ -32,7 +32,7 @@ from konik.sdk.cli.spec_names import spec_name
 from konik.sdk.cli.values import moment
 from konik.sdk.client import incidents
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
+from konik.sdk.client.incidents import Incident, OnProgress, Resolution
 from konik.sdk.errors import KonikError
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.registration.specs import version_text
@@ -265,28 +265,6 @@ def migrate(
         follow_job("moved", lambda client, show: incidents.repair(client, incident, action, show), server, certificates)
 
 
-def steps(
-    workflow: Annotated[str, typer.Argument(help="The workflow's name.")],
-    watched: Watch = False,
-    output: Output = Format.TABLE,
-    server: Server = None,
-    certificates: Certificates = None,
-) -> None:
-    """Show how many runs wait, retry or have failed at each step of a workflow."""
-
-    async def count(client: Client) -> list[StepCount]:
-        return await incidents.step_counts(client, await spec_name(client, workflow))
-
-    def read() -> list[StepCount]:
-        return ask_cluster(server, certificates, count)
-
-    if watched:
-        watch(time.sleep, lambda: _step_table(read()))
-        return
-    counts = read()
-    print_all(output, map(asdict, counts), lambda: _step_table(counts))
-
-
 async def unserved(client: Client) -> list[pb.Incident] | None:
     """Returns the incidents of calls without a worker, as an addition to another view. None if they cannot be read."""
     with suppress(KonikError, TimeoutError):
@@ -389,15 +367,3 @@ def _moment(time: datetime) -> str:
     timestamp = Timestamp()
     timestamp.FromDatetime(time)
     return moment(timestamp)
-
-
-def _step_table(counts: list[StepCount]) -> RenderableType:
-    if not counts:
-        return "no run is unfinished or has failed with an error"
-    names = ("waiting", "retrying", *["held"] * any(each.held for each in counts), "failed")
-    numbers = (Column(name, justify="right") for name in names)
-    table = Table("version", Column("step", overflow="fold"), Column("line", overflow="fold"), *numbers)
-    for each in counts:
-        figures = (f"{getattr(each, name):,}" for name in names)
-        table.add_row(each.version, Text(each.step), Text(each.place), *figures)
-    return table

@@ -1,6 +1,6 @@
 """Reads from a WfRun's history when it has arrived at each step, and when it has moved on."""
 
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from typing import NamedTuple
 
 from konik.api.pb.enums_pb2 import HALTED
@@ -10,6 +10,7 @@ from konik.api.pb.step_times_pb2 import RunVisits, StepTime
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
+from konik.statemachine.queries.shared.pagination import Pair
 from konik.statemachine.runs.incidents import steps
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage import keys
@@ -39,7 +40,7 @@ class VisitReader:
     def of(self, wf_run: WfRun) -> RunVisits:
         found = RunVisits(wf_run_id=wf_run.id)
         current = {} if wf_run.status in TERMINAL else {_place(x): x for x in steps.waiting(self._reader, wf_run)}
-        history = {_place(each): each for each in self._latest(wf_run)} | current
+        history = {_place(each): each for each in self._history(wf_run)} | current
         self._read += len(history)
         found.is_truncated = len({thread for thread, _ in history}) <= wf_run.greatest_threadrun_number
         visit = None
@@ -65,17 +66,23 @@ class VisitReader:
                 visit.end_ms = max(start_ms, end_ms)
         return found
 
-    def _latest(self, wf_run: WfRun) -> Iterator[NodeRun]:
-        """Thread 0 has a limit of its own, so that many branches do not hide its steps."""
-        reader, prefix = self._reader, keys.wf_run(self._reader.tenant, wf_run.id)
+    def _history(self, wf_run: WfRun) -> Iterator[NodeRun]:
+        """Reads both ends of thread 0 and of the other threads, so that a long loop hides no step around it."""
+        prefix = keys.wf_run(self._reader.tenant, wf_run.id)
         first, others = prefix + keys.PART_NODE_RUN, prefix + node_run_part(1, 0)
         for start, stop in (first, others), (others, keys.after(first)):
-            bytes_max = reader.loaded_bytes + limits.PAGE_BYTES_MAX
-            for count, (_, raw) in enumerate(reader.scan_back(start, stop), 1):
-                reader.loaded_bytes += len(raw)
-                yield NODE_RUNS.parse(raw)
-                if count == limits.NODE_RUNS_TIMED_PER_RUN_MAX or reader.loaded_bytes > bytes_max:
-                    break
+            if (last := (yield from self._take(self._reader.scan(start, stop)))) is not None:
+                yield from self._take(self._reader.scan_back(last, stop))
+
+    def _take(self, stored: Iterator[Pair]) -> Generator[NodeRun, None, bytes | None]:
+        """Yields NodeRuns up to the limits. Returns the last key if it has stopped early."""
+        bytes_max = self._reader.loaded_bytes + limits.PAGE_BYTES_MAX
+        for count, (key, raw) in enumerate(stored, 1):
+            self._reader.loaded_bytes += len(raw)
+            yield NODE_RUNS.parse(raw)
+            if count == limits.NODE_RUNS_TIMED_PER_END_MAX or self._reader.loaded_bytes > bytes_max:
+                return key
+        return None
 
     def _node(self, node_run: NodeRun, name: str) -> _GraphNode:
         """Describes a graph node in the NodeRun's thread."""
@@ -106,7 +113,7 @@ def _place(node_run: NodeRun) -> tuple[int, int]:
 
 
 def _last_end_ms(wf_run: WfRun, node_run: NodeRun) -> int | None:
-    """Returns the end of a thread's last visit. LittleHorse leaves some NodeRuns open when their run ends."""
+    """Returns the end of a visit without a successor. LittleHorse leaves some NodeRuns open when their run ends."""
     if node_run.HasField("end_time") and not steps.is_held(node_run):
         return milliseconds(node_run.end_time)
     return milliseconds(wf_run.end_time) if wf_run.status in TERMINAL else None
