@@ -112,6 +112,7 @@ if TYPE_CHECKING:
         MigrationGroup,
         MigrationReport,
     )
+    from konik.sdk.resources.run_history import RunAction, RunHistory
     from konik.sdk.resources.runs import Run
     from konik.sdk.resources.schedules import SCHEDULED_TIME, Firing, Repeated, Schedule, ScheduleStatus
     from konik.sdk.resources.starts import WithOptions
@@ -187,7 +188,9 @@ __all__ = [
     "ResourceExhausted",
     "RetryAfter",
     "Run",
+    "RunAction",
     "RunFailed",
+    "RunHistory",
     "SCHEDULED_TIME",
     "Schedule",
     "ScheduleStatus",
@@ -299,6 +302,7 @@ _NAMES_BY_MODULE = {
     "resources.limits": "LimitKeyStatus LimitStatus",
     "resources.long_polls": "Published",
     "resources.migration_reports": "CarriedVariable Finding LoopSwitch MigrationGroup MigrationReport",
+    "resources.run_history": "RunAction RunHistory",
     "resources.runs": "Run",
     "resources.schedules": "SCHEDULED_TIME Firing Repeated Schedule ScheduleStatus",
     "resources.starts": "WithOptions",

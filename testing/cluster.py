@@ -471,13 +471,13 @@ class Cluster:
         """Ends the run and its awaited child workflows at once. No `finally` block and no compensation runs."""
         self._do(self._remote(run).terminate(reason))
 
-    def pause(self, run: AnyRun) -> None:
+    def pause(self, run: AnyRun, reason: str = "") -> None:
         """Starts no further step in the run or its awaited child workflows until `resume`."""
-        self._do(self._remote(run).pause())
+        self._do(self._remote(run).pause(reason))
 
-    def resume(self, run: AnyRun) -> None:
+    def resume(self, run: AnyRun, reason: str = "") -> None:
         """Resumes a paused run, and advances it until it finishes or waits."""
-        self._do(self._remote(run).resume())
+        self._do(self._remote(run).resume(reason))
 
     def _remote(self, run: AnyRun) -> sdk.Run[Any]:
         """Returns the client's handle of the run."""

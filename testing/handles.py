@@ -43,6 +43,7 @@ PAGE = 1_000
 EMPTY: Mapping[str, str] = MappingProxyType({})
 
 _run_command = Blocking(target=lambda self: self._run, runner=lambda self: self._do)
+_run_query = Blocking(target=lambda self: self._run, runner=lambda self: finish)
 _schedule_command = Blocking(target=lambda self: self._schedule, runner=lambda self: self._do)
 
 
@@ -133,6 +134,7 @@ class Run(Generic[R]):
         """
         return Variables(self._run)
 
+    history = _run_query(sdk.Run[Any].history)
     set = _run_command(sdk.Run[Any].set)
     rewind = _run_command(sdk.Run[Any].rewind)
     migrate = _run_command(sdk.Run[Any].migrate)

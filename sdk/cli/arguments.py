@@ -14,6 +14,7 @@ from konik.api.inputs.quantities import has_unit, parse_seconds
 from konik.sdk.cli.errors import UsageError
 
 _YES = ("--yes", "-y")
+Reason = Annotated[str, typer.Option(metavar="TEXT", help="The reason, for the run's history.")]
 Yes = Annotated[bool, typer.Option(*_YES, help="Do not ask for confirmation.")]
 
 _NEGATIVE = re.compile(r"-\.?\d")

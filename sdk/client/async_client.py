@@ -243,6 +243,7 @@ class Client(Connection):
         failed: bool = False,
         from_now_on: bool = False,
         on_progress: migrations.OnProgress | None = None,
+        reason: str = "",
     ) -> MigrationReport:
         """Moves the live runs of a workflow to its current version, if that would have taken the same steps.
 
@@ -260,7 +261,14 @@ class Client(Connection):
         consents = migrations.consents(accept)
         current = await migrations.current(self, workflow if isinstance(workflow, str) else workflow.name)
         return await migrations.migrate(
-            self, [current], consents, dry_run=dry_run, failed=failed, from_now_on=from_now_on, on_progress=on_progress
+            self,
+            [current],
+            consents,
+            dry_run=dry_run,
+            failed=failed,
+            from_now_on=from_now_on,
+            on_progress=on_progress,
+            reason=reason,
         )
 
     async def delete_runs(
@@ -271,6 +279,7 @@ class Client(Connection):
         until: datetime,
         since: datetime | None = None,
         dry_run: bool = False,
+        reason: str = "",
     ) -> int:
         """Permanently deletes the finished or paused runs that started in a period. Returns how many matched at first.
 
@@ -280,7 +289,7 @@ class Client(Connection):
         name = workflow if isinstance(workflow, str) else standalone.typed(workflow).name
         operations = deletions.select(name, status, since, until)
         if (count := await deletions.count(self, operations)) and not dry_run:
-            await deletions.delete(self, operations)
+            await deletions.delete(self, operations, reason)
         return count
 
     async def bulk_jobs(self) -> list[BulkJob]:
@@ -592,10 +601,16 @@ class Client(Connection):
         await inbox.release(self, FormId.parse(id), user)
 
     async def assign_form(
-        self, id: str, *, user: str | None = None, group: str | None = None, override_claim: bool = False
+        self,
+        id: str,
+        *,
+        user: str | None = None,
+        group: str | None = None,
+        override_claim: bool = False,
+        reason: str = "",
     ) -> None:
         """Replaces both the user and the group of a form. One that has a user needs `override_claim`."""
-        await inbox.assign(self, FormId.parse(id), user, group, override_claim=override_claim)
+        await inbox.assign(self, FormId.parse(id), user, group, override_claim=override_claim, reason=reason)
 
     async def save_form(self, id: str, draft: object, *, user: str | None = None) -> None:
         """Replaces a form's draft by a record, or by a dict with any of its fields. Only the answer is checked."""
@@ -668,9 +683,10 @@ class Client(Connection):
         to: str,
         dry_run: bool = False,
         on_progress: OnProgress | None = None,
+        reason: str = "",
     ) -> Resolution:
         """Moves the calls that are not running to another queue, in their order, as a bulk job. It needs REPAIR."""
-        return await queues.move(self, queues.selection(task, queue), to, dry_run, on_progress)
+        return await queues.move(self, queues.selection(task, queue), to, dry_run, on_progress, reason)
 
     async def incidents(self, workflow: Runnable[Any] | str | None = None) -> list[Incident]:
         """Returns the failed and retrying runs, grouped by workflow, step and error. The largest group is first.
@@ -685,7 +701,13 @@ class Client(Connection):
         return await incidents.run_ids(self, incident, limit)
 
     async def rescue_incident(
-        self, incident: Incident, *, skip: bool = False, dry_run: bool = False, on_progress: OnProgress | None = None
+        self,
+        incident: Incident,
+        *,
+        skip: bool = False,
+        dry_run: bool = False,
+        on_progress: OnProgress | None = None,
+        reason: str = "",
     ) -> Resolution:
         """Retries the failed step of every run of the incident, or with `skip` continues after that step.
 
@@ -696,7 +718,7 @@ class Client(Connection):
         require_incident(incident)
         if dry_run:
             return await incidents.preview(self, incident)
-        return await incidents.rescue(self, incident, skip, on_progress)
+        return await incidents.rescue(self, incident, skip, on_progress, reason)
 
     async def abort_incident(
         self,
@@ -718,13 +740,13 @@ class Client(Connection):
         )
 
     async def fail_incident(
-        self, incident: Incident, *, dry_run: bool = False, on_progress: OnProgress | None = None
+        self, incident: Incident, *, dry_run: bool = False, on_progress: OnProgress | None = None, reason: str = ""
     ) -> Resolution:
         """Lets every held run of the incident fail, as a bulk job like `rescue_incident`. It needs REPAIR."""
         require_incident(incident)
         if dry_run:
             return await incidents.preview(self, incident)
-        return await incidents.fail(self, incident, on_progress)
+        return await incidents.fail(self, incident, on_progress, reason)
 
     async def repair_incident(
         self,
@@ -737,6 +759,7 @@ class Client(Connection):
         accept: Iterable[str] = (),
         dry_run: bool = False,
         on_progress: OnProgress | None = None,
+        reason: str = "",
     ) -> Resolution:
         """Repairs every run of the incident, as a bulk job like `rescue_incident`. It needs REPAIR.
 
@@ -747,7 +770,7 @@ class Client(Connection):
         action = await incidents.repair_action(self, incident, set, rewind, compensate, migrate, accept)
         if dry_run:
             return await incidents.preview(self, incident)
-        return await incidents.repair(self, incident, action, on_progress)
+        return await incidents.repair(self, incident, action, on_progress, reason)
 
     async def step_counts(self, workflow: Runnable[Any] | str) -> list[StepCount]:
         """Returns how many runs wait, retry or have failed at each step of the workflow."""
@@ -768,7 +791,7 @@ class Client(Connection):
     def changes(self, name: str, *, follow: bool = True) -> AsyncGenerator[Change]:
         """Yields the changes of a subscription that are not acknowledged: at least once, and in order for each run.
 
-        A subscription that does not exist is created, with all kinds. The iterator waits for further changes, also
+        A missing subscription is created, with the default kinds. The iterator waits for further changes, also
         through outages. With `follow=False` it ends when it has caught up, and an outage raises Unavailable. Raises
         NotFound if the subscription is deleted meanwhile.
         """
@@ -786,8 +809,8 @@ class Client(Connection):
         """Creates a subscription that collects the tenant's changes from now on, or replaces its settings.
 
         `workflows` selects the changes of their runs, and `statuses` narrows those of the kind "wf_run", as in `runs`.
-        `kinds` defaults to all, or with `statuses` to "wf_run". Beyond `max_bytes` in a partition, by default 256 MiB,
-        the oldest changes become a gap.
+        `kinds` defaults to all but "action", or with `statuses` to "wf_run". Beyond `max_bytes` in a partition, by
+        default 256 MiB, the oldest changes become a gap.
         """
         await changes.subscribe(self, name, kinds, max_bytes, workflows, statuses)
 

@@ -13,6 +13,7 @@ from konik.api.pb import changes_pb2 as pb
 from konik.api.pb.enums_pb2 import LHStatus
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.output_topic_pb2 import MetadataOutputTopicRecord, OutputTopicRecord
+from konik.api.pb.run_actions_pb2 import RunAction
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.client import change_values, standalone
 from konik.sdk.errors import WorkflowError, abridged
@@ -21,7 +22,7 @@ from konik.sdk.language.primitives import Callee, Event, WorkflowEvent
 from konik.sdk.language.tasks import Task
 from konik.sdk.registration.specs import latest_version
 from konik.sdk.resources import owners
-from konik.sdk.resources.machine_version import CHANGE_FEED, FEED_FILTERS, require_version
+from konik.sdk.resources.machine_version import CHANGE_FEED, FEED_FILTERS, RUN_ACTIONS, require_version
 from konik.sdk.resources.searches import STATUSES, Status
 from konik.sdk.transport.interfaces import ApiClient
 
@@ -41,6 +42,7 @@ Kind = Literal[
     "workflow_event",
     "definition",
     "deleted",
+    "action",
     "gap",
 ]
 
@@ -87,7 +89,7 @@ class _Content:
 
     @property
     def kind(self) -> Kind:
-        """The field of `record` that is set, or `"definition"`, `"deleted"` or `"gap"`."""
+        """The field of `record` that is set, or `"definition"`, `"deleted"`, `"action"` or `"gap"`."""
         return KINDS[self._message.kind]
 
     @property
@@ -120,7 +122,7 @@ class _Content:
 
     @property
     def name(self) -> str | None:
-        """The name of the workflow, task, form, event, variable or definition. None for a checkpoint or a gap."""
+        """The name of the workflow, task, form, event, variable or definition. None for the other kinds."""
         if (content := self._object) is None:
             return None
         return _NAMES.get(content.DESCRIPTOR.name, attrgetter("id.name"))(content) or None
@@ -150,7 +152,7 @@ class _Content:
 
     @property
     def record(self) -> OutputTopicRecord | None:
-        """The object after the change, with masked values hidden. None for a definition, a deletion or a gap."""
+        """The object after the change, with masked values hidden. None for the kinds that are no field of it."""
         return self._message.record if self._message.HasField("record") else None
 
     @property
@@ -162,6 +164,11 @@ class _Content:
     def deleted(self) -> WfRun | None:
         """The run that was deleted, if that is the kind. It has its ids, status and times, but no threads or values."""
         return self._message.deleted if self._message.HasField("deleted") else None
+
+    @property
+    def action(self) -> RunAction | None:
+        """What a caller did to the run and why, if that is the kind."""
+        return self._message.action if self._message.HasField("action") else None
 
 
 class Change(_Content):
@@ -222,6 +229,8 @@ def _run_of(change: pb.Change, kind: Kind) -> WfRunId | None:
             return None
         case "deleted":
             return change.deleted.id
+        case "action":
+            return change.action.wf_run_id
         case "wf_run":
             return change.record.wf_run.id
         case "task_checkpoint":
@@ -278,6 +287,8 @@ async def subscribe(
         request.workflows.append(await _workflow_name(client, workflow))
     if request.workflows or request.statuses:
         await require_version(client, "a subscription with workflows or statuses", needed=FEED_FILTERS)
+    if pb.CHANGE_ACTION in request.kinds:
+        await require_version(client, "a subscription to actions", needed=RUN_ACTIONS)
     await client.call("PutSubscription", request, pb.Subscription)
 
 

@@ -180,30 +180,42 @@ async def release(client: "ApiClient", id: FormId, user: str | None) -> None:
         await _pass_on(client, task, None, None)
 
 
-async def assign(client: "ApiClient", id: FormId, user: str | None, group: str | None, *, override_claim: bool) -> None:
-    await send_assignment(client, await _task(client, id), user, group, override_claim=override_claim)
+async def assign(
+    client: "ApiClient", id: FormId, user: str | None, group: str | None, *, override_claim: bool, reason: str = ""
+) -> None:
+    await send_assignment(client, await _task(client, id), user, group, override_claim=override_claim, reason=reason)
 
 
-async def move(client: "ApiClient", id: FormId, absent: str, user: str | None, group: str | None) -> bool:
+async def move(
+    client: "ApiClient", id: FormId, absent: str, user: str | None, group: str | None, reason: str = ""
+) -> bool:
     """Takes a form away from the absent user. Returns False if that user no longer has it."""
     task = await _task(client, id)
     if is_theirs := (task.status, task.user_id) == (ASSIGNED, absent):
-        await _pass_on(client, task, user, group)
+        await _pass_on(client, task, user, group, reason)
     return is_theirs
 
 
-async def _pass_on(client: "ApiClient", task: UserTaskRun, user: str | None, group: str | None) -> None:
+async def _pass_on(
+    client: "ApiClient", task: UserTaskRun, user: str | None, group: str | None, reason: str = ""
+) -> None:
     """Replaces the form's user. Without a `group`, the form keeps its own."""
     if not (user or group or task.user_group):
         raise _not_possible(f"the form {FormId.of(task)} has no group to return to; assign it to a user or a group")
-    await send_assignment(client, task, user, group or task.user_group or None, override_claim=True)
+    await send_assignment(client, task, user, group or task.user_group or None, override_claim=True, reason=reason)
 
 
 async def send_assignment(
-    client: "ApiClient", task: UserTaskRun, user: str | None, group: str | None, *, override_claim: bool
+    client: "ApiClient",
+    task: UserTaskRun,
+    user: str | None,
+    group: str | None,
+    *,
+    override_claim: bool,
+    reason: str = "",
 ) -> None:
     request = AssignUserTaskRunRequest(
-        user_task_run_id=task.id, user_id=user, user_group=group, override_claim=override_claim
+        user_task_run_id=task.id, user_id=user, user_group=group, override_claim=override_claim, reason=reason
     )
     await client.call("AssignUserTaskRun", request, Empty)
 

@@ -217,9 +217,11 @@ def counted(total: int) -> Resolution:
     return Resolution(job_id="", is_finished=True, total=total, succeeded=0, refused=0, refusals={})
 
 
-async def rescue(client: ApiClient, incident: Incident, skip: bool, on_progress: OnProgress | None) -> Resolution:
+async def rescue(
+    client: ApiClient, incident: Incident, skip: bool, on_progress: OnProgress | None, reason: str = ""
+) -> Resolution:
     action = pb.ResolveIncidentRequest.SKIP if skip else pb.ResolveIncidentRequest.RESCUE
-    request = pb.ResolveIncidentRequest(wf_spec_name=incident.workflow, id=incident.id, action=action)
+    request = pb.ResolveIncidentRequest(wf_spec_name=incident.workflow, id=incident.id, action=action, reason=reason)
     return await resolve(client, request, on_progress)
 
 
@@ -245,10 +247,10 @@ async def abort(
     return await resolve(client, request, on_progress)
 
 
-async def fail(client: ApiClient, incident: Incident, on_progress: OnProgress | None) -> Resolution:
+async def fail(client: ApiClient, incident: Incident, on_progress: OnProgress | None, reason: str = "") -> Resolution:
     await require_version(client, "letting held runs fail", needed=REPAIRS)
     action = pb.ResolveIncidentRequest.FAIL
-    request = pb.ResolveIncidentRequest(wf_spec_name=incident.workflow, id=incident.id, action=action)
+    request = pb.ResolveIncidentRequest(wf_spec_name=incident.workflow, id=incident.id, action=action, reason=reason)
     return await resolve(client, request, on_progress)
 
 
@@ -287,11 +289,15 @@ async def migration(client: ApiClient, incident: Incident, consents: Iterable[st
 
 
 async def repair(
-    client: ApiClient, incident: Incident, action: RepairAction, on_progress: OnProgress | None
+    client: ApiClient, incident: Incident, action: RepairAction, on_progress: OnProgress | None, reason: str = ""
 ) -> Resolution:
     await require_version(client, "repairing an incident", needed=REPAIRS)
     request = pb.ResolveIncidentRequest(
-        wf_spec_name=incident.workflow, id=incident.id, action=pb.ResolveIncidentRequest.REPAIR, repair=action
+        wf_spec_name=incident.workflow,
+        id=incident.id,
+        action=pb.ResolveIncidentRequest.REPAIR,
+        repair=action,
+        reason=reason,
     )
     return await resolve(client, request, on_progress)
 

@@ -115,10 +115,10 @@ async def abort(
 
 
 async def move(
-    client: ApiClient, wanted: QueueSelection, to: str, dry_run: bool, on_progress: OnProgress | None
+    client: ApiClient, wanted: QueueSelection, to: str, dry_run: bool, on_progress: OnProgress | None, reason: str = ""
 ) -> Resolution:
     found = [each for _, each in await _summaries(client, wanted) if each.name != to]
     if dry_run:
         return incidents.counted(sum(it.delayed + it.retrying + it.paused + it.limited + it.queued for it in found))
-    request = ResolveIncidentRequest(action=ResolveIncidentRequest.MOVE, queues=wanted, to_queue=to)
+    request = ResolveIncidentRequest(action=ResolveIncidentRequest.MOVE, queues=wanted, to_queue=to, reason=reason)
     return await incidents.resolve(client, request, on_progress)

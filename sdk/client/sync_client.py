@@ -332,6 +332,7 @@ class SyncRun(Generic[R]):
 
     ended = _of_run(Run[Any].ended)
     variables = _of_run(Run[Any].variables)
+    history = _of_run(Run[Any].history)
     set = _of_run(Run[Any].set)
     rewind = _of_run(Run[Any].rewind)
     migrate = _of_run(Run[Any].migrate)

@@ -81,7 +81,7 @@ class Kafka:
         elif (record := change.record) is not None:
             topic, key, value = self._topics.execution, key_of(change), record.SerializeToString()
         else:
-            return None  # LittleHorse writes nothing for a deletion, not even a tombstone.
+            return None  # LittleHorse's topics have no actions, and not even a tombstone for a deletion.
         timestamp_ms = (change.time - _EPOCH) // timedelta(milliseconds=1)
         self._producer.send(sent := Record(topic, key, value, timestamp_ms, lane=key_of(change)))
         return sent.delivery

@@ -55,7 +55,7 @@ def content_of(change: Change) -> Message | None:
                 raise ExportError(f"the change {change.id} has a kind that this release lacks; upgrade the exporter")
             content: Message = getattr(record, field)
             return content
-    return change.deleted
+    return change.action or change.deleted
 
 
 def key_of(change: Change) -> str:

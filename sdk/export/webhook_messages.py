@@ -7,6 +7,7 @@ from typing import Any, Final
 from google.protobuf.json_format import MessageToDict
 
 from konik.api.pb.output_topic_pb2 import MetadataOutputTopicRecord, OutputTopicRecord
+from konik.api.pb.run_actions_pb2 import RunAction
 from konik.sdk.client.changes import Change
 from konik.sdk.errors import SettingError
 from konik.sdk.export.relay import content_of
@@ -32,11 +33,16 @@ def _types_of(field: Any) -> dict[int | None, str]:
 
 
 _TYPES: Final = {name: _types_of(field) for name, field in _OBJECTS.items()}
-ALL_TYPES: Final = frozenset({GAP, DELETED, *(type for types in _TYPES.values() for type in types.values())})
+_ACTIONS: Final = {number: f"action.{name.lower()}" for name, number in RunAction.Kind.items()}
+ALL_TYPES: Final = frozenset(
+    {GAP, DELETED, *_ACTIONS.values(), *(type for types in _TYPES.values() for type in types.values())}
+)
 
 
 def type_of(change: Change) -> str:
     """Returns the kind of object with its status, such as `wf_run.completed`, or with `changed` if it has none."""
+    if change.action is not None:
+        return _ACTIONS[change.action.kind]
     content: Any = content_of(change)
     if content is None or change.kind == "deleted":
         return GAP if content is None else DELETED

@@ -45,9 +45,9 @@ async def count(client: "ApiClient", operations: Sequence[BulkDeleteWfRun]) -> i
     return total
 
 
-async def delete(client: "ApiClient", operations: Sequence[BulkDeleteWfRun]) -> None:
+async def delete(client: "ApiClient", operations: Sequence[BulkDeleteWfRun], reason: str = "") -> None:
     """Starts all jobs before it waits for them, so that none depends on the caller. Raises WorkflowError."""
-    requests = [CreateBulkJobRequest(bulk_delete_wf_run=each) for each in operations]
+    requests = [CreateBulkJobRequest(bulk_delete_wf_run=each, reason=reason) for each in operations]
     for job in [await client.call("CreateBulkJob", request, BulkJob) for request in requests]:
         async for _ in jobs.follow(client, job):
             pass

@@ -31,6 +31,7 @@ class BulkJob:
 
     `action` describes it, such as "migrate to 0.2". `runs` counts the runs that it has changed, and is None for a
     deletion. A job that waits for its turn is "running" too. `reason` says why it has failed or was cancelled.
+    `caller` has ordered it, and has given `caller_reason`.
     """
 
     id: str
@@ -40,6 +41,8 @@ class BulkJob:
     created: datetime
     runs: int | None
     reason: str
+    caller: str = ""
+    caller_reason: str = ""
 
 
 async def list_jobs(client: "SearchClient") -> list[BulkJob]:
@@ -103,4 +106,14 @@ def _described(job: pb.BulkJob) -> BulkJob:
         verb = request.repair.WhichOneof("action") or ResolveIncidentRequest.Action.Name(request.action).lower()
         workflow, action = request.wf_spec_name, f"{'set' if verb == 'assign' else verb} in incident {request.id}"
     state = _STATES.get(job.status, "cancelled" if job.is_cancelled else "failed")
-    return BulkJob(job.id.id, workflow, action, state, job.created_at.ToDatetime(UTC), runs, job.reason)
+    return BulkJob(
+        job.id.id,
+        workflow,
+        action,
+        state,
+        job.created_at.ToDatetime(UTC),
+        runs,
+        job.reason,
+        job.caller,
+        job.caller_reason,
+    )

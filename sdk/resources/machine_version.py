@@ -88,6 +88,9 @@ FORM_OPTIONS: Final = 6
 DECLARED_RESULTS: Final = 6
 """The first version of the state machine that checks the results of declared tasks."""
 
+RUN_ACTIONS: Final = 6
+"""The first version of the state machine that records who acts on a run."""
+
 USUAL_LANGUAGE: Final = 5
 """The language version of code that needs no later one. Those only add features, so a deploy has no reason to move."""
 

@@ -116,6 +116,7 @@ async def migrate(
     from_now_on: bool = False,
     on_progress: OnProgress | None = None,
     on_migrated: Callable[[Destination], object] | None = None,
+    reason: str = "",
 ) -> MigrationReport:
     """Migrates the runs of one workflow after the other, or with `from_now_on` makes them switch."""
     if failed and from_now_on:
@@ -131,9 +132,11 @@ async def migrate(
     for destination in destinations:
         request = destination.request(accept, from_now_on=from_now_on, failed=failed)
         if from_now_on:
-            show(groups := await switches.switch(client, request, renewed, dry_run=dry_run))
+            show(groups := await switches.switch(client, request, renewed, dry_run=dry_run, reason=reason))
         else:
-            groups = await (_preview(client, request, show) if dry_run else _follow_job(client, request.migrate, show))
+            groups = await (
+                _preview(client, request, show) if dry_run else _follow_job(client, request.migrate, show, reason)
+            )
         finished += groups
         if on_migrated is not None and not dry_run:
             on_migrated(destination)
@@ -153,7 +156,9 @@ def advice_to_finish(left: Sequence[Destination], accept: Sequence[str], from_no
     return f"deployed, but not fully migrated: {', '.join(names)}. To finish, run {commands}"
 
 
-async def migrate_run(client: "ApiClient", run: WfRun, accept: Sequence[str], *, dry_run: bool) -> MigrationReport:
+async def migrate_run(
+    client: "ApiClient", run: WfRun, accept: Sequence[str], *, dry_run: bool, reason: str = ""
+) -> MigrationReport:
     """Migrates one run to the current version of its workflow, also if it has failed."""
     await require_migrations(client)
     destination = await current(client, run.wf_spec_id.name)
@@ -163,7 +168,7 @@ async def migrate_run(client: "ApiClient", run: WfRun, accept: Sequence[str], *,
     if dry_run:
         request = pb.PreviewMigrationRequest(migrate=action, wf_run_id=run.id)
         return _concluded(await _preview(client, request, lambda groups: None), accept)
-    result = await repairs.repair(client, run.id, RepairAction(migrate=action))
+    result = await repairs.repair(client, run.id, RepairAction(migrate=action), reason)
     return _concluded([group_of(destination.id.name, result.verdict, 1, [run.id])], accept)
 
 
@@ -181,9 +186,9 @@ async def preview_runs(
 
 
 async def _follow_job(
-    client: "ApiClient", action: RepairAction.Migrate, show: Callable[[list[MigrationGroup]], None]
+    client: "ApiClient", action: RepairAction.Migrate, show: Callable[[list[MigrationGroup]], None], reason: str
 ) -> list[MigrationGroup]:
-    started = await client.call("MigrateWfRuns", pb.MigrateWfRunsRequest(migrate=action), BulkJob)
+    started = await client.call("MigrateWfRuns", pb.MigrateWfRunsRequest(migrate=action, reason=reason), BulkJob)
     groups = list[MigrationGroup]()
     async for job in jobs.follow(client, started):
         show(groups := _ordered(_groups(action.wf_spec_id.name, job.bulk_migration.report)))

@@ -45,10 +45,10 @@ _TOO_LATE: Final = "`%s` is set, but run %s has passed the code that reads it. R
 log = logger(__name__)
 
 
-async def repair(client: "ApiClient", run: WfRunId, action: RepairAction) -> RepairResult:
+async def repair(client: "ApiClient", run: WfRunId, action: RepairAction, reason: str = "") -> RepairResult:
     """Repeats the request until the cluster has retraced the whole history."""
     await require_version(client, "repairing a run", needed=REPAIRS)
-    request = RepairWfRunRequest(wf_run_id=run, action=action)
+    request = RepairWfRunRequest(wf_run_id=run, action=action, reason=reason)
     await keep_envelopes(client, run, request.action.assign)
     while not (result := await client.call("RepairWfRun", request, RepairResult)).is_done:
         pass
@@ -57,12 +57,12 @@ async def repair(client: "ApiClient", run: WfRunId, action: RepairAction) -> Rep
     return result
 
 
-async def rescue_after_cleanup(client: "ApiClient", run: WfRun, accept: Iterable[str]) -> None:
+async def rescue_after_cleanup(client: "ApiClient", run: WfRun, accept: Iterable[str], reason: str) -> None:
     """Moves a failed run to its own version, which continues it. Raises FailedPrecondition if it stays."""
     import grpc  # Imported late, as below.
 
     move = RepairAction.Migrate(wf_spec_id=run.wf_spec_id, accept=accept, failed=True)
-    if not (verdict := (await repair(client, run.id, RepairAction(migrate=move))).verdict).moves:
+    if not (verdict := (await repair(client, run.id, RepairAction(migrate=move), reason)).verdict).moves:
         missing = (
             each for each in verdict.findings if each.kind > Verdict.RECOMPUTED and each.consent not in move.accept
         )

@@ -25,7 +25,7 @@ from konik.sdk.errors import NotFound, PermissionDenied, RunFailed, Unimplemente
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.primitives import Request, WorkflowEvent
 from konik.sdk.language.streams import Stream
-from konik.sdk.resources import job_states, masked_values, migrations, owners, repairs
+from konik.sdk.resources import job_states, masked_values, migrations, owners, repairs, run_history
 from konik.sdk.resources.failures import Namespace, message_of, read_sealed_compensations, run_failed
 from konik.sdk.resources.inspection import main_variables, values_of
 from konik.sdk.resources.long_polls import (
@@ -205,23 +205,29 @@ class Run(Generic[R]):
         _, found = await repairs.variables_at(self._client, self._id, at)
         return await self._converted(partial(repairs.values_before, found, self._types))
 
+    async def history(self) -> run_history.RunHistory:
+        """Returns who started the run, answered or assigned its forms, and controlled or repaired it, when and why."""
+        await self._read()
+        return run_history.history_of(await run_history.read(self._client, self._id))
+
     @property
     def _types(self) -> Mapping[str, Any]:
         return {} if self._workflow is None else self._workflow.variable_types
 
-    async def set(self, /, **values: object) -> None:
+    async def set(self, reason: str = "", /, **values: object) -> None:
         """Assigns variables of the workflow's body, and changes nothing else: `run.set(total=Decimal("35.00"))`.
 
         Either all are assigned or none. Raises InvalidArgument for an unknown name or a value of another type, and
-        ValueConversionError for a value that cannot be sent.
+        ValueConversionError for a value that cannot be sent. The reason is positional, since a variable can have
+        any name.
         """
         action = await owners.for_run(self._client, self._id, partial(repairs.assignment, values, self._types))
         with suppress(PermissionDenied):  # For a caller that may repair but not read, only the cluster checks.
             spec = await self._client.call("GetWfSpec", (await self._read()).wf_spec_id, WfSpec)
             repairs.require_fit(spec, values, self._types)
-        await repairs.repair(self._client, self._id, action)
+        await repairs.repair(self._client, self._id, action, reason)
 
-    async def rewind(self, to: Step, *, compensate: bool = False, accept: Iterable[str] = ()) -> None:
+    async def rewind(self, to: Step, *, compensate: bool = False, accept: Iterable[str] = (), reason: str = "") -> None:
         """Continues the run from an earlier step of the workflow's body, with the variables that it had then.
 
         `to` is a step as in `variables`. That step and the later ones run again, with new idempotency keys. What `set`
@@ -231,15 +237,15 @@ class Run(Generic[R]):
         """
         action = repairs.rewinding(to, compensate, migrations.consents(accept))
         await self._check()
-        await repairs.repair(self._client, self._id, action)
+        await repairs.repair(self._client, self._id, action, reason)
 
-    async def migrate(self, *, accept: Iterable[str] = (), dry_run: bool = False) -> MigrationReport:
+    async def migrate(self, *, accept: Iterable[str] = (), dry_run: bool = False, reason: str = "") -> MigrationReport:
         """Moves the run to the current version of its workflow, like `Client.migrate`, also if it has failed.
 
         It does not raise if the run stays. The report says why.
         """
         consents = migrations.consents(accept)
-        return await migrations.migrate_run(self._client, await self._read(), consents, dry_run=dry_run)
+        return await migrations.migrate_run(self._client, await self._read(), consents, dry_run=dry_run, reason=reason)
 
     @overload
     async def request(
@@ -348,20 +354,22 @@ class Run(Generic[R]):
         await self._check()
         await self._client.call("TerminateWfRun", TerminateWfRunRequest(wf_run_id=self._id, reason=reason), Empty)
 
-    async def pause(self) -> None:
+    async def pause(self, reason: str = "") -> None:
         """Starts no further step in the run or its awaited child workflows until `resume()`.
 
         A running task finishes, and its result is kept. With the builder, child workflows are not paused.
         """
         await self._check()
-        await self._client.call("StopWfRun", StopWfRunRequest(wf_run_id=self._id), Empty)
+        await self._client.call("StopWfRun", StopWfRunRequest(wf_run_id=self._id, reason=reason), Empty)
 
-    async def resume(self) -> None:
+    async def resume(self, reason: str = "") -> None:
         """Continues a paused run."""
         await self._check()
-        await self._client.call("ResumeWfRun", ResumeWfRunRequest(wf_run_id=self._id), Empty)
+        await self._client.call("ResumeWfRun", ResumeWfRunRequest(wf_run_id=self._id, reason=reason), Empty)
 
-    async def rescue(self, *, skip: bool = False, accept: Iterable[str] = (), compensations: bool = False) -> None:
+    async def rescue(
+        self, *, skip: bool = False, accept: Iterable[str] = (), compensations: bool = False, reason: str = ""
+    ) -> None:
         """Retries the step at which the run is held or has ended with ERROR. A task keeps its idempotency key.
 
         With `skip`, the run continues as if the step had returned None. If several branches are held, all are retried,
@@ -378,25 +386,27 @@ class Run(Generic[R]):
                 raise WorkflowError("rescue(compensations=True) takes neither skip nor accept")
             await self._check()
             await require_version(self._client, "a rescue of compensations", needed=REPAIRS)
-            await self._client.call("RetryCompensations", RetryCompensationsRequest(wf_run_id=self._id), Empty)
+            await self._client.call(
+                "RetryCompensations", RetryCompensationsRequest(wf_run_id=self._id, reason=reason), Empty
+            )
             return
         if consents:
             if skip:
                 raise WorkflowError("a step cannot be skipped after `finally` has run; pass either skip or accept")
             if (run := await self._read()).status == ERROR and not run.rescuable:
-                return await repairs.rescue_after_cleanup(self._client, run, consents)
+                return await repairs.rescue_after_cleanup(self._client, run, consents, reason)
         await self._check()
-        request = RescueThreadRunRequest(wf_run_id=self._id, skip_current_node=skip)
+        request = RescueThreadRunRequest(wf_run_id=self._id, skip_current_node=skip, reason=reason)
         await job_states.rescue(self._client, request)
 
-    async def fail(self) -> None:
+    async def fail(self, reason: str = "") -> None:
         """Lets a held run fail, so that its `finally` blocks and compensations run. Does not wait for them.
 
         Needs the permission REPAIR. Raises FailedPrecondition if the run is not held.
         """
         await self._check()
         await require_version(self._client, "fail()", needed=REPAIRS)
-        await self._client.call("FailWfRun", FailWfRunRequest(wf_run_id=self._id), Empty)
+        await self._client.call("FailWfRun", FailWfRunRequest(wf_run_id=self._id, reason=reason), Empty)
 
     async def retry_compensations(self) -> None:
         """An earlier name of `rescue(compensations=True)`."""

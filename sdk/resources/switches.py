@@ -37,7 +37,7 @@ _KINDS: Final[dict[int, Literal["kept", "recomputed", "new", "dropped"]]] = {
 
 
 async def switch(
-    client: "ApiClient", migration: pb.PreviewMigrationRequest, renewed: set[str], *, dry_run: bool
+    client: "ApiClient", migration: pb.PreviewMigrationRequest, renewed: set[str], *, dry_run: bool, reason: str = ""
 ) -> list[MigrationGroup]:
     """Sets the workflow's rule, and starts the job for the runs that can switch at once. It waits for no run.
 
@@ -47,10 +47,10 @@ async def switch(
     action, preview = request.migrate, await _preview(client, request)
     if not dry_run:
         _raise_refusals(preview)
-        rule = pb.SwitchRule(wf_spec_id=action.wf_spec_id, accept=action.accept)
+        rule = pb.SwitchRule(wf_spec_id=action.wf_spec_id, accept=action.accept, reason=reason)
         await client.call("PutSwitchRule", rule, pb.SwitchRule)
         if preview.switches:
-            await client.call("MigrateWfRuns", pb.MigrateWfRunsRequest(migrate=action), BulkJob)
+            await client.call("MigrateWfRuns", pb.MigrateWfRunsRequest(migrate=action, reason=reason), BulkJob)
     renewed.update(name for each in preview.switches if each.verdict.moves for name in each.short_children)
     return [_group(each, renewed) for each in preview.switches]
 

@@ -8,7 +8,7 @@ from google.protobuf.timestamp_pb2 import Timestamp
 from rich.table import Column, Table
 from rich.text import Text
 
-from konik.sdk.cli.arguments import Yes
+from konik.sdk.cli.arguments import Reason, Yes
 from konik.sdk.cli.commands.runs import Since
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
@@ -55,6 +55,7 @@ def delete(
     since: Since = None,
     dry_run: CountOnly = False,
     yes: Yes = False,
+    reason: Reason = "",
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
@@ -77,7 +78,7 @@ def delete(
         typer.echo(f"no run of {name} matches")
     elif approved(f"permanently delete {runs}", yes=yes, dry_run=dry_run):
         with spinner("Deleting the runs…"):
-            ask_cluster(server, certificates, lambda client: deletions.delete(client, operations))
+            ask_cluster(server, certificates, lambda client: deletions.delete(client, operations, reason))
         typer.echo(f"deleted {runs}")
 
 
@@ -87,10 +88,10 @@ def _print(output: Format, jobs: list[BulkJob]) -> None:
 
 def _table(jobs: list[BulkJob]) -> Table:
     table = Table(
-        Column("job", no_wrap=True), "workflow", "action", "created", Column("runs", justify="right"), "state"
+        Column("job", no_wrap=True), "workflow", "action", "created", "by", Column("runs", justify="right"), "state"
     )
     for job in jobs:
         created = moment(Timestamp(seconds=int(job.created.timestamp())))
         runs, state = "" if job.runs is None else f"{job.runs:,}", ": ".join(filter(None, (job.state, job.reason)))
-        table.add_row(*map(Text, (job.id, job.workflow, job.action, created, runs, state)))
+        table.add_row(*map(Text, (job.id, job.workflow, job.action, created, job.caller, runs, state)))
     return table

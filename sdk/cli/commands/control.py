@@ -18,7 +18,7 @@ from konik.api.pb.run_requests_pb2 import (
 from konik.api.pb.runs_pb2 import AbortWfRunRequest, TerminateWfRunRequest
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.admin.continuous_backup.calls import resume_cluster
-from konik.sdk.cli.arguments import Yes, confirmed
+from konik.sdk.cli.arguments import Reason, Yes, confirmed
 from konik.sdk.cli.commands.migrate import Accept, checked
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
@@ -32,10 +32,10 @@ from konik.sdk.resources.runs import Run
 
 Id = Annotated[str, typer.Argument(metavar="RUN", help="The run's id.")]
 Thread = Annotated[int, typer.Option(min=0, max=2**31 - 1, help="The thread number. 0 is the main thread.")]
-Reason = Annotated[str, typer.Option(metavar="TEXT", help="The reason, which becomes the run's failure message.")]
+FinalReason = Annotated[str, typer.Option(metavar="TEXT", help="The reason, which becomes the run's failure message.")]
 
 
-def abort(run: Id, reason: Reason = "", server: Server = None, certificates: Certificates = None) -> None:
+def abort(run: Id, reason: FinalReason = "", server: Server = None, certificates: Certificates = None) -> None:
     """End a run after its `finally` blocks and compensations.
 
     Aborted is raised at the step where the run waits. Its branches and child workflows are aborted first, and its
@@ -44,7 +44,7 @@ def abort(run: Id, reason: Reason = "", server: Server = None, certificates: Cer
     _end(run, "AbortWfRun", AbortWfRunRequest(wf_run_id=wf_run_id(run), reason=reason), server, certificates)
 
 
-def terminate(run: Id, reason: Reason = "", server: Server = None, certificates: Certificates = None) -> None:
+def terminate(run: Id, reason: FinalReason = "", server: Server = None, certificates: Certificates = None) -> None:
     """End a run at once, without its `finally` blocks and compensations.
 
     The child workflows that it waits for end too.
@@ -63,13 +63,15 @@ def _end(id: str, method: str, request: Message, server: Server, certificates: C
     ask_cluster(server, certificates, end)
 
 
-def pause(run: Id, thread: Thread = 0, server: Server = None, certificates: Certificates = None) -> None:
+def pause(
+    run: Id, thread: Thread = 0, reason: Reason = "", server: Server = None, certificates: Certificates = None
+) -> None:
     """Pause a run and the child workflows that it waits for.
 
     A running task finishes, and its result is kept. A workflow made with the builder behaves as in LittleHorse: its
     child workflows continue, and an open form is cancelled, which fails that step when the run resumes.
     """
-    request = StopWfRunRequest(wf_run_id=wf_run_id(run), thread_run_number=thread)
+    request = StopWfRunRequest(wf_run_id=wf_run_id(run), thread_run_number=thread, reason=reason)
     ask_cluster(server, certificates, lambda client: _pause_or_resume(client, run, "StopWfRun", request))
 
 
@@ -77,6 +79,7 @@ def resume(
     run: Annotated[str | None, typer.Argument(metavar="RUN", help="The run's id.")] = None,
     thread: Thread = 0,
     cluster: Annotated[bool, typer.Option("--cluster", help="Resume the cluster after `restore --paused`.")] = False,
+    reason: Reason = "",
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
@@ -87,7 +90,7 @@ def resume(
         was_paused = ask_cluster(server, certificates, resume_cluster)
         typer.echo("the cluster is resumed" if was_paused else "the cluster was not paused")
         return
-    request = ResumeWfRunRequest(wf_run_id=wf_run_id(run), thread_run_number=thread)
+    request = ResumeWfRunRequest(wf_run_id=wf_run_id(run), thread_run_number=thread, reason=reason)
     ask_cluster(server, certificates, lambda client: _pause_or_resume(client, run, "ResumeWfRun", request))
 
 
@@ -110,6 +113,7 @@ def rescue(
         bool, typer.Option("--compensations", help="Repeat the run's failed compensations instead of a step.")
     ] = False,
     accept: Accept = None,
+    reason: Reason = "",
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
@@ -122,27 +126,33 @@ def rescue(
         if skip or thread or compensations:
             raise UsageError("--accept rescues the whole run, so it takes none of --skip, --thread and --compensations")
         ask_cluster(
-            server, certificates, lambda client: Run[object](client, wf_run_id(run), object).rescue(accept=consents)
+            server,
+            certificates,
+            lambda client: Run[object](client, wf_run_id(run), object).rescue(accept=consents, reason=reason),
         )
         return
     if compensations:
         if skip or thread:
             raise UsageError("--compensations repeats all that have failed, so it takes neither --skip nor --thread")
         ask_cluster(
-            server, certificates, lambda client: Run[object](client, wf_run_id(run), object).rescue(compensations=True)
+            server,
+            certificates,
+            lambda client: Run[object](client, wf_run_id(run), object).rescue(compensations=True, reason=reason),
         )
         typer.echo(f"The compensations have started. `konik show {shlex.quote(run)}` has their outcomes.")
         return
-    request = RescueThreadRunRequest(wf_run_id=wf_run_id(run), thread_run_number=thread, skip_current_node=skip)
+    request = RescueThreadRunRequest(
+        wf_run_id=wf_run_id(run), thread_run_number=thread, skip_current_node=skip, reason=reason
+    )
     ask_cluster(server, certificates, lambda client: job_states.rescue(client, request))
 
 
-def fail(run: Id, server: Server = None, certificates: Certificates = None) -> None:
+def fail(run: Id, reason: Reason = "", server: Server = None, certificates: Certificates = None) -> None:
     """Let a held run fail now, with its `finally` blocks and compensations.
 
     The command does not wait for them; `konik show RUN --watch` does.
     """
-    ask_cluster(server, certificates, lambda client: Run[object](client, wf_run_id(run), object).fail())
+    ask_cluster(server, certificates, lambda client: Run[object](client, wf_run_id(run), object).fail(reason))
 
 
 def delete(

@@ -18,6 +18,7 @@ from konik.api.pb.user_task_pb2 import (
 from konik.api.pb.values_pb2 import TypeDefinition, VariableValue
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs.json_schema import has_keyword
+from konik.sdk.cli.arguments import Reason
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.envelopes import sending_to
 from konik.sdk.cli.errors import UsageError
@@ -80,6 +81,7 @@ def assign(
     user: Annotated[str | None, typer.Option(help="The user to assign the form to.")] = None,
     group: Annotated[str | None, typer.Option(help="The group whose members can claim the form.")] = None,
     override_claim: Annotated[bool, typer.Option("--override-claim", help="Reassign a claimed form.")] = False,
+    reason: Reason = "",
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
@@ -89,7 +91,7 @@ def assign(
         if user is None and group is None:
             raise UsageError("name the assignee: --user, --group, or both")
         asked = await _asked(client, run)
-        await inbox.send_assignment(client, asked.task, user, group, override_claim=override_claim)
+        await inbox.send_assignment(client, asked.task, user, group, override_claim=override_claim, reason=reason)
 
     ask_cluster(server, certificates, give)
 

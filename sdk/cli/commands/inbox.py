@@ -14,7 +14,7 @@ from rich.text import Text
 
 from konik.api.inputs.times import parse_time
 from konik.api.programs.json_schema import has_keyword
-from konik.sdk.cli.arguments import ListsByDefault, Yes
+from konik.sdk.cli.arguments import ListsByDefault, Reason, Yes
 from konik.sdk.cli.commands import answers
 from konik.sdk.cli.commands.forms import Fields, parsed_fields
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
@@ -139,6 +139,7 @@ def move(
     to_group: Annotated[str | None, typer.Option(help="The new group (default: each form keeps its own).")] = None,
     dry_run: CountOnly = False,
     yes: Yes = False,
+    reason: Reason = "",
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
@@ -154,7 +155,7 @@ def move(
         moved = refused = 0
         for form in forms:
             try:
-                moved += await inbox.move(client, FormId.parse(form.id), user, to_user, to_group)
+                moved += await inbox.move(client, FormId.parse(form.id), user, to_user, to_group, reason)
             except NotFound:
                 continue  # Its run was deleted meanwhile.
             except (FailedPrecondition, PermissionDenied) as error:

@@ -19,7 +19,7 @@ from konik.api.pb import incidents_pb2 as pb
 from konik.api.pb.incidents_pb2 import IncidentRun
 from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk.cli.arguments import ListsByDefault, Yes
+from konik.sdk.cli.arguments import ListsByDefault, Reason, Yes
 from konik.sdk.cli.commands.migrate import Accept, DryRun, checked, conclude
 from konik.sdk.cli.commands.repair import Compensate, To, Values, assignment, step_of
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
@@ -108,6 +108,7 @@ def rescue(
     workflow: OfWorkflow = None,
     dry_run: CountOnly = False,
     yes: Yes = False,
+    reason: Reason = "",
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
@@ -120,7 +121,9 @@ def rescue(
         raise UsageError(f"the runs of incident {incident.id} have not failed. {incident.error}")
     verb = "skip" if skip else "close the incident at" if incident.state == "stuck" else "rescue"
     if approved(f"{verb} {incident.step} in {_runs_of(incident)}", yes=yes, dry_run=dry_run):
-        follow_job("rescued", lambda client, show: incidents.rescue(client, incident, skip, show), server, certificates)
+        follow_job(
+            "rescued", lambda client, show: incidents.rescue(client, incident, skip, show, reason), server, certificates
+        )
         if not skip and incident.step.startswith("undo "):
             typer.echo(f"The compensations have started. `konik incidents {incident.workflow}` lists new failures.")
 
@@ -165,6 +168,7 @@ def fail(
     workflow: OfWorkflow = None,
     dry_run: CountOnly = False,
     yes: Yes = False,
+    reason: Reason = "",
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
@@ -176,7 +180,7 @@ def fail(
     if incident.state != "held":
         raise UsageError(f"the runs of incident {incident.id} are {incident.state}, and `fail` takes only held ones")
     if approved(f"let {_runs_of(incident)} fail", yes=yes, dry_run=dry_run):
-        follow_job("failed", lambda client, show: incidents.fail(client, incident, show), server, certificates)
+        follow_job("failed", lambda client, show: incidents.fail(client, incident, show, reason), server, certificates)
 
 
 @app.command(name="set")
@@ -186,6 +190,7 @@ def set_variables(
     workflow: OfWorkflow = None,
     dry_run: CountOnly = False,
     yes: Yes = False,
+    reason: Reason = "",
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
@@ -204,7 +209,10 @@ def set_variables(
     action = ask_cluster(server, certificates, parse)
     if approved(f"set {', '.join(given)} in {_runs_of(incident)}", yes=yes, dry_run=dry_run):
         follow_job(
-            "changed", lambda client, show: incidents.repair(client, incident, action, show), server, certificates
+            "changed",
+            lambda client, show: incidents.repair(client, incident, action, show, reason),
+            server,
+            certificates,
         )
 
 
@@ -217,6 +225,7 @@ def rewind(
     workflow: OfWorkflow = None,
     dry_run: CountOnly = False,
     yes: Yes = False,
+    reason: Reason = "",
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
@@ -229,7 +238,10 @@ def rewind(
     incident = ask_cluster(server, certificates, lambda client: _find(client, id, workflow))
     if approved(f"rewind {_runs_of(incident)} to {to}", yes=yes, dry_run=dry_run):
         follow_job(
-            "rewound", lambda client, show: incidents.repair(client, incident, action, show), server, certificates
+            "rewound",
+            lambda client, show: incidents.repair(client, incident, action, show, reason),
+            server,
+            certificates,
         )
 
 
@@ -240,6 +252,7 @@ def migrate(
     accept: Accept = None,
     workflow: OfWorkflow = None,
     yes: Yes = False,
+    reason: Reason = "",
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
@@ -262,7 +275,9 @@ def migrate(
     elif approved(
         f"move {_runs_of(incident)} to version {version_text(action.migrate.wf_spec_id)}", yes=yes, dry_run=dry_run
     ):
-        follow_job("moved", lambda client, show: incidents.repair(client, incident, action, show), server, certificates)
+        follow_job(
+            "moved", lambda client, show: incidents.repair(client, incident, action, show, reason), server, certificates
+        )
 
 
 async def unserved(client: Client) -> list[pb.Incident] | None:

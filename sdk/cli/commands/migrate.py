@@ -14,6 +14,7 @@ from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, T
 from konik.api.pb.enums_pb2 import ERROR, HALTED, RUNNING, LHStatus
 from konik.api.pb.queries_pb2 import SearchWfRunRequest
 from konik.api.pb.wf_run_pb2 import WfRun
+from konik.sdk.cli.arguments import Reason
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import RUNS_STAY, UsageError
 from konik.sdk.cli.output import LINE_EVERY_S, Format, Output, print_one, printable
@@ -54,6 +55,7 @@ def migrate(
         bool, typer.Option("--all", help="Take the argument as a workflow, even if a run has that id.")
     ] = False,
     output: Output = Format.TABLE,
+    reason: Reason = "",
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
@@ -68,13 +70,19 @@ def migrate(
 
     async def move(client: Client) -> MigrationReport:
         if not (every_run or from_now_on) and (run := await _run_named(client, what)) is not None:
-            return await migrations.migrate_run(client, run, consents, dry_run=dry_run)
+            return await migrations.migrate_run(client, run, consents, dry_run=dry_run, reason=reason)
         if (current := await latest_version(client, what)) is None:
             if from_now_on:
                 raise UsageError(f"there is no workflow {what}; --from-now-on applies to all runs of a workflow")
             raise UsageError(f"there is no workflow{'' if every_run else ' or run'} {what}")
         return await with_progress(
-            client, [Destination(current.id)], consents, dry_run=dry_run, failed=failed, from_now_on=from_now_on
+            client,
+            [Destination(current.id)],
+            consents,
+            dry_run=dry_run,
+            failed=failed,
+            from_now_on=from_now_on,
+            reason=reason,
         )
 
     conclude(ask_cluster(server, certificates, move), output, dry_run=dry_run)
@@ -104,11 +112,12 @@ async def with_progress(
     failed: bool = False,
     from_now_on: bool = False,
     on_migrated: Callable[[Destination], object] | None = None,
+    reason: str = "",
 ) -> MigrationReport:
     """Migrates, and shows the progress on standard error. A change from now on waits for no run, and has none."""
     if from_now_on:
         return await migrations.migrate(
-            client, destinations, accept, dry_run=dry_run, from_now_on=True, on_migrated=on_migrated
+            client, destinations, accept, dry_run=dry_run, from_now_on=True, on_migrated=on_migrated, reason=reason
         )
     errors, verb = Console(stderr=True, highlight=False), "checked" if dry_run else "migrated"
     columns = (TextColumn(verb), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
@@ -126,7 +135,14 @@ async def with_progress(
                 errors.print(f"{done:,} of {max(done, expected):,} runs")
 
         return await migrations.migrate(
-            client, destinations, accept, dry_run=dry_run, failed=failed, on_progress=show, on_migrated=on_migrated
+            client,
+            destinations,
+            accept,
+            dry_run=dry_run,
+            failed=failed,
+            on_progress=show,
+            on_migrated=on_migrated,
+            reason=reason,
         )
 
 

@@ -14,7 +14,7 @@ from rich.table import Column, Table
 from rich.text import Text
 
 from konik.api.pb.overview_pb2 import ListTaskQueuesRequest, TaskQueueList
-from konik.sdk.cli.arguments import ListsByDefault, Yes
+from konik.sdk.cli.arguments import ListsByDefault, Reason, Yes
 from konik.sdk.cli.commands.control import Reason
 from konik.sdk.cli.commands.incidents import follow_job, unserved, unserved_lines
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
@@ -114,6 +114,7 @@ def move(
     queue: QueueName = None,
     dry_run: CountOnly = False,
     yes: Yes = False,
+    reason: Reason = "",
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
@@ -123,7 +124,7 @@ def move(
     """
     if queue == to:
         raise UsageError("--queue and --to name the same queue")
-    where, act = _selection(task, queue), partial(Client.move_queue, task=task, queue=queue, to=to)
+    where, act = _selection(task, queue), partial(Client.move_queue, task=task, queue=queue, to=to, reason=reason)
     if not (total := ask_cluster(server, certificates, partial(act, dry_run=True)).total):
         typer.echo(f"no call to move waits in {where}")
         return

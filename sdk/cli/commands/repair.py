@@ -8,6 +8,7 @@ import typer
 from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.sdk.cli.arguments import Reason
 from konik.sdk.cli.commands.control import Id, existing
 from konik.sdk.cli.commands.migrate import Accept, checked
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
@@ -37,6 +38,7 @@ Compensate = Annotated[
 def set_variables(
     run: Id,
     values: Values,
+    reason: Reason = "",
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
@@ -50,7 +52,7 @@ def set_variables(
         found = await existing(client, run)
         spec = await client.call("GetWfSpec", found.wf_spec_id, WfSpec)
         with sending_to(client, found.id):
-            await repairs.repair(client, found.id, await assignment(client, spec, given))
+            await repairs.repair(client, found.id, await assignment(client, spec, given), reason)
 
     ask_cluster(server, certificates, assign)
 
@@ -79,6 +81,7 @@ def rewind(
     to: To,
     compensate: Compensate = False,
     accept: Accept = None,
+    reason: Reason = "",
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
@@ -90,7 +93,7 @@ def rewind(
     action = repairs.rewinding(step_of(to), compensate, checked(accept))
 
     async def go_back(client: Client) -> None:
-        await repairs.repair(client, (await existing(client, run)).id, action)
+        await repairs.repair(client, (await existing(client, run)).id, action, reason)
 
     ask_cluster(server, certificates, go_back)
 

@@ -133,6 +133,7 @@ def _as_data(page: Page) -> dict[str, Any]:
     return {
         "run": as_dict(page.run),
         "steps": [as_dict(step) for step in page.history.node_runs[-STEPS_MAX:]],
+        "history": as_dict(page.actions),
         "dropped_steps": page.history.dropped_steps,
         "variables": {each.id.name: as_dict(each.value) for each in page.variables},
         "switches": [

@@ -94,7 +94,7 @@ def _table(found: list[SubscriptionSummary]) -> Table:
     table = Table("subscription", "kinds", waiting, "waiting since", size, "gap")
     for each in found:
         kinds = [changes.KINDS[kind] for kind in each.subscription.kinds]
-        shown = "all" if {*kinds, "gap"} == set(changes.KINDS.values()) else ", ".join(kinds)
+        shown = "all" if {*kinds, "gap"} == set(changes.KINDS.values()) - {"action"} else ", ".join(kinds)
         if only := [*each.subscription.workflows, *changes.status_names(each.subscription.statuses)]:
             shown += f" (only {', '.join(only)})"
         since, gap = moment(each.waiting_since) if each.waiting else "", "yes" if each.has_gap else ""

@@ -23,6 +23,7 @@ from konik.api.pb.queries_pb2 import (
     VariableList,
 )
 from konik.api.pb.repairs_pb2 import StepVariables
+from konik.api.pb.run_actions_pb2 import RunActionList
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
@@ -45,7 +46,7 @@ from konik.sdk.cli.values import shortened
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import FailedPrecondition, InvalidArgument, NotFound, PermissionDenied, Unimplemented
 from konik.sdk.names import TASK_OPTIONS, is_generated_variable, step_label
-from konik.sdk.resources import job_states, repairs
+from konik.sdk.resources import job_states, repairs, run_history
 from konik.sdk.resources.failures import read_sealed_compensations
 from konik.sdk.resources.searches import every_page
 
@@ -112,6 +113,7 @@ class Page:
     rescues: list[str]
     switches: list[tuple[NodeRun, StepVariables]]
     """The latest ones, each with the carried values if the cluster still has them."""
+    actions: RunActionList
     job_state: OpenCall.State = OpenCall.NONE
     """For a job whose status is RUNNING: the state of its call."""
 
@@ -152,8 +154,16 @@ async def read_page(client: Client, run: WfRun) -> Page:
         origin_step=None if origin is None else await reader.step(origin.step),
         rescues=[rescue_command(*each) for each in await find_rescues(client, history)],
         switches=[(each, await reader.carried(each)) for each in history.switches[-SWITCHES_MAX:]],
+        actions=await _read_actions(client, run),
         job_state=await job_states.call_state(client, run),
     )
+
+
+async def _read_actions(client: Client, run: WfRun) -> RunActionList:
+    try:
+        return await run_history.read(client, run.id)
+    except (NotFound, Unimplemented):  # The run was deleted meanwhile, or the node has an earlier release.
+        return RunActionList()
 
 
 def _awaits_permit(step: Step) -> bool:

@@ -8,27 +8,30 @@ from rich.markup import escape
 from konik.api.pb.enums_pb2 import COMPLETED, EXCEPTION, HALTED, RUNNING, LHStatus, TaskStatus
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.node_run_pb2 import NodeRun
+from konik.api.pb.run_actions_pb2 import RunAction
 from konik.sdk.cli.output import COLOURS
 from konik.sdk.cli.run_page.history import FAILED, as_written, is_held, is_program
 from konik.sdk.cli.run_page.page import Page
 from konik.sdk.cli.run_page.switches import past_switches, pending_switch
 from konik.sdk.cli.run_page.waits import explanation, last_error
-from konik.sdk.cli.values import moment, shown, upcoming
+from konik.sdk.cli.values import actor, moment, shown, upcoming
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.sealed_errors import opened_log
 from konik.sdk.names import TASK_PREFIX, step_label
+from konik.sdk.resources import run_history
 from konik.sdk.resources.failures import cause_of, message_of
 from konik.sdk.resources.job_states import has_expired
 
 LOG_LINES_MAX = 100
 EVENTS_MAX = 20
+ACTIONS_MAX = 100
 
 ENDED_BY_A_USER = ("aborted", "terminated")
 
 
 def sections(page: Page) -> list[list[str]]:
     """What to do next comes last, where a terminal shows it."""
-    past = (_restarts, _dropped, past_switches, _variables, _events, _log, _origin, _compensations)
+    past = (_restarts, _dropped, _history, past_switches, _variables, _events, _log, _origin, _compensations)
     return [section for write in (*past, _waits, pending_switch, _advice) if (section := write(page))]
 
 
@@ -43,6 +46,24 @@ def _dropped(page: Page) -> list[str]:
     dropped = ", ".join(f"{what}: {count:,}" for what, count in counts.items() if count)
     policy = f" The workflow keeps its latest {page.steps_kept:,} steps." if page.steps_kept else ""
     return [f"Dropped from the history: {dropped}.{policy}"] if dropped else []
+
+
+def _history(page: Page) -> list[str]:
+    """A start without a name would only repeat the page's first line."""
+    actions = page.actions.results
+    hidden = ["  It leaves out forms that you may not read."] * page.actions.has_hidden_forms
+    if len(actions) == 1 and not (actor("", actions[0].caller) or actions[0].via or hidden):
+        return []
+    return _titled("History", [escape(_action(each)) for each in actions[-ACTIONS_MAX:]], len(actions)) + hidden
+
+
+def _action(stored: RunAction) -> str:
+    action = run_history.described(stored)
+    name = actor(action.user, action.caller)
+    via = "" if action.via == "direct" else f"via {action.via.replace('_', ' ')} {action.via_id}"
+    what = " ".join(f"{action.kind} {action.detail} {name and f'by {name}'} {via}".split())
+    # A line break in a reason could pass for another action.
+    return f"  {moment(stored.time)} {what}" + (action.reason and f": {' '.join(action.reason.split())}")
 
 
 def _variables(page: Page) -> list[str]:
