@@ -105,6 +105,7 @@ if TYPE_CHECKING:
     from konik.sdk.resources.jobs import BulkJob
     from konik.sdk.resources.limits import LimitKeyStatus, LimitStatus
     from konik.sdk.resources.long_polls import Published
+    from konik.sdk.resources.matches import FoundRun, FoundRuns
     from konik.sdk.resources.migration_reports import (
         CarriedVariable,
         Finding,
@@ -154,6 +155,8 @@ __all__ = [
     "Firing",
     "FormComment",
     "FormDetails",
+    "FoundRun",
+    "FoundRuns",
     "HandlerFailed",
     "InboxPage",
     "Incident",
@@ -301,6 +304,7 @@ _NAMES_BY_MODULE = {
     "resources.jobs": "BulkJob",
     "resources.limits": "LimitKeyStatus LimitStatus",
     "resources.long_polls": "Published",
+    "resources.matches": "FoundRun FoundRuns",
     "resources.migration_reports": "CarriedVariable Finding LoopSwitch MigrationGroup MigrationReport",
     "resources.run_history": "RunAction RunHistory",
     "resources.runs": "Run",

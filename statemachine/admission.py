@@ -135,6 +135,7 @@ _FIELDS_BY_LIMIT: Final = {
         ListCallsRequest.bookmark ListFormsRequest.bookmark ListFormsRequest.user_id GetFormRequest.user_id
         ListAnswersRequest.bookmark ListAnswersRequest.user_id
         ListSchemasRequest.bookmark
+        FindRunsRequest.bookmark FindRunsRequest.text
         ListClaimsRequest.bookmark ReadStreamRequest.after StreamChunk.pieces[] StreamChunk.tags[] Header.value
     """,
     # First the data, and then the references.
@@ -181,7 +182,7 @@ _FIELDS_BY_LIMIT: Final = {
         SearchWfSpecRequest.name SearchWfSpecRequest.prefix SearchWfSpecRequest.task_def_name
         SearchWorkflowEventDefRequest.prefix SearchWorkflowMigrationPlanRequest.prefix
         SearchWorkflowMigrationPlanRequest.wf_spec_name TaskDefMetricsQueryRequest.task_def_name
-        ListSchemasRequest.prefix
+        ListSchemasRequest.prefix FindRunsRequest.wf_spec_name
     """,
     START_BYTES_MAX: "RunWfsRequest.Start.request",
     JSON_BYTES_MAX: """

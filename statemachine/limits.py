@@ -620,6 +620,12 @@ METRIC_WINDOWS_LISTED_MAX = 100
 PAGE_BYTES_MAX = 3_500_000
 """The bytes that one page may read, and therefore return. LittleHorse's clients accept at most 4 MiB."""
 
+FIND_SEEKS_MAX = 20_000
+"""Index lookups for one page of FindRuns. An indexed field without a match needs about four."""
+
+FIND_SEEKS_PER_RUN = 10
+"""What reading a WfRun by its id counts as."""
+
 PAGE_ENTRIES_MIN = 500
 """Index entries that a page reads even if it is overdue. They are adjacent on disk."""
 

@@ -489,6 +489,7 @@ class Cluster:
         self._work()
         return answer
 
+    find = _call(Client.find)
     queues = _call(Client.queues)
     pause_queue = _call(Client.pause_queue)
     resume_queue = _command(Client.resume_queue)

@@ -29,6 +29,7 @@ COMMANDS: Final = {
     "answer": "forms:answer",
     "assign": "forms:assign",
     "list": "runs:list_runs",
+    "find": "runs:find_runs",
     "tail": "runs:tail",
     "steps": "steps:steps",
     "events": "outcomes:events",

@@ -24,7 +24,7 @@ GROUPS: Final = {
     "Control runs": "pause, resume, terminate, rerun, delete, schedule, limit",
     "Send to runs": "interrupt, request, form, assign",
     "Repair runs": "set, rewind, fail, bulk",
-    "Inspect runs": "queue, variables, events, steps, tail, record, audit",
+    "Inspect runs": "find, queue, variables, events, steps, tail, record, audit",
     "Change code": "migrate, rollback, undeploy, graph, schema",
     "Manage data": "subscription, export, objects, retention, compact",
     "Set up nodes": "init, certs, check, server, administrator, role, bench, version",

@@ -66,6 +66,7 @@ from konik.sdk.resources.definitions import missing_masks, task_def_differences,
 from konik.sdk.resources.jobs import BulkJob
 from konik.sdk.resources.limits import LimitKeyStatus, LimitStatus
 from konik.sdk.resources.machine_version import require_types, require_version
+from konik.sdk.resources.matches import FoundRuns, find_runs
 from konik.sdk.resources.migration_reports import MigrationReport
 from konik.sdk.resources.repairs import Step
 from konik.sdk.resources.runs import Run
@@ -479,6 +480,13 @@ class Client(Connection):
         request = search_request(typed.name, **filters)
         returns = typed.returns
         return (Run(self, id, returns, typed) async for id in matching_ids(self, request))
+
+    async def find(self, text: str, *, workflow: Runnable[Any] | None = None, limit: int = 20) -> FoundRuns:
+        """Finds runs and jobs by the start of an id, a searchable input or a searchable variable.
+
+        Letter case, accents and white space are ignored. Equal values come first, and the latest run of each.
+        """
+        return await find_runs(self, text, "" if workflow is None else standalone.typed(workflow).name, limit)
 
     @overload
     def run(self, workflow: Runnable[Coroutine[Any, Any, R]], id: str | UUID) -> "Run[R]": ...

@@ -119,6 +119,7 @@ class SyncClient:
         return cast(list[WfSpec] | MigrationReport, self.wait_for(client.deploy(*args, **kwargs)))
 
     migrate = _of_client(Client.migrate)
+    find = _of_client(Client.find)
     delete_runs = _of_client(Client.delete_runs)
     bulk_jobs = _of_client(Client.bulk_jobs)
     cancel_bulk_job = _of_client(Client.cancel_bulk_job)

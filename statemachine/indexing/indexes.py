@@ -157,6 +157,11 @@ def wf_runs_of_parent(tenant: str, parent: WfRunId) -> bytes:
     return under(tenant, _WF_RUN_BY_PARENT, keys.wf_run_text(parent))
 
 
+def all_inputs(tenant: str) -> bytes:
+    """The common prefix of `wf_runs_with_input`."""
+    return keys.INDEX + keys.text(tenant) + _WF_RUN_BY_INPUT
+
+
 def wf_runs_with_input(tenant: str, wf_spec: str, path: str, text: str) -> bytes:
     """WfRuns that were started with this value at this path of their inputs."""
     return _wf_runs_with_path(tenant, wf_spec, path) + bounded_text(text, keys.rare_text)
@@ -179,6 +184,11 @@ def all_node_runs(tenant: str) -> bytes:
 def node_runs(tenant: str, external_event_def: str, status: int | None = None) -> bytes:
     """NodeRuns that wait, or waited, for an ExternalEvent."""
     return under(tenant, _NODE_RUN, external_event_def) + optional(status)
+
+
+def all_variables(tenant: str) -> bytes:
+    """The common prefix of `variables`."""
+    return keys.INDEX + keys.text(tenant) + _VARIABLE
 
 
 def variables(

@@ -19,6 +19,7 @@ from konik.api.pb.queries_pb2 import Count, CountNodeRunRequest, CountTaskRunReq
 from konik.api.pb.security_pb2 import ACL_TASK, ACL_WORKFLOW, READ, Principal, ServerACLs
 from konik.api.pb.shares_pb2 import TaskTime
 from konik.api.pb.version_pb2 import LittleHorseVersion
+from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import version
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
@@ -52,23 +53,27 @@ def list_runs(reader: Reader, request: SearchWfRunRequest) -> RunList:
     """Lists summaries of WfRuns, with the order and the errors of `SearchWfRun`."""
     request.limit = min(limit_of(request), RUNS_LISTED_MAX)
 
-    def summary(id: WfRunId) -> RunSummary:
+    def show(id: WfRunId) -> RunSummary:
         wf_run = reader.load(WF_RUNS, wf_run_key(reader.tenant, id))
         assert wf_run is not None, "a search has found a WfRun that is not there"
-        run = RunSummary(id=id, wf_spec_id=wf_run.wf_spec_id, status=wf_run.status, start_time=wf_run.start_time)
-        if wf_run.HasField("end_time"):
-            run.end_time.CopyFrom(wf_run.end_time)
-        if wf_run.thread_runs and wf_run.thread_runs[0].HasField("error_message"):
-            run.error_message = wf_run.thread_runs[0].error_message
-        run.steps.extend(current_steps(reader, wf_run))
-        run.inputs.extend(arguments.listed(reader, wf_run))
-        run.call_state = max(calls.states_of(reader, wf_run), default=run.call_state)
-        run.failure_name = wf_run.failure.failure_name
-        if wf_run.is_delayed and not wf_run.HasField("end_time"):
-            run.delayed_until.CopyFrom(wf_run.delayed_until)
-        return run
+        return summary(reader, wf_run)
 
-    return find(reader, request, RunList(), summary)
+    return find(reader, request, RunList(), show)
+
+
+def summary(reader: Reader, wf_run: WfRun) -> RunSummary:
+    run = RunSummary(id=wf_run.id, wf_spec_id=wf_run.wf_spec_id, status=wf_run.status, start_time=wf_run.start_time)
+    if wf_run.HasField("end_time"):
+        run.end_time.CopyFrom(wf_run.end_time)
+    if wf_run.thread_runs and wf_run.thread_runs[0].HasField("error_message"):
+        run.error_message = wf_run.thread_runs[0].error_message
+    run.steps.extend(current_steps(reader, wf_run))
+    run.inputs.extend(arguments.listed(reader, wf_run))
+    run.call_state = max(calls.states_of(reader, wf_run), default=run.call_state)
+    run.failure_name = wf_run.failure.failure_name
+    if wf_run.is_delayed and not wf_run.HasField("end_time"):
+        run.delayed_until.CopyFrom(wf_run.delayed_until)
+    return run
 
 
 @query("ListSchedules", ListSchedulesRequest, (ACL_WORKFLOW, READ), "wf_spec_name")

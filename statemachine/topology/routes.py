@@ -189,7 +189,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
     # Indexes, counts, metric windows and task queues, which each partition keeps for its own objects.
     _always(ALL): """
         SearchVariable SearchNodeRun SearchTaskRun SearchUserTaskRun SearchScheduledWfRun ListSchedules
-        ListRetentionChanges ListForms ListAnswers
+        FindRuns ListRetentionChanges ListForms ListAnswers
         SearchExternalEvent SearchWorkflowEvent SearchCorrelatedEvent ListIncidents ListIncidentRuns
         CountNodeRun CountTaskRun CountSteps CountRecentRuns ListTaskQueues ListCalls GetTaskTimes GetStepTimes
         ListWfMetrics ListTaskMetrics GetMetricWindow SearchWfMetricWindow

@@ -240,6 +240,7 @@ def world():
         ("ConvertInputs", {"wf_spec_name": "python"}),
         ("GetOutcome", {"wf_run_id": PYTHON_RUN}),
         ("ListSchemas", {}),
+        ("FindRuns", {"text": "a"}),
         ("GetWorkflowSchema", {"name": "python"}),
         ("AssignUserTaskRun", form),
         ("GetForm", form),

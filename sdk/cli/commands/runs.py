@@ -13,7 +13,7 @@ from rich.text import Text
 from konik.api.pb.calls_pb2 import OpenCall
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, RUNNING, LHStatus
 from konik.api.pb.incidents_pb2 import CurrentStep
-from konik.api.pb.overview_pb2 import RunSummary
+from konik.api.pb.overview_pb2 import RunMatch, RunMatchList, RunSummary
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.cli.errors import UsageError
@@ -36,6 +36,7 @@ from konik.sdk.cli.values import moment, shortened, took
 from konik.sdk.errors import NotFound
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.names import TASK_PREFIX
+from konik.sdk.resources.matches import best_matches
 from konik.sdk.resources.searches import STATES, every_page, search_request
 from konik.sdk.transport.connection import Connection
 
@@ -131,6 +132,47 @@ def _print(
         watch(time.sleep, table)
     else:
         print_all(output, [] if output is Format.TABLE else ask(in_full), table)
+
+
+def find_runs(
+    text: Annotated[list[str], typer.Argument(metavar="TEXT…", help="The start of a name, an address or an id.")],
+    workflow: Annotated[str | None, typer.Option(help="Only runs of this workflow or task.")] = None,
+    limit: Annotated[int, typer.Option(min=1, help="The maximum number of runs.")] = 20,
+    output: Output = Format.TABLE,
+    as_json: Annotated[bool, typer.Option("--json", help="The same as --output json.")] = False,
+    server: Server = None,
+    certificates: Certificates = None,
+) -> None:
+    """Find runs and jobs by an id, a searchable input or a searchable variable: `konik find ada okafor`."""
+
+    async def search(client: Connection) -> RunMatchList:
+        return await best_matches(client, " ".join(text), await spec_name(client, workflow), limit)
+
+    found = ask_api(server, certificates, search)
+    if matches := found.results[:limit]:
+        print_all(Format.JSON if as_json else output, map(as_dict, matches), lambda: _matches(matches))
+    elif not found.incomplete:
+        typer.echo("No id, searchable input or searchable variable starts with this text.", err=True)
+    if len(found.results) > limit:
+        typer.echo("More runs match. Give more text, or raise --limit.", err=True)
+    if found.incomplete:
+        typer.echo("Some runs were not searched. Give more text, or --workflow.", err=True)
+
+
+def _matches(matches: list[RunMatch]) -> Table:
+    names = "run", "workflow", "status", "started", "matched", "step or cause"
+    table = Table(*(Column(name, overflow="fold") for name in names))
+    for each in matches:
+        run = each.run
+        table.add_row(
+            Text(wf_run_id_text(run.id)),
+            run.wf_spec_id.name,
+            coloured(LHStatus.Name(run.status)),
+            moment(run.start_time),
+            Text("id" if each.source == RunMatch.ID else f"{each.field}={each.value}".replace("\n", " ")),
+            Text(shortened(_current(run))),
+        )
+    return table
 
 
 def tail(

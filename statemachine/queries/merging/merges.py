@@ -11,7 +11,7 @@ from konik.api.pb.calls_pb2 import OpenCallList
 from konik.api.pb.forms_pb2 import AnswerList
 from konik.api.pb.incidents_pb2 import IncidentRunList
 from konik.api.pb.limits_pb2 import LimitKeyList, LimitList
-from konik.api.pb.overview_pb2 import RunList, ScheduleList
+from konik.api.pb.overview_pb2 import RunList, RunMatchList, ScheduleList
 from konik.api.pb.retention_pb2 import RetentionChangeList
 from konik.api.pb.shares_pb2 import Share
 from konik.statemachine.context import Reader
@@ -31,6 +31,7 @@ MERGES: Final[Mapping[str, Merge]] = MappingProxyType(
     {
         "SearchWfRun": paged(queries.WfRunIdList),
         "ListRuns": paged(RunList),
+        "FindRuns": paged(RunMatchList),
         "SearchVariable": paged(queries.VariableIdList),
         "SearchTaskRun": paged(queries.TaskRunIdList),
         "SearchNodeRun": paged(queries.NodeRunIdList),

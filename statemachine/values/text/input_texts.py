@@ -53,6 +53,16 @@ def _readable(value: VariableValue) -> Json:
     return scalar(value)
 
 
+def strings(value: VariableValue) -> Iterator[str]:
+    """Yields the strings in a value, except those in masked fields."""
+    pending = [json_text.document(value) if value.HasField("json_arr") else _readable(value)]
+    while pending:
+        if isinstance(part := pending.pop(), str):
+            yield part
+        elif isinstance(part, dict | list):
+            pending += part.values() if isinstance(part, dict) else part
+
+
 def scalar(value: VariableValue) -> Scalar | None:
     """Returns the content of a STR, INT, DOUBLE or BOOL, and None for any other value."""
     case = value.WhichOneof("value")

@@ -17,7 +17,7 @@ READERS = {
     "AwaitWfRun AwaitReply AwaitWorkflowEvents CountSteps CountRecentRuns ListIncidents ListIncidentRuns "
     "CountNodeRun GetBulkJob GetStepTimes "
     "CancelBulkJob SearchBulkJob ListWfMetrics ListTaskMetrics GetMetricWindow SearchWfMetricWindow "
-    "GetTaskDefMetricsWindow GetWfSpecMetricsWindow ListRuns ListSchedules PreviewMigration GetVariablesAtStep "
+    "FindRuns GetTaskDefMetricsWindow GetWfSpecMetricsWindow ListRuns ListSchedules PreviewMigration GetVariablesAtStep "
     "ListLimits ListLimitKeys GetLimitKey ListClaims ListSubscriptions AwaitChanges ReadStream GetStreamAddress",
     "ACL_TASK": "GetTaskDef ListTaskRuns SearchTaskRun GetCheckpoint PollTask CountTaskRun GetTaskTimes ListCalls",
     "ACL_TASK_WORKER_GROUP": "GetTaskWorkerGroup ListTaskQueues",

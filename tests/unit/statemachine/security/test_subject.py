@@ -221,6 +221,7 @@ OF_MANY_NAMES: dict[str, dict[str, Any]] = {
     "SearchExternalEventDef": {"prefix": "paid"},
     "SearchWorkflowEventDef": {"prefix": "shipped"},
     "SearchNodeRun": {},
+    "FindRuns": {"text": "ada"},
     "ListForms": {},
     "ListAnswers": {},
     "ListTaskQueues": {},

@@ -1,0 +1,240 @@
+"""FindRuns, which searches the ids, indexed inputs and searchable variables of all WfSpecs at once.
+
+It merges a skip scan of the table of runs with one of each indexed field. Its cost therefore depends on the number of
+fields and on the size of the page. A match has the same sort key in every partition: its rank, its value unless that
+equals the text, its time and id in reverse order, and a digest of its field.
+"""
+
+import heapq
+from collections.abc import Iterator
+from hashlib import blake2b
+from itertools import chain
+from typing import Final, NamedTuple
+
+from konik.api.pb.ids_pb2 import VariableId, WfRunId
+from konik.api.pb.overview_pb2 import FindRunsRequest, RunMatch, RunMatchList
+from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.statemachine import limits
+from konik.statemachine.context import Reader
+from konik.statemachine.indexing import indexes
+from konik.statemachine.indexing.index_keys import bounded_text, version
+from konik.statemachine.queries.overview import summary
+from konik.statemachine.queries.shared.pagination import Pair, ShareReader, everything, fill, limit_of
+from konik.statemachine.queries.shared.skip_scans import AFTER, folded, is_whole, matching
+from konik.statemachine.registry import Traits, query
+from konik.statemachine.rejection import invalid
+from konik.statemachine.runs.indexed_inputs import shortened
+from konik.statemachine.security import carriers
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import RUN_INPUTS, VARIABLES, WF_RUNS, variable_key, wf_run_key
+from konik.statemachine.values.text import input_texts
+from konik.statemachine.values.text.render import index_text
+
+_EQUAL_ID, _EQUAL_VALUE, _LONGER_VALUE, _LONGER_ID = b"1", b"2", b"3", b"4"
+_REVERSED: Final = bytes(reversed(range(256)))
+_TIME_BYTES, _VERSION_BYTES = len(keys.long(0)), len(version(0, 0))
+
+
+@query("FindRuns", FindRunsRequest, (ACL_WORKFLOW, READ), traits=Traits(filters_names=True))
+def find_runs(reader: Reader, request: FindRunsRequest) -> RunMatchList:
+    """Raises INVALID_ARGUMENT for a blank text, and PERMISSION_DENIED for a WfSpec that the caller may not read."""
+    if not folded(request.text):
+        raise invalid("the text to find is blank; give the start of a name, an address or an id")
+    if reader.last_first:
+        raise invalid("FindRuns cannot be reversed; use the default order")
+    if request.wf_spec_name:
+        reader.require((ACL_WORKFLOW, READ), request.wf_spec_name)
+    request.limit = min(limit_of(request), limits.RUNS_LISTED_MAX)
+    search = _Search(reader, request)
+    return fill(reader, request, search.page, everything(search.prefix), scan=search.scan, pick=lambda row: row or None)
+
+
+class _Field(NamedTuple):
+    """An input or a variable of one WfSpec. `prefix` is that of its index entries, and ends in `name`."""
+
+    source: RunMatch.Source
+    prefix: bytes
+    name: bytes
+
+
+class _Entry(NamedTuple):
+    """An index entry. `part` is the value as its key has it, and `id` is a serialised WfRunId or VariableId."""
+
+    sort_key: bytes
+    field: _Field
+    part: bytes
+    id: bytes
+
+
+class _Exhausted(Exception):
+    """The page has reached its limit of work."""
+
+
+class _Search:
+    """One page of a search. Its sort keys become bookmarks, so they must come from runs that the caller may read."""
+
+    def __init__(self, reader: Reader, request: FindRunsRequest) -> None:
+        self._reader, self._wf_spec = reader, request.wf_spec_name
+        self._text, self._wanted = request.text.strip(), folded(request.text)
+        self._reads_all = not self._wf_spec and reader.allows((ACL_WORKFLOW, READ), "")
+        self._seeks = 0
+        self.page = RunMatchList()
+        self.prefix = b"?" + _digest(self._text.encode())
+        self._start = request.bookmark[len(self.prefix) :]
+
+    def scan(self, start: bytes, stop: bytes) -> Iterator[Pair]:
+        """Yields each serialised RunMatch with its sort key. It is empty for a candidate that does not match."""
+        key = None
+        try:
+            for key, match in chain(self._ids(_EQUAL_ID), self._values(), self._ids(_LONGER_ID)):
+                yield self.prefix + key, b"" if match is None else match.SerializeToString()
+        except _Exhausted:
+            if key is None:
+                self.page.incomplete = True
+            else:
+                page = self._reader.share if isinstance(self._reader, ShareReader) else self.page
+                page.bookmark = self.prefix + key + b"\0"
+
+    def _ids(self, rank: bytes) -> Iterator[tuple[bytes, RunMatch | None]]:
+        table = keys.WF_RUN + keys.text(self._reader.tenant)
+        for part in self._parts(table, rank, keys.rare_text(self._text)):
+            if rank + part < self._start:
+                continue
+            self._spend(limits.FIND_SEEKS_PER_RUN)
+            wf_run = self._reader.load(WF_RUNS, table + part + keys.PART_WF_RUN)  # An id can have only events.
+            if wf_run is not None and self._covers(wf_run.wf_spec_id.name):
+                yield rank + part, self._match(wf_run, RunMatch.ID, "", keys.wf_run_text(wf_run.id))
+
+    def _values(self) -> Iterator[tuple[bytes, RunMatch | None]]:
+        scans, verbatim = [], _indexed(self._text)
+        for field in self._fields() if self._start < _LONGER_ID else ():
+            if self._seeks > limits.FIND_SEEKS_MAX * 3 // 4:  # The rest is left for reading the matches.
+                self.page.incomplete = True
+                break
+            entries = self._entries(field, verbatim)
+            if first := next(entries, None):
+                scans.append(chain([first], entries))
+        for entry in heapq.merge(*scans):
+            wf_run, match = self._run_of(entry.field.source, entry.id), None
+            if wf_run is not None and self._covers(wf_run.wf_spec_id.name):
+                value = self._text if entry.part == verbatim else self._value_of(entry)
+                match = self._match(wf_run, entry.field.source, keys.shown(entry.field.name).replace("_$", ""), value)
+            yield entry.sort_key, match
+
+    def _fields(self) -> Iterator[_Field]:
+        """Yields the fields that have index entries, including those of old and deleted versions."""
+        for source, of_tenant in ((RunMatch.INPUT, indexes.all_inputs), (RunMatch.VARIABLE, indexes.all_variables)):
+            index, start, covered = of_tenant(self._reader.tenant), b"", b""
+            while (found := self._seek(index, start)) is not None:
+                wf_spec, name = (each + b"\0" for each in found[0][len(index) :].split(b"\0", 2)[:2])
+                if self._reads_all or wf_spec == covered or self._covers(self._name_of(wf_spec, source, found[1])):
+                    yield _Field(source, index + wf_spec + name, name)
+                    start, covered = wf_spec + name + AFTER, wf_spec
+                else:
+                    start = wf_spec + AFTER
+
+    def _entries(self, field: _Field, verbatim: bytes) -> Iterator[_Entry]:
+        """Yields a field's candidates in the order of their sort keys."""
+        if (first := next(matching(self._seek, field.prefix, self._wanted), None)) is None:
+            return
+        equal = self._parts(field.prefix, _EQUAL_VALUE, verbatim, first)
+        yield from heapq.merge(*(self._of_value(field, part, _EQUAL_VALUE) for part in equal))
+        for part in self._parts(field.prefix, _LONGER_VALUE, verbatim, first):
+            yield from self._of_value(field, part, _LONGER_VALUE + part)
+
+    def _parts(self, prefix: bytes, rank: bytes, verbatim: bytes, first: bytes = b"") -> Iterator[bytes]:
+        """Yields the strings of a rank, in order. A long one counts as equal only if it is `verbatim`, the text."""
+        if rank < self._start[:1]:
+            return
+        if rank in (_EQUAL_ID, _EQUAL_VALUE):
+            equal = list(matching(self._seek, prefix, self._wanted, first, equal=True))
+            yield from equal if is_whole(verbatim) else sorted([*equal, verbatim])
+            return
+        start = _string_in(self._start[1:]) if self._start.startswith(rank) else first
+        for part in matching(self._seek, prefix, self._wanted, start):
+            if part != verbatim and not (is_whole(part) and folded(part.decode()) == self._wanted):
+                yield part
+
+    def _of_value(self, field: _Field, part: bytes, head: bytes) -> Iterator[_Entry]:
+        """Returns the entries of one value, newest first. Their sort keys start with `head`."""
+        prefix = field.prefix + part
+        if field.source == RunMatch.INPUT:
+            return self._of_group(field, part, head, prefix)
+        versions, start = [], b""
+        while (found := self._seek(prefix, start)) is not None:
+            number = found[0][len(prefix) :][:_VERSION_BYTES]
+            versions.append(self._of_group(field, part, head, prefix + number))
+            start = number + AFTER
+        return iter(heapq.merge(*versions))
+
+    def _of_group(self, field: _Field, part: bytes, head: bytes, group: bytes) -> Iterator[_Entry]:
+        stop, digest = group + AFTER, _digest(field.prefix + part)
+        if self._start.startswith(head):
+            last = self._start[len(head) :].translate(_REVERSED)
+            stop = group + last[:_TIME_BYTES] + _string_in(last[_TIME_BYTES:]) + b"\1"
+        # Each entry is a scan of its own, because the merge would otherwise keep thousands of cursors open.
+        while (found := next(self._reader.scan_back(group, stop), None)) is not None:
+            self._spend(1)
+            stop, id = found
+            if (sort_key := head + stop[len(group) :].translate(_REVERSED) + digest) >= self._start:
+                yield _Entry(sort_key, field, part, id)
+
+    def _value_of(self, entry: _Entry) -> str:
+        """Returns the value behind a key. Of a long input that the run has reassigned, only the start is left."""
+        if is_whole(entry.part):
+            return keys.shown(entry.part)
+        reader, recorded = self._reader, []
+        if entry.field.source == RunMatch.VARIABLE:
+            id = VariableId.FromString(entry.id)
+        else:
+            name = input_texts.variable_of(keys.shown(entry.field.name))
+            id = VariableId(wf_run_id=WfRunId.FromString(entry.id), name=name)
+            if stored := reader.load(RUN_INPUTS, keys.wf_run(reader.tenant, id.wf_run_id) + keys.PART_INPUTS):
+                recorded = [x.text for x in stored.inputs if bounded_text(x.text, keys.rare_text) == entry.part]
+        variable = reader.load(VARIABLES, variable_key(reader.tenant, id))
+        strings = () if variable is None or variable.masked else input_texts.strings(variable.value)
+        current = (each for each in strings if _indexed(each) == entry.part)
+        return next(chain(current, recorded), keys.shown(entry.part))
+
+    def _match(self, wf_run: WfRun, source: RunMatch.Source, field: str, value: str) -> RunMatch | None:
+        if not folded(value).startswith(self._wanted):
+            return None
+        return RunMatch(run=summary(self._reader, wf_run), source=source, field=field, value=shortened(value))
+
+    def _run_of(self, source: RunMatch.Source, raw: bytes) -> WfRun | None:
+        """Returns the run of an index entry, or None if it is being deleted."""
+        id = VariableId.FromString(raw).wf_run_id if source == RunMatch.VARIABLE else WfRunId.FromString(raw)
+        return self._reader.load(WF_RUNS, wf_run_key(self._reader.tenant, id))
+
+    def _name_of(self, wf_spec: bytes, source: RunMatch.Source, raw: bytes) -> str:
+        wf_run = None if is_whole(wf_spec) else self._run_of(source, raw)
+        return keys.shown(wf_spec) if wf_run is None else wf_run.wf_spec_id.name
+
+    def _covers(self, wf_spec: str) -> bool:
+        if self._wf_spec:
+            return self._wf_spec in (wf_spec, carriers.of_wf_spec(self._reader.txn, self._reader.tenant, wf_spec))
+        return self._reads_all or self._reader.allows((ACL_WORKFLOW, READ), wf_spec)
+
+    def _seek(self, prefix: bytes, start: bytes) -> Pair | None:
+        self._spend(1)
+        return self._reader.first(prefix + start, prefix + AFTER)
+
+    def _spend(self, seeks: int) -> None:
+        self._seeks += seeks
+        if self._seeks > limits.FIND_SEEKS_MAX or self._reader.loaded_bytes > limits.PAGE_BYTES_MAX:
+            raise _Exhausted
+
+
+def _indexed(value: str) -> bytes:
+    return bounded_text(index_text(VariableValue(str=value)), keys.rare_text)
+
+
+def _string_in(bookmark: bytes) -> bytes:
+    """Returns the string at the start of a bookmark's rest. Escaping at most doubles a string of a key."""
+    return bookmark.partition(b"\0")[0][: 2 * keys.TEXT_BYTES_MAX]
+
+
+def _digest(content: bytes) -> bytes:
+    return blake2b(content, digest_size=8).digest()
