@@ -15,9 +15,9 @@ READERS = {
     "SearchWfRun SearchNodeRun SearchVariable SearchWfSpec SearchTaskDef RegisterTaskWorker "
     "GetRetention ListRetentionChanges GetWorkflowSchema GetOutcome "
     "AwaitWfRun AwaitReply AwaitWorkflowEvents CountSteps CountRecentRuns ListIncidents ListIncidentRuns "
-    "CountNodeRun GetBulkJob GetStepTimes "
+    "CountNodeRun GetBulkJob FindRuns GetStepTimes "
     "CancelBulkJob SearchBulkJob ListWfMetrics ListTaskMetrics GetMetricWindow SearchWfMetricWindow "
-    "FindRuns GetTaskDefMetricsWindow GetWfSpecMetricsWindow ListRuns ListSchedules PreviewMigration GetVariablesAtStep "
+    "GetTaskDefMetricsWindow GetWfSpecMetricsWindow ListRuns ListSchedules PreviewMigration GetVariablesAtStep "
     "ListLimits ListLimitKeys GetLimitKey ListClaims ListSubscriptions AwaitChanges ReadStream GetStreamAddress",
     "ACL_TASK": "GetTaskDef ListTaskRuns SearchTaskRun GetCheckpoint PollTask CountTaskRun GetTaskTimes ListCalls",
     "ACL_TASK_WORKER_GROUP": "GetTaskWorkerGroup ListTaskQueues",
