@@ -7,6 +7,20 @@ TESTS = "workflows/test_inbox.py::"
 
 MUTANTS = (
     Mutant(
+        "the list of answers has only readable forms",
+        "konik.statemachine.queries.answers",
+        " if reader.allows(_READ, name)]",
+        "]",
+        "workflows/test_answers.py::test_a_caller_gets_only_the_forms_that_it_may_read",
+    ),
+    Mutant(
+        "VIEW admits no poll",
+        "konik.statemachine.execution.calls",
+        "        if registered.kind is Kind.QUERY:\n            alternatives",
+        "        if registered.kind is not Kind.COMMAND:\n            alternatives",
+        "security/test_people.py::test_a_viewer_is_admitted_to_each_query_that_reads_and_to_no_command_or_stream",
+    ),
+    Mutant(
         "a person lists only their own groups",
         QUERIES,
         "is_own = is_member and ",

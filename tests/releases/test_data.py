@@ -45,6 +45,7 @@ def assert_inbox_has_the_open_forms(api, commit):
         assert listed or commit not in SINCE_0_2
         assert sorted(each.id for each in listed) == sorted(each.id for each in client.forms())
         assert all(client.form(each.id).schema["properties"] for each in listed)
+        assert all(each.workflow and each.answered >= each.created for each in client.answers(limit=1_000).forms)
 
 
 def corrected(commit, outcomes):

@@ -2,15 +2,15 @@
 
 import pytest
 
-from konik.api.pb.security_pb2 import ServerACLs
+from konik.api.pb.security_pb2 import READ, ServerACLs
 from konik.cluster.peers import frames
 from konik.sdk import ask, workflow
 from konik.sdk.admin.roles import ROLES
 from konik.statemachine import limits
 from konik.statemachine.entry import Accepted, ClientId
 from konik.statemachine.registry import METHODS, Kind
-from konik.statemachine.rejection import Code
-from konik.statemachine.security import audit
+from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.security import access, audit
 from konik.statemachine.security.identity import CallerIdentity, unpack
 from konik.testing import Cluster
 from konik.testing.engine import Engine
@@ -212,3 +212,18 @@ def test_before_version_6_the_log_has_only_the_name_and_nothing_new_can_be_grant
 def test_no_two_roles_share_an_acl():
     every = [acl.SerializeToString() for role in ROLES.values() for acl in role.acls.acls]
     assert len(set(every)) == len(every)
+
+
+@pytest.mark.parametrize("role", ["support", "auditor"])
+def test_a_viewer_is_admitted_to_each_query_that_reads_and_to_no_command_or_stream(call, role):
+    for name, method in METHODS.items():
+        if method.permission is None:
+            continue
+        resource, action = method.permission
+        if method.kind is Kind.QUERY and action == READ and resource not in access.CLUSTER_SCOPED:
+            call.engine.machine.authorise(name, "default", login("sam", role).pack(), None)
+        else:
+            with pytest.raises(Rejection) as refused:
+                call.engine.machine.authorise(name, "default", login("sam", role).pack(), None)
+            assert refused.value.code is Code.PERMISSION_DENIED, name
+    assert call.engine.machine.query("ListTaskQueues", "default", login("sam", role).pack(), b"").code is Code.OK

@@ -248,7 +248,7 @@ def test_earlier_forms_are_listed_at_every_moment_of_an_upgrade(monkeypatch):
     cluster.claim_form(ids["e"], user="carol")
     cluster.start(dated.options(id="urgent"))
     seen = []
-    for _ in range(20):
+    for _ in range(40):
         seen.append(runs(cluster))
         assert (runs(cluster, "answered", user="carol"), runs(cluster, "mine", user="carol")) == ("a", "e")
         cluster.engine.wait(limits.BACKGROUND_PAUSE_MS / 1000)

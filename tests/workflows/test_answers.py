@@ -1,0 +1,188 @@
+"""The auditor's list of answered forms, and its export."""
+
+import csv
+import io
+import json
+from dataclasses import asdict, dataclass, replace
+from datetime import UTC, datetime, timedelta
+from itertools import product
+from typing import Annotated
+
+import pytest
+
+from konik.api.inputs.escapes import CONTROL
+from konik.api.pb.forms_pb2 import AnswerList, ListAnswersRequest
+from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.internal_pb2 import RaiseVersion
+from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
+from konik.sdk import PermissionDenied, Var, ask, workflow
+from konik.sdk.cli.commands import answers as commands
+from konik.sdk.client import answers
+from konik.statemachine import limits, version
+from konik.statemachine.indexing import index_keys, indexes
+from konik.statemachine.machine import Machine
+from konik.statemachine.queries.answer_lines import cell
+from konik.statemachine.storage import keys, tables
+from konik.testing import Cluster
+from tests.unit.sdk.cli.terminal import connect, konik
+from tests.workflows.test_inbox import TERMS, Vote, agree, bank, dated, grant, login, undated, vote
+
+TITLE = '=1+1 "Zoë"\x1b[2J'
+GIVEN = (
+    ("a", undated, (), "Ada", "Ada"),
+    ("b", dated, (), "ada", "portal"),
+    ("c", agree, (TERMS,), "Strauß", "portal"),
+    ("d", undated, (), "adam", "adam"),
+    ("007", vote, (TITLE, 1, "credit", None), "bob", "ada"),
+)
+
+
+@dataclass
+class Login:
+    is_valid: bool
+    pin: Annotated[str, Var(masked=True)]
+
+
+@workflow
+def verify() -> bool:
+    given = ask(Login, group="credit", show=Login(True, "1111"), initial=Login(False, "2222"))
+    return given.is_valid
+
+
+def runs(cluster, **filters):
+    pages = [cluster.answers(limit=2, **filters)]
+    while pages[-1].next:
+        pages.append(cluster.answers(limit=2, after=pages[-1].next, **filters))
+    return [each.run for page in pages for each in page.forms]
+
+
+def is_indexed(cluster):
+    entries = cluster.engine.view.scan(keys.INDEX, keys.after(keys.INDEX))
+    return indexes.ANSWERS in {index_keys.letter(key) for key, _ in entries}
+
+
+@pytest.fixture(scope="module")
+def office():
+    """The forms open in the reverse order of their answers, and one stays open."""
+    cluster = bank(undated, dated, agree, vote)
+    cluster.start(undated)
+    ids = {id: cluster.forms(cluster.start(of.options(id=id), *inputs))[0].id for id, of, inputs, *_ in GIVEN[::-1]}
+    for id, of, _, user, caller in GIVEN:
+        cluster.skip(timedelta(minutes=1))
+        with cluster.called_by(caller):
+            cluster.answer(replace(TERMS, remark="a\nb") if of is agree else Vote(True), user, id=ids[id])
+    return cluster
+
+
+def test_every_combination_of_filters_selects_its_answers(office):
+    times = {each.run: each.answered for each in office.answers().forms}
+    tick, least, most = timedelta(microseconds=1), datetime.min.replace(tzinfo=UTC), datetime.max.replace(tzinfo=UTC)
+    periods = (None, None), (least, most), (times["b"], times["d"]), (times["b"] + tick, times["d"] + tick)
+    users = None, " ADA ", "Portal", "STRAUSS", " "
+    for (since, until), user, name in product(periods, users, (None, "undated", "dated", "unknown")):
+        assert runs(office, since=since, until=until, user=user, workflow=name) == [
+            id
+            for id, of, _, *people in reversed(GIVEN)
+            if (since or least) <= times[id] < (until or most) and name in (None, of.name)
+            if user is None or user.strip().casefold() in map(str.casefold, people)
+        ]
+
+
+def test_a_filter_reads_no_other_answer(office):
+    for filters in ({"user_id": "adam"}, {"wf_spec_name": "agree"}):
+        page = office.engine.get("ListAnswers", ListAnswersRequest(limit=1, **filters), AnswerList)
+        assert len(page.results) == 1 and not page.HasField("bookmark")
+
+
+def test_an_answer_has_what_was_shown_proposed_and_answered(office):
+    (found,) = office.answers(workflow="agree").forms
+    details = asdict(office.form(found.id)) | {"workflow": "agree"}
+    assert asdict(found) == {name: details[name] for name in asdict(found)}
+    assert (found.shown, found.initial["remark"], found.values["remark"]) == ({"price": "1"}, None, "a\nb")
+
+
+def test_a_caller_gets_only_the_forms_that_it_may_read(office):
+    grant(office, "nora", ("VIEW", "terms"), ("ANSWER", ""))
+    with office.called_by("nora"):
+        assert (runs(office), runs(office, user="ada"), office.answers(limit=1).next) == (["c"], [], None)
+    with login(office, "ada"), pytest.raises(PermissionDenied):
+        office.answers()
+
+
+@pytest.mark.filterwarnings("ignore:.*can read the masked data")
+@pytest.mark.parametrize(("lacking", "is_valid"), [("", True), ("notes", True), ("notes masks", "*****")])
+def test_masked_fields_stay_masked_also_in_the_modules_of_earlier_releases(lacking, is_valid):
+    cluster = Cluster(verify)
+    cluster.answer(Login(True, "3333"), "ada", id=cluster.forms(cluster.start(verify))[0].id)
+    ((key, raw),) = cluster.engine.view.scan(keys.WF_SPEC, keys.after(keys.WF_SPEC))
+    spec = tables.WF_SPECS.parse(raw)
+    spec.module = json.dumps({name: x for name, x in json.loads(spec.module).items() if name not in lacking.split()})
+    cluster.engine.view.put(key, spec.SerializeToString())
+    cluster.engine.machine = Machine(cluster.engine.view, print)  # It has cached no plan.
+    (found,) = cluster.answers().forms
+    assert {each["pin"] for each in (found.shown, found.initial, found.values)} == {"*****"}
+    assert found.values["is_valid"] == is_valid
+
+
+def test_earlier_answers_are_found_after_an_upgrade_and_leave_with_their_runs():
+    cluster = Cluster()
+    cluster.engine.view.put(version.KEY, keys.number(5))
+    cluster.deploy(undated, dated)
+    started = {"a": undated, "b": dated, "c": dated}
+    ids = {id: cluster.forms(cluster.start(of.options(id=id)))[0].id for id, of in started.items()}
+    for id in "ab":
+        cluster.answer(Vote(True), "Ada", id=ids[id])
+    assert not is_indexed(cluster)
+    cluster.engine.call("konik.RaiseVersion", RaiseVersion(version=6))
+    for _ in range(10):
+        cluster.engine.wait(limits.BACKGROUND_PAUSE_MS / 1000)
+    cluster.answer(Vote(True), "ada", id=ids["c"])
+    found = cluster.answers(workflow="dated", user="ADA").forms
+    assert [(x.run, x.workflow, x.caller) for x in found] == [("c", "dated", "anonymous"), ("b", "dated", None)]
+    for id in ids:
+        cluster.engine.call("DeleteWfRun", DeleteWfRunRequest(id=WfRunId(id=id)))
+    assert not is_indexed(cluster)
+
+
+def read(text):
+    return next(csv.reader([cell(text)]))[0]
+
+
+def test_text_stays_text_in_a_spreadsheet():
+    for text in ("=A1", "+49 30", "-1", "@SUM(1)", " =1", "\uff1d1", "007", "9" * 20, "1e5", "TRUE", "dec-12", "'a"):
+        assert read(text) == f"'{text}"
+    for text in ("Zoë", "loan-17", "Maria: 5000", 'a, "b"\nc; d', "王"):
+        assert read(text) == text
+    assert read('a;=1\r\n"+2\t@3\r=4') == "a;'=1\n'\"+2\t'@3\\u000d=4"
+    assert not CONTROL.search(read("".join(map(chr, range(0x3000)))))
+    assert read({"a": "\ud800"}) == '{"a": "\\ud800"}'
+    assert len(read("😀" * 20_000).encode("utf-16-le")) // 2 < 32_767 and "(cut" in read("a" * 32_001)
+
+
+def test_an_export_has_each_answer_once_and_reports_its_progress(office, monkeypatch, tmp_path):
+    connect(monkeypatch, office)
+    monkeypatch.setattr(answers, "_EXPORTED_PER_PAGE", 2)
+    monkeypatch.setattr(commands, "LINE_EVERY_S", 0)
+    file, listed = tmp_path / "answers", office.answers().forms
+    progress = konik("form", "export", "--to", str(file)).stderr.splitlines()
+    assert (progress[0], progress[-1]) == ("2 answers so far", "exported 5 answers")
+    assert file.read_bytes().startswith(b"\xef\xbb\xbfanswered,")
+    rows = list(csv.DictReader(io.StringIO(file.read_text("utf-8-sig"))))
+    assert [each["run"] for each in rows] == ["'007", *"dcba"]
+    assert (rows[0]["title"], json.loads(rows[2]["values"])) == ('\'=1+1 "Zoë"\\u001b[2J', listed[2].values)
+
+    assert "--force" in konik("form", "export", "--to", str(file), code=1).stderr
+    konik("form", "export", "--format", "jsonl", "--to", str(file), "--force")
+    for line, form in zip(map(json.loads, file.read_bytes().splitlines()), listed, strict=True):
+        assert line | {each: datetime.fromisoformat(line[each]) for each in ("answered", "created")} == asdict(form)
+        assert list(line) == list(rows[0])
+
+
+def test_the_command_lists_answers(office, monkeypatch):
+    connect(monkeypatch, office)
+    printed = konik("form", "answers", "--limit", "3")
+    assert all(each in printed.stdout for each in ("Strauß, through portal", "shown: ", "proposed: ", "\\x1b"))
+    assert "--limit" in printed.stderr
+    assert json.loads(konik("form", "answers", "--user", "BOB", "--json").stdout)["title"] == TITLE
+    assert konik("form", "answers", "--since", "2030-01-01").stdout == "no answers\n"
+    assert "--user is empty" in konik("form", "answers", "--user", "", code=2).stderr
