@@ -128,11 +128,12 @@ def _apply(context: Context, request: ApplyWorkflowMigrationPlanRequest, caller:
         raise failed_precondition(
             f"a deploy or a rollback has withdrawn the plan {request.id.name}. Call MigrateWfSpec again to use it"
         )
+    origin = RunAction(caller=caller, reason=request.reason, via=RunAction.MIGRATION_PLAN, via_id=request.id.name)
+    request.caller = request.reason = ""  # These two extensions are allowed for any WfSpec.
     refuse_extensions(request)
     if _reads_values(request):  # It could copy a masked value to a visible variable, which only a WfSpec may do.
         context.require((ACL_WORKFLOW, WRITE_METADATA), run.wf_run.wf_spec_id.name)
     _check_values(context, plan, request)
-    origin = RunAction(caller=caller, reason=request.reason, via=RunAction.MIGRATION_PLAN, via_id=request.id.name)
     run_actions.record(run, RunAction.MIGRATED, origin, run_actions.to_version(wf_runs.destination(plan)))
     run.follow(plan)
     for thread in sorted(request.migration_vars_by_thread):

@@ -97,7 +97,7 @@ def on_reopened(run: Run) -> None:
     addressed = run.context.derived.get(_ADDRESSED)
     if addressed is not None and ancestors(addressed) > ancestors(run.wf_run.id):
         record(run, RunAction.RESCUED, RunAction(via=RunAction.CHILD, via_id=keys.wf_run_text(addressed)))
-    elif addressed != run.wf_run.id:
+    elif addressed != run.wf_run.id and run.wf_run.HasField("parent_trigger"):
         record(run, RunAction.RESCUED, by_parent(run))
 
 

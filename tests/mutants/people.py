@@ -9,11 +9,31 @@ PEOPLE, COMMANDS = "konik.statemachine.runs.people", "konik.statemachine.command
 ACCESS = "konik.statemachine.security.access"
 
 MUTANTS = (
+    Mutant(
+        "people: no action displaces another",
+        "konik.statemachine.runs.run_actions",
+        " + context.next_arrival()",
+        "",
+        "workflows/test_run_history.py::test_no_action_displaces_another_or_enlarges_the_run_and_pages_lose_none",
+    ),
+    Mutant(
+        "people: an action goes with its step",
+        "konik.statemachine.engines.python.live.history.pruning",
+        "yield from run_actions.drop(run, node_run.id.position)",
+        "pass",
+        "workflows/test_run_history.py::test_an_action_lasts_as_long_as_its_step",
+    ),
     Mutant("people: a person acts only as themselves", PEOPLE, 'given not in ("", reader.principal)', "False", MATRIX),
     Mutant("people: a foreign form is closed", PEOPLE, "if not _is_assignee(reader, task)", "if False", MATRIX),
     Mutant("people: a colleague's claim holds", PEOPLE, "task.user_id != reader.principal", "False", MATRIX),
     Mutant("people: exclude binds a login", PEOPLE, "if reader.identity.is_login", "if False", MATRIX),
-    Mutant("people: an event names its caller", COMMANDS, "event.caller = context.principal", "pass", MATRIX),
+    Mutant(
+        "people: an event names its caller",
+        COMMANDS,
+        "event.caller, event.reason = context.principal, reason",
+        "pass",
+        MATRIX,
+    ),
     Mutant(
         "people: the second answer is refused",
         COMMANDS,

@@ -15,7 +15,7 @@ from rich.text import Text
 
 from konik.api.pb.overview_pb2 import ListTaskQueuesRequest, TaskQueueList
 from konik.sdk.cli.arguments import ListsByDefault, Reason, Yes
-from konik.sdk.cli.commands.control import Reason
+from konik.sdk.cli.commands.control import FinalReason
 from konik.sdk.cli.commands.incidents import follow_job, unserved, unserved_lines
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
@@ -88,7 +88,7 @@ def resume(
 def abort(
     task: TaskName = None,
     queue: QueueName = None,
-    reason: Reason = "",
+    reason: FinalReason = "",
     dry_run: CountOnly = False,
     yes: Yes = False,
     server: Server = None,
