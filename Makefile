@@ -243,6 +243,9 @@ benchmark-encryption: setup ## Compare the CPU time of encrypted and plain backu
 benchmark-inbox: setup ## Compare a page of an inbox among 100 and among 100,000 open forms; OPTIONS=--help
 	$(V)/python -m scripts.benchmark_inbox $(OPTIONS)
 
+benchmark-questions: setup ## Find customers, answers and step times among 20,000 and 200,000 runs; OPTIONS=--help
+	$(V)/python -m scripts.benchmark_questions $(OPTIONS)
+
 benchmark-json: setup ## Compare the CPU time of a start as plain JSON with RunWf over HTTP; OPTIONS=--help
 	$(V)/python -m scripts.benchmark_json $(OPTIONS)
 

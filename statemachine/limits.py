@@ -602,8 +602,8 @@ TASK_RUNS_TIMED_MAX = 200
 RUNS_TIMED_MAX = 250
 """The size of the sample from which the times of a workflow's steps are computed."""
 
-RUNS_RANKED_MAX = 5_000
-"""Index entries that are read in each level to choose that sample. A sixteenth of them must still fill it."""
+RUNS_RANKED_MAX = 2_500
+"""Index entries that are read in each level to choose that sample. An eighth of them must still fill it."""
 
 NODE_RUNS_TIMED_MAX = 4_000
 """NodeRuns after which a partition adds no further run to that sample."""

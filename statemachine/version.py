@@ -428,7 +428,7 @@ PLAIN_WORKERS: Final = Change(6)
 BACKUP_REPORTS: Final = Change(6)
 """Partition 0 records what clients report about each destination of backups."""
 SAMPLED_RUNS: Final = Change(6)
-"""A sixteenth of the WfRuns have entries in the index of samples."""
+"""An eighth of the WfRuns have entries in the index of samples."""
 SIZE_TAGS: Final = Change(6)
 """The refusal of a command that is too large has a `RefusalTag`."""
 IDEMPOTENCY_KEYS: Final = Change(6)

@@ -3,7 +3,7 @@
 An index by time cannot give one, because seeking to random times underweights a burst. Instead, each run has a rank,
 which is a hash of its id, and a sample is the runs with the lowest ranks. Samples of partitions merge by rank.
 
-As in a skip list, level 0 has all runs, and each further level the sixteenth with the lowest ranks. Level 0 is
+As in a skip list, level 0 has all runs, and each further level the eighth with the lowest ranks. Level 0 is
 `indexes.wf_runs`, so most runs have no entry here. Standalone tasks never have one.
 """
 
@@ -15,8 +15,8 @@ from konik.statemachine.names import is_task_name
 from konik.statemachine.storage import keys
 
 LETTER: Final = b"\x68"
-FAN_OUT: Final = 16
-LEVEL_MAX: Final = 6
+FAN_OUT: Final = 8
+LEVEL_MAX: Final = 8
 
 BOUNDS: Final = {level: keys.long(2**64 // FAN_OUT**level) for level in range(1, LEVEL_MAX + 1)}
 """A level has the runs whose rank is below its bound."""
