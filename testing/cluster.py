@@ -169,6 +169,7 @@ class Cluster:
         accept: Iterable[str] = (),
         dry_run: bool = False,
         on_progress: migrations.OnProgress | None = None,
+        reason: str = "",
     ) -> MigrationReport: ...
     @overload
     def deploy(
@@ -178,6 +179,7 @@ class Cluster:
         from_now_on: Literal[True],
         accept: Iterable[str] = (),
         dry_run: bool = False,
+        reason: str = "",
     ) -> MigrationReport: ...
     def deploy(
         self,
@@ -188,6 +190,7 @@ class Cluster:
         accept: Iterable[str] = (),
         dry_run: bool = False,
         on_progress: migrations.OnProgress | None = None,
+        reason: str = "",
     ) -> MigrationReport | None:
         """Makes new code the current version while runs are in flight, like `Client.deploy`. Raises DeployError.
 
@@ -205,7 +208,7 @@ class Cluster:
             self._work()
 
         run_blocking(register_served(self._client, list(self._worker.tasks.values())))
-        options = rollouts.Options(force, from_now_on, accept, dry_run, migrate, on_progress)
+        options = rollouts.Options(force, from_now_on, accept, dry_run, migrate, on_progress, reason=reason)
         deploying = rollouts.deploy(self._client, workflows, options, restart_workers)
         result = finish(deploying) if options.has_report else run_blocking(deploying)
         self._finish_switches()
@@ -237,6 +240,7 @@ class Cluster:
         from_now_on: Literal[True],
         accept: Iterable[str] = (),
         dry_run: bool = False,
+        reason: str = "",
     ) -> MigrationReport: ...
     @parameters_of(Client.rollback)
     def rollback(self, *args: Any, **kwargs: Any) -> MigrationReport | None:

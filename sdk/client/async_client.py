@@ -203,6 +203,7 @@ class Client(Connection):
         accept: Iterable[str] = (),
         dry_run: bool = False,
         on_progress: migrations.OnProgress | None = None,
+        reason: str = "",
     ) -> MigrationReport: ...
     @overload
     async def deploy(
@@ -212,6 +213,7 @@ class Client(Connection):
         from_now_on: Literal[True],
         accept: Iterable[str] = (),
         dry_run: bool = False,
+        reason: str = "",
     ) -> MigrationReport: ...
     async def deploy(
         self,
@@ -222,6 +224,7 @@ class Client(Connection):
         accept: Iterable[str] = (),
         dry_run: bool = False,
         on_progress: migrations.OnProgress | None = None,
+        reason: str = "",
     ) -> list[WfSpec] | MigrationReport:
         """Makes these workflows and their children the current versions. Returns the version of each that was given.
 
@@ -232,7 +235,7 @@ class Client(Connection):
         and their children like `Client.migrate`, and returns the report. With `dry_run`, it changes nothing. Without
         either, the runs of a `@workflow(from_now_on=True)` still switch, and a warning names those that cannot.
         """
-        options = rollouts.Options(force, from_now_on, accept, dry_run, migrate, on_progress)
+        options = rollouts.Options(force, from_now_on, accept, dry_run, migrate, on_progress, reason=reason)
         return await rollouts.deploy(self, workflows, options)
 
     async def migrate(
@@ -320,6 +323,7 @@ class Client(Connection):
         from_now_on: Literal[True],
         accept: Iterable[str] = (),
         dry_run: bool = False,
+        reason: str = "",
     ) -> MigrationReport: ...
     async def rollback(
         self,
@@ -330,6 +334,7 @@ class Client(Connection):
         from_now_on: bool = False,
         accept: Iterable[str] = (),
         dry_run: bool = False,
+        reason: str = "",
     ) -> MigrationReport | WfSpec:
         """Registers an earlier version again as the current one, and returns it. Live runs keep their versions.
 
@@ -339,7 +344,7 @@ class Client(Connection):
         Runs stop switching to the code that is rolled back. With `from_now_on`, live runs switch to the restored code,
         and it returns the report, like `Client.deploy`.
         """
-        options = rollouts.Options(force, from_now_on, accept, dry_run)
+        options = rollouts.Options(force, from_now_on, accept, dry_run, reason=reason)
         return await rollouts.roll_back(self, workflow, to, options)
 
     async def undeploy(

@@ -102,6 +102,7 @@ class SyncClient:
         accept: Iterable[str] = (),
         dry_run: bool = False,
         on_progress: migrations.OnProgress | None = None,
+        reason: str = "",
     ) -> MigrationReport: ...
     @overload
     def deploy(
@@ -111,6 +112,7 @@ class SyncClient:
         from_now_on: Literal[True],
         accept: Iterable[str] = (),
         dry_run: bool = False,
+        reason: str = "",
     ) -> MigrationReport: ...
     @parameters_of(Client.deploy)
     def deploy(self, *args: Any, **kwargs: Any) -> list[WfSpec] | MigrationReport:
@@ -143,6 +145,7 @@ class SyncClient:
         from_now_on: Literal[True],
         accept: Iterable[str] = (),
         dry_run: bool = False,
+        reason: str = "",
     ) -> MigrationReport: ...
     @parameters_of(Client.rollback)
     def rollback(self, *args: Any, **kwargs: Any) -> MigrationReport | WfSpec:

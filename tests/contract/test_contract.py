@@ -49,6 +49,7 @@ ADDITIONS = {
     "retention_pb2",
     "retracing_pb2",
     "routing_pb2",
+    "run_actions_pb2",
     "runs_pb2",
     "schedule_control_pb2",
     "schedules_pb2",
@@ -57,6 +58,7 @@ ADDITIONS = {
     "splits_pb2",
     "standalone_pb2",
     "starts_pb2",
+    "step_times_pb2",
     "streams_pb2",
     "worker_pb2",
 }

@@ -96,6 +96,7 @@ ACTIONS = [
     ("AssignUserTaskRun", 1, "assigned", lambda c, run: c.assign_form(form(c), user="eve", reason=WHY)),
     ("CancelUserTaskRun", 1, "cancelled", cancel),
     ("MigrateWfRuns", 1, "migrated", lambda c, run: (c.deploy(longer_loan), c.migrate("loan", reason=WHY))),
+    ("MigrateWfRuns", 1, "migrated", lambda c, run: c.deploy(longer_loan, migrate=True, reason=WHY)),
     ("ResolveIncident", -1, "rescued", in_bulk("rescue_incident")),
     ("ResolveIncident", -1, "skipped", in_bulk("rescue_incident", skip=True)),
     ("ResolveIncident", -1, "aborted", in_bulk("abort_incident")),
@@ -120,6 +121,7 @@ def test_every_command_is_recorded_or_known_to_need_no_record():
     assert commands == {*(each[0] for each in ACTIONS), *others}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("method", "cents", "kind", "act"), ACTIONS)
 def test_an_action_has_its_caller_and_its_reason(method, cents, kind, act):
     cluster = Cluster(loan)
@@ -313,6 +315,7 @@ def test_the_feed_has_actions_only_on_request_and_names_who_deleted_a_run():
     assert not any(key.startswith(keys.WF_RUN) for key in cluster.engine.view.pairs)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "action", [{"action": "ABORT"}, {"action": "REPAIR", "repair": {"assign": {"variables": {"seats": {"int": 4}}}}}]
 )

@@ -13,7 +13,7 @@ from konik.api.pb.ids_pb2 import TaskDefId, WfSpecId
 from konik.api.pb.queries_pb2 import SearchWfRunRequest
 from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk.cli.arguments import Yes, confirmed
+from konik.sdk.cli.arguments import Reason, Yes, confirmed
 from konik.sdk.cli.commands.migrate import (
     Accept,
     FromNowOn,
@@ -86,6 +86,7 @@ def deploy(
     ] = False,
     from_now_on: FromNowOn = False,
     accept: Accept = None,
+    reason: Reason = "",
     output: Output = Format.TABLE,
     server: Server = None,
     certificates: Certificates = None,
@@ -99,7 +100,7 @@ def deploy(
     if migrate and from_now_on:
         raise UsageError("give either --migrate, if the old code was wrong, or --from-now-on")
     consents = checked(accept)
-    move = partial(_move, server, certificates, consents, from_now_on=not migrate)
+    move = partial(_move, server, certificates, consents, reason, from_now_on=not migrate)
     found, tasks = deployed_in(where)
     all_with_children(found)  # A compile error needs no cluster.
     if not (reached := rollouts.reached(found, is_asked=migrate or from_now_on)):
@@ -167,6 +168,7 @@ def _move(
     server: Server,
     certificates: Certificates,
     consents: Sequence[str],
+    reason: str,
     to: Sequence[Destination],
     *,
     from_now_on: bool,
@@ -180,6 +182,7 @@ def _move(
         dry_run=dry_run,
         from_now_on=from_now_on,
         on_migrated=left.remove,
+        reason=reason,
     )
     try:
         return ask_cluster(server, certificates, moving)
@@ -218,6 +221,7 @@ def rollback(
     ] = False,
     from_now_on: FromNowOn = False,
     accept: Accept = None,
+    reason: Reason = "",
     output: Output = Format.TABLE,
     server: Server = None,
     certificates: Certificates = None,
@@ -231,7 +235,7 @@ def rollback(
     if not from_now_on:
         _refuse_report_options(accept, output, "--from-now-on")
     consents = checked(accept)
-    switch = partial(_move, server, certificates, consents, from_now_on=True)
+    switch = partial(_move, server, certificates, consents, reason, from_now_on=True)
 
     async def show(client: Client) -> tuple[str, WorkflowChange]:
         if from_now_on:

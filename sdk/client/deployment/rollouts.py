@@ -28,6 +28,7 @@ class Options:
     dry_run: bool
     migrate: bool = False
     on_progress: OnProgress | None = None
+    reason: str = ""
 
     @property
     def has_report(self) -> bool:
@@ -129,6 +130,7 @@ async def _reach(
             from_now_on=from_now_on,
             on_progress=options.on_progress,
             on_migrated=left.remove,
+            reason=options.reason,
         )
     except PermissionDenied as error:
         if options.dry_run:
