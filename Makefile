@@ -246,6 +246,10 @@ benchmark-inbox: setup ## Compare a page of an inbox among 100 and among 100,000
 benchmark-questions: setup ## Find customers, answers and step times among 20,000 and 200,000 runs; OPTIONS=--help
 	$(V)/python -m scripts.benchmark_questions $(OPTIONS)
 
+benchmark-start: setup ## Compare the instructions and bytes of a start with the last release; OPTIONS=--help
+	@$(PYTHON) -m tests.programs valgrind
+	$(V)/python -m scripts.benchmark_start $(OPTIONS)
+
 benchmark-json: setup ## Compare the CPU time of a start as plain JSON with RunWf over HTTP; OPTIONS=--help
 	$(V)/python -m scripts.benchmark_json $(OPTIONS)
 

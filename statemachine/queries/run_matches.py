@@ -51,7 +51,7 @@ def find_runs(reader: Reader, request: FindRunsRequest) -> RunMatchList:
     return fill(reader, request, search.page, everything(search.prefix), scan=search.scan, pick=lambda row: row or None)
 
 
-class _Field(NamedTuple):
+class _IndexedField(NamedTuple):
     """An input or a variable of one WfSpec. `prefix` is that of its index entries, and ends in `name`."""
 
     source: RunMatch.Source
@@ -63,7 +63,7 @@ class _Entry(NamedTuple):
     """An index entry. `part` is the value as its key has it, and `id` is a serialised WfRunId or VariableId."""
 
     sort_key: bytes
-    field: _Field
+    field: _IndexedField
     part: bytes
     id: bytes
 
@@ -79,7 +79,7 @@ class _Search:
         self._reader, self._wf_spec = reader, request.wf_spec_name
         self._text, self._wanted = request.text.strip(), folded(request.text)
         self._reads_all = not self._wf_spec and reader.allows((ACL_WORKFLOW, READ), "")
-        self._seeks = 0
+        self._seeks, self._sought, self._found = 0, b"", (b"", b"")
         self.page = RunMatchList()
         self.prefix = b"?" + _digest(self._text.encode())
         self._start = request.bookmark[len(self.prefix) :]
@@ -123,19 +123,19 @@ class _Search:
                 match = self._match(wf_run, entry.field.source, keys.shown(entry.field.name).replace("_$", ""), value)
             yield entry.sort_key, match
 
-    def _fields(self) -> Iterator[_Field]:
+    def _fields(self) -> Iterator[_IndexedField]:
         """Yields the fields that have index entries, including those of old and deleted versions."""
         for source, of_tenant in ((RunMatch.INPUT, indexes.all_inputs), (RunMatch.VARIABLE, indexes.all_variables)):
             index, start, covered = of_tenant(self._reader.tenant), b"", b""
             while (found := self._seek(index, start)) is not None:
                 wf_spec, name = (each + b"\0" for each in found[0][len(index) :].split(b"\0", 2)[:2])
                 if self._reads_all or wf_spec == covered or self._covers(self._name_of(wf_spec, source, found[1])):
-                    yield _Field(source, index + wf_spec + name, name)
+                    yield _IndexedField(source, index + wf_spec + name, name)
                     start, covered = wf_spec + name + AFTER, wf_spec
                 else:
                     start = wf_spec + AFTER
 
-    def _entries(self, field: _Field, verbatim: bytes) -> Iterator[_Entry]:
+    def _entries(self, field: _IndexedField, verbatim: bytes) -> Iterator[_Entry]:
         """Yields a field's candidates in the order of their sort keys."""
         if (first := next(matching(self._seek, field.prefix, self._wanted), None)) is None:
             return
@@ -157,7 +157,7 @@ class _Search:
             if part != verbatim and not (is_whole(part) and folded(part.decode()) == self._wanted):
                 yield part
 
-    def _of_value(self, field: _Field, part: bytes, head: bytes) -> Iterator[_Entry]:
+    def _of_value(self, field: _IndexedField, part: bytes, head: bytes) -> Iterator[_Entry]:
         """Returns the entries of one value, newest first. Their sort keys start with `head`."""
         prefix = field.prefix + part
         if field.source == RunMatch.INPUT:
@@ -169,7 +169,7 @@ class _Search:
             start = number + AFTER
         return iter(heapq.merge(*versions))
 
-    def _of_group(self, field: _Field, part: bytes, head: bytes, group: bytes) -> Iterator[_Entry]:
+    def _of_group(self, field: _IndexedField, part: bytes, head: bytes, group: bytes) -> Iterator[_Entry]:
         stop, digest = group + AFTER, _digest(field.prefix + part)
         if self._start.startswith(head):
             last = self._start[len(head) :].translate(_REVERSED)
@@ -218,8 +218,13 @@ class _Search:
         return self._reads_all or self._reader.allows((ACL_WORKFLOW, READ), wf_spec)
 
     def _seek(self, prefix: bytes, start: bytes) -> Pair | None:
-        self._spend(1)
-        return self._reader.first(prefix + start, prefix + AFTER)
+        """Implements `Seek`. It remembers the last pair, which many lookups would find again."""
+        key = prefix + start
+        if not self._sought <= key <= self._found[0]:
+            self._spend(1)
+            stop = keys.after(key[: keys.end_of_text(key, 1)])  # The end of the tenant.
+            self._sought, self._found = key, self._reader.first(key, stop) or (stop, b"")
+        return self._found if self._found[0].startswith(prefix) else None
 
     def _spend(self, seeks: int) -> None:
         self._seeks += seeks

@@ -77,6 +77,7 @@ def test_stored_data_gives_the_same_answers_and_its_runs_finish(commit, source, 
     prepare(config, commit, source)
     with stored.serving(config, finishing.RECORDED) as api:
         assert_same_answers(api, commit, expected)
+        assert_runs_are_found_in_any_case(api, has_inputs=commit in SINCE_0_2)
         if commit not in SINCE_0_2:
             assert_counts_match_the_objects(api, expected["answers"])
         assert_inbox_has_the_open_forms(api, commit)
@@ -116,6 +117,14 @@ def test_the_recorded_outcomes_are_what_the_workflows_mean(name, source):
     assert not [total for total in outcomes["totals"] if total.startswith(("scrapping", "fleeting"))]
     for id, count in (("a-deadline", 1), ("a-aborting", 2), ("a-terminated", 0), ("a-undo-pending", 0)):
         assert [task[0] for task in outcomes[id]["tasks"].values()].count("unpack") == count, id
+
+
+def assert_runs_are_found_in_any_case(api, has_inputs):
+    runs = [x for x in api.results("ListRuns", roots_only=True) if not x["wf_spec_id"]["name"].startswith("task:")]
+    by_input = [(run["id"], each["text"][:20]) for run in runs for each in run.get("inputs", ())]
+    assert bool(by_input) == has_inputs
+    for id, text in [(runs[0]["id"], runs[0]["id"]["id"]), *by_input[:3]]:
+        assert id in [each["run"]["id"] for each in api.results("FindRuns", text=text.swapcase())]
 
 
 def assert_counts_match_the_objects(api, answers):

@@ -1,12 +1,13 @@
 """What the commands for runs say when the cluster refuses, or a handler fails."""
 
 import asyncio
+import json
 
 import grpc
 import pytest
 from typer.testing import CliRunner
 
-from konik.api.pb.overview_pb2 import MachineVersion
+from konik.api.pb.overview_pb2 import MachineVersion, RunMatchList
 from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
 from konik.sdk import to_value
 from konik.sdk.cli.main import app
@@ -35,6 +36,20 @@ async def test_listing_an_unknown_workflow_names_it(nodes):
     answers = {"ListRuns": grpc.StatusCode.INVALID_ARGUMENT, "GetLatestWfSpec": grpc.StatusCode.NOT_FOUND}
     assert "there is no workflow or task lone" in await konik(nodes[0], answers, "list", "lone")
     assert "refused" in await konik(nodes[0], {"GetLatestWfSpec": None}, "list", "lone")
+
+
+async def test_find_shows_what_matched_and_what_is_left_out(nodes):
+    async def serve(request, context):
+        rows = [{"run": {"id": {"id": id}}, "source": "INPUT", "field": "to", "value": "[b]Ada\x1b"} for id in "aabc"]
+        return RunMatchList(results=rows, incomplete=True).SerializeToString()
+
+    nodes[0].answers["FindRuns"] = serve
+    command = ["find", "ada", "o", "--limit", "2", "--server", nodes[0].address]
+    table = await asyncio.to_thread(CliRunner().invoke, app, command)
+    assert table.stdout.count("to=[b]Ada") == 2 and "\x1b" not in table.stdout
+    assert "More runs match" in table.stderr and "not searched" in table.stderr
+    lines = await asyncio.to_thread(CliRunner().invoke, app, [*command, "--json"])
+    assert [json.loads(line)["run"]["id"]["id"] for line in lines.stdout.splitlines()] == ["a", "b"]
 
 
 async def test_a_failed_request_shows_the_content_of_its_failure(nodes):
