@@ -611,6 +611,9 @@ NODE_RUNS_TIMED_MAX = 4_000
 NODE_RUNS_TIMED_PER_END_MAX = 100
 """NodeRuns that are read from each end of a sampled run's thread 0, and again of its other threads together."""
 
+TIMED_BYTES_MAX = 2_000_000
+"""Loaded bytes that end the sample, or one end of a run, before those two limits."""
+
 SLOWEST_RUNS_MAX = 10
 """Runs that are listed with the times of a step."""
 

@@ -123,6 +123,29 @@ def test_retries_and_a_held_failure_count_until_the_run_ends():
     assert minutes(cluster, billing) == [("charge", 1, 0, 30)]
 
 
+@pytest.mark.parametrize("hold", [None, timedelta(days=1)])
+def test_a_rescue_continues_the_visit(hold):
+    @workflow(hold_failures=hold)
+    def billing() -> None:
+        charge()
+
+    cluster = Cluster(billing)
+    cluster.replace(charge, lambda: 1 / 0)
+    run = cluster.start(billing)
+    cluster.skip(30 * MINUTE)
+    cluster.replace(charge, lambda: None)
+    run.rescue()
+    assert minutes(cluster, billing) == [("charge", 1, 0, 30)]
+
+
+def test_large_histories_shrink_the_sample(monkeypatch):
+    monkeypatch.setattr(limits, "TIMED_BYTES_MAX", 1)
+    cluster = Cluster(payment)
+    pay_after(cluster, 1, 2)
+    found = cluster.step_times(payment)
+    assert (found.runs, found.sampled, found.truncated) == (2, 1, 1)
+
+
 def test_concurrent_visits_count_once_and_a_permit_is_a_step():
     @workflow
     def queueing() -> None:

@@ -35,7 +35,7 @@ class VisitReader:
 
     @property
     def is_exhausted(self) -> bool:
-        return self._read >= limits.NODE_RUNS_TIMED_MAX or self._reader.loaded_bytes > limits.PAGE_BYTES_MAX
+        return self._read >= limits.NODE_RUNS_TIMED_MAX or self._reader.loaded_bytes > limits.TIMED_BYTES_MAX
 
     def of(self, wf_run: WfRun) -> RunVisits:
         found = RunVisits(wf_run_id=wf_run.id)
@@ -76,7 +76,7 @@ class VisitReader:
 
     def _take(self, stored: Iterator[Pair]) -> Generator[NodeRun, None, bytes | None]:
         """Yields NodeRuns up to the limits. Returns the last key if it has stopped early."""
-        bytes_max = self._reader.loaded_bytes + limits.PAGE_BYTES_MAX
+        bytes_max = self._reader.loaded_bytes + limits.TIMED_BYTES_MAX
         for count, (key, raw) in enumerate(stored, 1):
             self._reader.loaded_bytes += len(raw)
             yield NODE_RUNS.parse(raw)
