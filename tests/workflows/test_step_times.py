@@ -138,6 +138,21 @@ def test_a_rescue_continues_the_visit(hold):
     assert minutes(cluster, billing) == [("charge", 1, 0, 30)]
 
 
+def test_each_caught_timeout_is_a_visit():
+    @workflow
+    def reminding() -> None:
+        for _ in range(3):
+            try:
+                paid.wait("never", timeout=MINUTE)
+            except TimeoutError:
+                continue
+
+    cluster = Cluster(reminding)
+    cluster.start(reminding)
+    cluster.skip(10 * MINUTE)
+    assert [(each.visits, each.median) for each in cluster.step_times(reminding).steps] == [(3, MINUTE)]
+
+
 def test_large_histories_shrink_the_sample(monkeypatch):
     monkeypatch.setattr(limits, "TIMED_BYTES_MAX", 1)
     cluster = Cluster(payment)

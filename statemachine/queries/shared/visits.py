@@ -43,7 +43,7 @@ class VisitReader:
         history = {_place(each): each for each in self._history(wf_run)} | current
         self._read += len(history)
         found.is_truncated = len({thread for thread, _ in history}) <= wf_run.greatest_threadrun_number
-        visit = None
+        visit, has_failed = None, False
         for (thread, position), node_run in sorted(history.items()):
             if (thread, position - 1) not in history:
                 visit = None
@@ -58,8 +58,10 @@ class VisitReader:
                     continue  # A migration has replaced the wait by one that is dated back to its start.
             elif (thread, position) not in current:
                 end_ms = _last_end_ms(wf_run, node_run)
-            if visit is None or visit.step != node.continues:
+            # Only a rescue repeats a step after an unhandled failure, and that is no new visit.
+            if visit is None or not (visit.step == node.continues or (has_failed and visit.step == node.step)):
                 visit = found.visits.add(step=node.step, start_ms=start_ms)
+            has_failed = bool(node_run.failures) and not node_run.failures[-1].was_properly_handled
             if end_ms is None:
                 visit.ClearField("end_ms")
             else:
