@@ -12,6 +12,8 @@ from konik.api.pb.security_pb2 import (
     ACL_QUOTA,
     ACL_TENANT,
     ALL_ACTIONS,
+    READ,
+    VIEW,
     ACLAction,
     ACLResource,
     PutPrincipalRequest,
@@ -86,7 +88,10 @@ def test_a_tenant_that_does_not_exist_is_closed_to_admins_too(closed: Engine, rp
 
 @pytest.mark.parametrize("rpc", GUARDED)
 def test_all_other_permissions_together_are_not_enough(closed: Engine, rpc: str) -> None:
-    put(closed, "ada", global_acls=acls(*(pair for pair in PAIRS if pair not in METHODS[rpc].permissions)))
+    enough = METHODS[rpc].permissions
+    if METHODS[rpc].kind is Kind.QUERY:
+        enough += [(resource, VIEW) for resource, action in enough if action == READ]
+    put(closed, "ada", global_acls=acls(*(pair for pair in PAIRS if pair not in enough)))
     assert asked(closed, rpc, "ada") is Code.PERMISSION_DENIED
 
 

@@ -17,7 +17,7 @@ from konik.api.pb.user_task_pb2 import (
 )
 from konik.api.pb.values_pb2 import TypeDefinition, VariableValue
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.api.programs.json_schema import has_keyword
+from konik.api.programs.json_schema import Schema, has_keyword
 from konik.sdk.cli.arguments import Reason
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.envelopes import sending_to
@@ -160,7 +160,7 @@ def _fields(asked: Asked) -> list[UserTaskField]:
     return list(asked.definition.fields)
 
 
-def _warn_of_point(schema: form_values.Schema, name: str, text: str) -> None:
+def _warn_of_point(schema: Schema, name: str, text: str) -> None:
     field = schema.get("properties", {}).get(name, {})
     if any(each.get("type") == "number" or each.get("format") == "decimal" for each in field.get("anyOf", [field])):
         whole = "thousands" if has_keyword(schema, field, "x-masked") else text.replace(".", "")
