@@ -1,11 +1,11 @@
 // Written by scripts/console_contract.py from the contract of the API.
 
-export type ACLAction = "READ" | "RUN" | "WRITE_METADATA" | "ALL_ACTIONS" | "REPAIR" | "ANSWER" | "REASSIGN";
+export type ACLAction = "READ" | "RUN" | "WRITE_METADATA" | "ALL_ACTIONS" | "REPAIR" | "ANSWER" | "REASSIGN" | "VIEW";
 export type ACLResource = "ACL_WORKFLOW" | "ACL_TASK" | "ACL_EXTERNAL_EVENT" | "ACL_USER_TASK" | "ACL_PRINCIPAL" | "ACL_TENANT" | "ACL_ALL_RESOURCES" | "ACL_TASK_WORKER_GROUP" | "ACL_WORKFLOW_EVENT" | "ACL_STRUCT" | "ACL_QUOTA";
 export type AllowedUpdateType = "ALL_UPDATES" | "MINOR_REVISION_UPDATES" | "NO_UPDATES";
 export type BackupReport_Kind = "SINGLE" | "CONTINUOUS" | "VERIFICATION";
 export type BulkJobStatus = "BULK_JOB_RUNNING" | "BULK_JOB_COMPLETED" | "BULK_JOB_FAILED";
-export type ChangeKind = "CHANGE_GAP" | "CHANGE_TASK_RUN" | "CHANGE_WORKFLOW_EVENT" | "CHANGE_WF_RUN" | "CHANGE_USER_TASK_RUN" | "CHANGE_VARIABLE" | "CHANGE_EXTERNAL_EVENT" | "CHANGE_CORRELATED_EVENT" | "CHANGE_TASK_CHECKPOINT" | "CHANGE_DEFINITION" | "CHANGE_DELETED";
+export type ChangeKind = "CHANGE_GAP" | "CHANGE_TASK_RUN" | "CHANGE_WORKFLOW_EVENT" | "CHANGE_WF_RUN" | "CHANGE_USER_TASK_RUN" | "CHANGE_VARIABLE" | "CHANGE_EXTERNAL_EVENT" | "CHANGE_CORRELATED_EVENT" | "CHANGE_TASK_CHECKPOINT" | "CHANGE_DEFINITION" | "CHANGE_DELETED" | "CHANGE_ACTION";
 export type Compaction_Phase = "MEASURING" | "COPYING" | "DONE" | "FAILED";
 export type Comparator = "LESS_THAN" | "GREATER_THAN" | "LESS_THAN_EQ" | "GREATER_THAN_EQ" | "EQUALS" | "NOT_EQUALS" | "IN" | "NOT_IN";
 export type FailureHandlerDef_LHFailureType = "FAILURE_TYPE_ERROR" | "FAILURE_TYPE_EXCEPTION";
@@ -19,6 +19,7 @@ export type IndexedInput_Form = "TEXT" | "NUMBER" | "BOOLEAN" | "UUID";
 export type JointRequest_Wait = "NOT_WAITING" | "NEXT" | "QUEUED" | "ASIDE";
 export type LHErrorType = "CHILD_FAILURE" | "VAR_SUB_ERROR" | "VAR_MUTATION_ERROR" | "USER_TASK_CANCELLED" | "TIMEOUT" | "TASK_FAILURE" | "VAR_ERROR" | "TASK_ERROR" | "INTERNAL_ERROR";
 export type LHStatus = "STARTING" | "RUNNING" | "COMPLETED" | "HALTING" | "HALTED" | "ERROR" | "EXCEPTION";
+export type ListAnswersRequest_Format = "FIELDS" | "CSV" | "JSON_LINES";
 export type ListFormsRequest_Box = "OPEN" | "MINE" | "GROUPS" | "ANSWERED";
 export type ListedSchema_Kind = "WORKFLOW" | "JOB" | "EVENT" | "KEYED_EVENT" | "REQUEST" | "FORM";
 export type MetadataStatus = "ACTIVE" | "ARCHIVED" | "TERMINATING";
@@ -35,6 +36,9 @@ export type ReplicaMove_Phase = "PLANNED" | "COPYING" | "LEAVING";
 export type ResolveIncidentRequest_Action = "UNSPECIFIED" | "RESCUE" | "SKIP" | "ABORT" | "FAIL" | "REPAIR" | "MOVE";
 export type Retention_Source = "BUILT_IN" | "TENANT" | "CODE" | "OVERRIDE";
 export type Role = "FOLLOWER" | "CANDIDATE" | "LEADER";
+export type RunAction_Kind = "STARTED" | "ANSWERED" | "ASSIGNED" | "CANCELLED" | "PAUSED" | "RESUMED" | "ABORTED" | "TERMINATED" | "RESCUED" | "SKIPPED" | "FAILED" | "DISMISSED" | "REWOUND" | "SET" | "MIGRATED" | "MOVED" | "DELETED";
+export type RunAction_Via = "DIRECT" | "BULK_JOB" | "SCHEDULE" | "PARENT" | "CHILD" | "SWITCH_RULE" | "MIGRATION_PLAN";
+export type RunMatch_Source = "ID" | "INPUT" | "VARIABLE";
 export type SaveUserTaskRunProgressRequest_SaveUserTaskRunAssignmentPolicy = "FAIL_IF_CLAIMED_BY_OTHER" | "IGNORE_CLAIM";
 export type Split_Phase = "PREPARING" | "STARTING" | "CLEANING" | "DONE" | "ROLLED_BACK";
 export type Step_Kind = "CODE" | "TASK" | "EVENT" | "FORM" | "SLEEP" | "CONDITION" | "CHILD_WORKFLOW" | "BRANCHES" | "PUBLISH" | "LIMIT" | "SEND";
@@ -99,10 +103,33 @@ export interface AddMemberRequest {
   node?: string;
 }
 
+export interface AnswerList {
+  results?: AnsweredForm[];
+  bookmark?: string;
+  header?: string;
+}
+
+export interface AnsweredForm {
+  id?: UserTaskRunId;
+  scheduledTime?: string;
+  answeredTime?: string;
+  wfSpecName?: string;
+  name?: string;
+  title?: string;
+  notes?: string;
+  userId?: string;
+  userGroup?: string;
+  caller?: string;
+  json?: string;
+  line?: string;
+}
+
 export interface ApplyWorkflowMigrationPlanRequest {
   id?: WorkflowMigrationPlanId;
   wfRunId?: WfRunId;
   migrationVarsByThread?: Record<string, MigrationVars>;
+  reason?: string;
+  caller?: string;
 }
 
 export interface ArchivedThreadRunInfo {
@@ -118,6 +145,7 @@ export interface AssignUserTaskRunRequest {
   overrideClaim?: boolean;
   userGroup?: string;
   userId?: string;
+  reason?: string;
 }
 
 export interface AuditPart {
@@ -255,6 +283,8 @@ export interface BulkJob {
   totalSubprocesses?: number;
   reason?: string;
   isCancelled?: boolean;
+  caller?: string;
+  callerReason?: string;
 }
 
 export interface BulkJobId {
@@ -296,6 +326,7 @@ export interface Caller {
 
 export interface CancelUserTaskRunRequest {
   userTaskRunId?: UserTaskRunId;
+  reason?: string;
 }
 
 export interface Change {
@@ -306,6 +337,7 @@ export interface Change {
   record?: OutputTopicRecord;
   definition?: MetadataOutputTopicRecord;
   deleted?: WfRun;
+  action?: RunAction;
   workflow?: string;
 }
 
@@ -487,6 +519,7 @@ export interface CreateBulkJobRequest {
   id?: string;
   bulkDeleteWfRun?: BulkDeleteWfRun;
   bulkRetention?: BulkRetention;
+  reason?: string;
 }
 
 export interface CurrentStep {
@@ -693,6 +726,7 @@ export interface ExternalEventRetentionPolicy {
 
 export interface FailWfRunRequest {
   wfRunId?: WfRunId;
+  reason?: string;
 }
 
 export interface Failure {
@@ -749,6 +783,13 @@ export interface FeedCursor {
   position?: string;
 }
 
+export interface FindRunsRequest {
+  bookmark?: string;
+  limit?: number;
+  text?: string;
+  wfSpecName?: string;
+}
+
 export interface Finding {
   kind?: Verdict_Kind;
   text?: string;
@@ -765,6 +806,7 @@ export interface Firing {
   errorMessage?: string;
   count?: string;
   lastTime?: string;
+  caller?: string;
 }
 
 export interface ForgetContinuousBackupRequest {
@@ -838,6 +880,14 @@ export interface GetRetentionRequest {
 }
 
 export interface GetSplitRequest {
+}
+
+export interface GetStepTimesRequest {
+  wfSpecName?: string;
+  wfSpecMajorVersion?: number;
+  wfSpecRevision?: number;
+  earliestStart?: string;
+  latestStart?: string;
 }
 
 export interface GetStreamAddressRequest {
@@ -1160,6 +1210,16 @@ export interface LimitSummary {
   waitingSince?: string;
 }
 
+export interface ListAnswersRequest {
+  since?: string;
+  until?: string;
+  userId?: string;
+  wfSpecName?: string;
+  format?: ListAnswersRequest_Format;
+  limit?: number;
+  bookmark?: string;
+}
+
 export interface ListCallsRequest {
   bookmark?: string;
   limit?: number;
@@ -1233,6 +1293,12 @@ export interface ListRetentionChangesRequest {
   bookmark?: string;
   limit?: number;
   operation?: BulkRetention;
+}
+
+export interface ListRunActionsRequest {
+  bookmark?: string;
+  limit?: number;
+  wfRunId?: WfRunId;
 }
 
 export interface ListSchedulesRequest {
@@ -1402,11 +1468,13 @@ export interface MetricsList {
 
 export interface MigrateWfRunsRequest {
   migrate?: RepairAction_Migrate;
+  reason?: string;
 }
 
 export interface MigrateWfSpecRequest {
   oldWfSpec?: WfSpecId;
   migration?: WfSpecVersionMigration;
+  reason?: string;
 }
 
 export interface MigrationPreview {
@@ -2111,6 +2179,7 @@ export interface RepairResult {
 export interface RepairWfRunRequest {
   wfRunId?: WfRunId;
   action?: RepairAction;
+  reason?: string;
 }
 
 export interface ReplicaMove {
@@ -2147,6 +2216,7 @@ export interface RescueThreadRunRequest {
   wfRunId?: WfRunId;
   threadRunNumber?: number;
   skipCurrentNode?: boolean;
+  reason?: string;
 }
 
 export interface ResolveIncidentRequest {
@@ -2175,6 +2245,7 @@ export interface ResumeClusterResponse {
 export interface ResumeWfRunRequest {
   wfRunId?: WfRunId;
   threadRunNumber?: number;
+  reason?: string;
 }
 
 export interface Retention {
@@ -2194,6 +2265,7 @@ export interface RetentionChangeList {
 
 export interface RetryCompensationsRequest {
   wfRunId?: WfRunId;
+  reason?: string;
 }
 
 export interface RetryDelay {
@@ -2203,6 +2275,26 @@ export interface RetryDelay {
 
 export interface ReturnType {
   returnType?: TypeDefinition;
+}
+
+export interface RunAction {
+  wfRunId?: WfRunId;
+  time?: string;
+  kind?: RunAction_Kind;
+  caller?: string;
+  user?: string;
+  reason?: string;
+  detail?: string;
+  via?: RunAction_Via;
+  viaId?: string;
+  form?: UserTaskRunId;
+}
+
+export interface RunActionList {
+  results?: RunAction[];
+  bookmark?: string;
+  hasDroppedSteps?: boolean;
+  hasHiddenForms?: boolean;
 }
 
 export interface RunChildWfNode {
@@ -2227,6 +2319,19 @@ export interface RunChildWfNodeRun {
 export interface RunList {
   results?: RunSummary[];
   bookmark?: string;
+}
+
+export interface RunMatch {
+  run?: RunSummary;
+  source?: RunMatch_Source;
+  field?: string;
+  value?: string;
+}
+
+export interface RunMatchList {
+  results?: RunMatch[];
+  bookmark?: string;
+  incomplete?: boolean;
 }
 
 export interface RunSummary {
@@ -2325,6 +2430,7 @@ export interface ScheduleState {
   failed?: string;
   failures?: Firing[];
   backfillId?: string;
+  backfillCaller?: string;
 }
 
 export interface ScheduleWfRequest {
@@ -2344,6 +2450,7 @@ export interface ScheduledBy {
   scheduleId?: ScheduledWfRunId;
   time?: string;
   cause?: Firing_Cause;
+  caller?: string;
 }
 
 export interface ScheduledWfRun {
@@ -2676,6 +2783,40 @@ export interface StepCountList {
   wfRuns?: number;
 }
 
+export interface StepTime {
+  wfSpecId?: WfSpecId;
+  threadSpecName?: string;
+  nodeName?: string;
+  step?: Step;
+  passed?: number;
+  waiting?: number;
+  visits?: number;
+  median?: StepTime_Percentile;
+  p95?: StepTime_Percentile;
+  totalMs?: string;
+  isSlowest?: boolean;
+  slowestRuns?: StepTime_SlowRun[];
+}
+
+export interface StepTime_Percentile {
+  ms?: string;
+  isLowerBound?: boolean;
+}
+
+export interface StepTime_SlowRun {
+  wfRunId?: WfRunId;
+  ms?: string;
+  isWaiting?: boolean;
+}
+
+export interface StepTimes {
+  steps?: StepTime[];
+  wfRuns?: string;
+  isEstimate?: boolean;
+  sampled?: number;
+  truncated?: number;
+}
+
 export interface StepVariables {
   isDone?: boolean;
   wfSpecId?: WfSpecId;
@@ -2693,6 +2834,7 @@ export interface StepVariables_Entry {
 export interface StopWfRunRequest {
   wfRunId?: WfRunId;
   threadRunNumber?: number;
+  reason?: string;
 }
 
 export interface StreamAddress {
@@ -2808,6 +2950,8 @@ export interface SwitchRule {
   wfSpecId?: WfSpecId;
   accept?: string[];
   hasPlans?: boolean;
+  reason?: string;
+  caller?: string;
 }
 
 export interface TaskAttempt {
@@ -3247,6 +3391,7 @@ export interface UserTaskEvent {
   commentDeleted?: UserTaskEvent_UTECommentDeleted;
   completed?: UserTaskEvent_UTECompleted;
   caller?: string;
+  reason?: string;
 }
 
 export interface UserTaskEvent_UTEAssigned {
@@ -3332,6 +3477,7 @@ export interface UserTaskRun {
   distinct?: string;
   dueTime?: string;
   escalations?: UserTaskEscalation[];
+  wfSpecName?: string;
 }
 
 export interface UserTaskRunId {
@@ -3905,6 +4051,7 @@ export interface Methods {
   "konik.v1.Changes/AcknowledgeChanges": [AcknowledgeChangesRequest, FeedCursor];
   "konik.v1.Forms/ListForms": [ListFormsRequest, FormList];
   "konik.v1.Forms/GetForm": [GetFormRequest, Form];
+  "konik.v1.Forms/ListAnswers": [ListAnswersRequest, AnswerList];
   "konik.v1.Limits/PutLimit": [PutLimitRequest, LimitDef];
   "konik.v1.Limits/OverrideLimit": [OverrideLimitRequest, Record<string, never>];
   "konik.v1.Limits/DeleteLimit": [DeleteLimitRequest, Record<string, never>];
@@ -3916,7 +4063,9 @@ export interface Methods {
   "konik.v1.Limits/AwaitTaskPermit": [TaskBlockId, AwaitTaskPermitResponse];
   "konik.v1.Limits/ReleaseTaskPermit": [ReleaseTaskPermitRequest, Record<string, never>];
   "konik.v1.Overview/ListRuns": [SearchWfRunRequest, RunList];
+  "konik.v1.Overview/FindRuns": [FindRunsRequest, RunMatchList];
   "konik.v1.Overview/CountSteps": [CountStepsRequest, StepCountList];
+  "konik.v1.Overview/GetStepTimes": [GetStepTimesRequest, StepTimes];
   "konik.v1.Overview/ListIncidents": [ListIncidentsRequest, IncidentList];
   "konik.v1.Overview/ListIncidentRuns": [ListIncidentRunsRequest, IncidentRunList];
   "konik.v1.Overview/ListSchedules": [ListSchedulesRequest, ScheduleList];
@@ -3947,6 +4096,7 @@ export interface Methods {
   "konik.v1.Runs/CancelBulkJob": [BulkJobId, BulkJob];
   "konik.v1.Runs/PreviewMigration": [PreviewMigrationRequest, MigrationPreview];
   "konik.v1.Runs/ListThreadRuns": [ListThreadRunsRequest, ThreadRunList];
+  "konik.v1.Runs/ListRunActions": [ListRunActionsRequest, RunActionList];
   "konik.v1.Runs/AwaitWfRun": [WfRunId, WfRun];
   "konik.v1.Runs/PutRequest": [PutRequestRequest, ExternalEvent];
   "konik.v1.Runs/AwaitReply": [ExternalEventId, ThreadRun];
@@ -3986,7 +4136,8 @@ export interface Methods {
 export const ROLES: Record<string, { description: string; acls: ServerACL[] }> = {
   reviewer: {"description": "Answers their own forms and those of their groups.", "acls": [{"resources": ["ACL_USER_TASK"], "allowedActions": ["ANSWER"]}]},
   supervisor: {"description": "A reviewer who also sees all forms, and reassigns them.", "acls": [{"resources": ["ACL_USER_TASK"], "allowedActions": ["READ", "ANSWER", "REASSIGN"]}]},
-  auditor: {"description": "Reads runs, forms and events, and changes nothing.", "acls": [{"resources": ["ACL_WORKFLOW", "ACL_USER_TASK", "ACL_EXTERNAL_EVENT", "ACL_WORKFLOW_EVENT", "ACL_STRUCT", "ACL_TASK_WORKER_GROUP"], "allowedActions": ["READ"]}]},
+  support: {"description": "Finds and reads runs and jobs, and the times of their steps. Changes nothing.", "acls": [{"resources": ["ACL_WORKFLOW", "ACL_TASK", "ACL_USER_TASK", "ACL_EXTERNAL_EVENT", "ACL_WORKFLOW_EVENT", "ACL_STRUCT", "ACL_TASK_WORKER_GROUP"], "allowedActions": ["VIEW"]}]},
+  auditor: {"description": "Reads everything in the tenant, and changes nothing.", "acls": [{"resources": ["ACL_ALL_RESOURCES"], "allowedActions": ["VIEW"]}]},
   operator: {"description": "Starts, stops and repairs runs and jobs. Cannot deploy, or answer forms.", "acls": [{"resources": ["ACL_WORKFLOW", "ACL_TASK", "ACL_EXTERNAL_EVENT"], "allowedActions": ["READ", "RUN", "REPAIR"]}, {"resources": ["ACL_USER_TASK", "ACL_WORKFLOW_EVENT", "ACL_STRUCT", "ACL_TASK_WORKER_GROUP"], "allowedActions": ["READ"]}]},
   worker: {"description": "Registers and runs tasks.", "acls": [{"resources": ["ACL_WORKFLOW"], "allowedActions": ["READ"]}, {"resources": ["ACL_TASK"], "allowedActions": ["READ", "RUN", "WRITE_METADATA"]}]},
 };

@@ -1,11 +1,11 @@
 /** The console's pages and their routes. */
 
 import { render } from "preact";
-import { useEffect } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { Refusal } from "./api/calls";
 import { useCalled } from "./api/hooks";
 import { finishLogin, followLogouts } from "./api/login";
-import { CurrentCaller, hasOnlyForms } from "./api/permissions";
+import { CurrentCaller, hasOnlyForms, IsReadOnly, isReader } from "./api/permissions";
 import { session } from "./api/session";
 import { Empty, Trouble } from "./components/layout";
 import type { Caller } from "./contract";
@@ -19,6 +19,7 @@ import { IncidentPage, Incidents } from "./pages/incidents/page";
 import { Limit, Limits } from "./pages/limits";
 import { QueuePage, Queues } from "./pages/queues/page";
 import { Run } from "./pages/run/page";
+import { FindBox, Matches } from "./pages/runs/find";
 import { Runs } from "./pages/runs/list";
 import { Schedules } from "./pages/schedules";
 import { Schedule } from "./pages/schedules/page";
@@ -59,15 +60,26 @@ function Console({ loginError }: { loginError?: Error }) {
   const isReady = !isUnknown && !!(caller ?? trouble);
   const isReviewer = !!caller && hasOnlyForms(caller);
   const [page = "runs", ...rest] = isReviewer && route[0] !== FORMS.path ? [FORMS.path] : route;
+  const [searches, count] = useState(0);
+  const search = isReady && !isReviewer && (
+    <FindBox current={page === "find" ? rest[0] : ""} repeat={() => count(searches + 1)} />
+  );
   return (
     <CurrentCaller.Provider value={caller}>
-      <Sidebar groups={!isReady ? [] : isReviewer ? [[FORMS]] : PAGES} current={page}>
+      <Sidebar groups={!isReady ? [] : isReviewer ? [[FORMS]] : PAGES} current={page} search={search}>
         {(isReady || (isUnknown && (session.tokens ?? session.visitor))) && <Account />}
       </Sidebar>
       <div>
         <Trouble of={loginError} />
         {isUnknown && <Login trouble={trouble} hasExpired={!!caller} />}
-        {isReady && (caller && !caller.acls?.acls ? <NoAccess caller={caller} /> : <Page name={page} rest={rest} />)}
+        <IsReadOnly.Provider value={!!caller && isReader(caller) && page !== FORMS.path}>
+          {isReady &&
+            (caller && !caller.acls?.acls ? (
+              <NoAccess caller={caller} />
+            ) : (
+              <Page key={searches} name={page} rest={rest} />
+            ))}
+        </IsReadOnly.Provider>
       </div>
     </CurrentCaller.Provider>
   );
@@ -91,9 +103,11 @@ function NoAccess({ caller: { name, groups, tenants } }: { caller: Caller }) {
 function Page({ name, rest }: { name: string; rest: string[] }) {
   const [first, second] = rest;
   if (name === "runs") return first ? <Run key={first} id={first} /> : <Runs />;
+  if (name === "find" && first) return <Matches key={first} text={first} workflow={second} />;
   if (name === "incidents" && first && second) return <IncidentPage key={second} workflow={first} id={second} />;
   if (name === "incidents") return <Incidents workflow={first} />;
-  if (name === "workflows") return first ? <Workflow key={first} name={first} /> : <Workflows />;
+  if (name === "workflows")
+    return first ? <Workflow key={first} name={first} showsTimes={second === "times"} /> : <Workflows />;
   if (name === "forms") {
     const id = parseFormId(rest.join("/")); // A run's id can have slashes, which a link need not escape.
     if (id) return <FormPage key={rest.join("/")} id={id} />;

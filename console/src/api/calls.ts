@@ -27,6 +27,7 @@ export interface Order {
 export const NEWEST: Order = { lastFirst: true };
 
 const PAGE_MAX = 1000;
+const PAGE_CALLS_MAX = 20;
 const REPEAT_MS = [200, 500, 1000, 2000];
 
 interface Options extends Order {
@@ -60,20 +61,34 @@ export async function call<M extends Method>(method: M, request: Request<M>, ord
 /** The methods whose results come in pages. */
 export type Paged = { [M in Method]: "results" | "bookmark" extends keyof Answer<M> ? M : never }[Method];
 
+interface Page {
+  results?: unknown[];
+  bookmark?: string;
+}
+
+/** JSON omits a false flag, so a flag of either page is set in the result. */
+function joined(first: Page, next: Page): Page {
+  return { ...first, ...next, results: [...(first.results ?? []), ...(next.results ?? [])], bookmark: next.bookmark };
+}
+
 /** Like `call`, but with the results of all pages. Use it only for lists that stay short, such as definitions. */
 export async function everyPage<M extends Paged>(method: M, request: Request<M>): Promise<Answer<M>> {
-  const results: unknown[] = [];
-  let bookmark: string | undefined;
-  do {
-    const page: { results?: unknown[]; bookmark?: string } = await call(method, {
-      limit: PAGE_MAX,
-      ...request,
-      bookmark,
-    });
-    results.push(...(page.results ?? []));
-    bookmark = page.bookmark;
-  } while (bookmark);
-  return { results } as Answer<M>;
+  let page: Page = {};
+  do page = joined(page, await call(method, { limit: PAGE_MAX, ...request, bookmark: page.bookmark }));
+  while (page.bookmark);
+  return page as Answer<M>;
+}
+
+/** A filter can leave a page short or empty, although more results match. This tries to fill it. */
+export async function fullPage<M extends Paged>(
+  method: M,
+  request: Request<M> & { limit: number },
+): Promise<Answer<M>> {
+  let page: Page = await call(method, request);
+  const missing = () => request.limit - (page.results?.length ?? 0);
+  for (let calls = 1; page.bookmark && missing() > 0 && calls < PAGE_CALLS_MAX; calls++)
+    page = joined(page, await call(method, { ...request, bookmark: page.bookmark, limit: missing() }));
+  return page as Answer<M>;
 }
 
 /** Each answer of a stream, until it ends. */

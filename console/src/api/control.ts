@@ -4,15 +4,15 @@ import { hasFailed } from "../components/status";
 import type { WfRun, WfRunId } from "../contract";
 import { call } from "./calls";
 
-export type Control = (id: WfRunId) => Promise<unknown>;
+export type Control = (id: WfRunId, reason?: string) => Promise<unknown>;
 
-export const abort = (wfRunId: WfRunId, reason = "") => call("konik.v1.Runs/AbortWfRun", { wfRunId, reason });
+export const abort: Control = (wfRunId, reason) => call("konik.v1.Runs/AbortWfRun", { wfRunId, reason });
 
-export const terminate = (wfRunId: WfRunId, reason = "") => call("konik.v1.Runs/TerminateWfRun", { wfRunId, reason });
+export const terminate: Control = (wfRunId, reason) => call("konik.v1.Runs/TerminateWfRun", { wfRunId, reason });
 
-export const pause: Control = (wfRunId) => call("littlehorse.LittleHorse/StopWfRun", { wfRunId });
+export const pause: Control = (wfRunId, reason) => call("littlehorse.LittleHorse/StopWfRun", { wfRunId, reason });
 
-export const resume: Control = (wfRunId) => call("littlehorse.LittleHorse/ResumeWfRun", { wfRunId });
+export const resume: Control = (wfRunId, reason) => call("littlehorse.LittleHorse/ResumeWfRun", { wfRunId, reason });
 
 export const remove: Control = (id) => call("littlehorse.LittleHorse/DeleteWfRun", { id });
 
@@ -51,10 +51,10 @@ export function failedThread(run: WfRun): number | undefined {
   return cause;
 }
 
-export const rescue: Control = async (wfRunId) => {
+export const rescue: Control = async (wfRunId, reason) => {
   const run = await call("littlehorse.LittleHorse/GetWfRun", wfRunId);
   const threadRunNumber = rescuedThread(run);
   if (threadRunNumber === undefined)
     throw new Error(hasFailed(run.status) ? obstacleToRescue(run) : "The run has not failed.");
-  return call("littlehorse.LittleHorse/RescueThreadRun", { wfRunId, threadRunNumber });
+  return call("littlehorse.LittleHorse/RescueThreadRun", { wfRunId, threadRunNumber, reason });
 };

@@ -76,6 +76,18 @@ export function useLoaded<T>(load: () => Promise<T>, of: unknown[]): Known<T> & 
   return { ...known, again: useCallback(() => next((before) => before + 1), []) };
 }
 
+/** Loads once for each request. Unlike `useLoaded`, it never gives the result or the error of an earlier request. */
+export function useRequested<T>(request: object, load: () => Promise<T>): Known<T> {
+  const asked = JSON.stringify(request);
+  const settle = () =>
+    load().then(
+      (answer) => ({ asked, answer }),
+      (trouble: Error) => ({ asked, trouble }),
+    );
+  const known = useLoaded(settle, [asked]).answer;
+  return known?.asked === asked ? known : {};
+}
+
 /**
  * Like `useLoaded`, and loads again every few seconds while the tab is visible. Use it for anything that can change
  * and has no stream of its own: a browser has too few connections to follow every query.

@@ -6,6 +6,11 @@ import type { ACLAction, ACLResource, Caller } from "../contract";
 
 export const CurrentCaller = createContext<Caller | undefined>(undefined);
 
+/** Whether the page offers no actions. */
+export const IsReadOnly = createContext(false);
+
+export const READING: ACLAction[] = ["READ", "VIEW"];
+
 /** Undefined for a caller who has not authenticated. */
 export function useLoginName(): string | undefined {
   const name = useContext(CurrentCaller)?.name;
@@ -24,13 +29,20 @@ export function useAllowed(resource: ACLResource, actions: ACLAction[], about?: 
   );
 }
 
+function actionsBeyondForms({ acls }: Caller): ACLAction[] {
+  return (acls?.acls ?? [])
+    .filter(({ resources = [] }) => resources.some((each) => each !== "ACL_USER_TASK"))
+    .flatMap(({ allowedActions = [] }) => allowedActions.filter((each) => each !== "ANSWER" && each !== "REASSIGN"));
+}
+
 /** Whether no page but the inbox has anything for this caller. */
-export function hasOnlyForms({ acls }: Caller): boolean {
-  return (acls?.acls ?? []).every(
-    ({ resources = [], allowedActions = [] }) =>
-      resources.every((each) => each === "ACL_USER_TASK") ||
-      allowedActions.every((each) => each === "ANSWER" || each === "REASSIGN"),
-  );
+export function hasOnlyForms(caller: Caller): boolean {
+  return actionsBeyondForms(caller).length === 0;
+}
+
+/** Whether the caller can change nothing, except perhaps forms. */
+export function isReader(caller: Caller): boolean {
+  return actionsBeyondForms(caller).every((each) => READING.includes(each));
 }
 
 /** Why the caller may not repair the workflow's runs. Undefined if it may. */
@@ -38,4 +50,13 @@ export function useRepairDenial(workflow = ""): string | undefined {
   const caller = useContext(CurrentCaller);
   if (useAllowed("ACL_WORKFLOW", ["REPAIR"], workflow)) return undefined;
   return `${caller?.name} lacks the permission REPAIR for the workflow ${workflow}. An administrator can grant it.`;
+}
+
+/** VIEW does not count: the roles have it within a tenant, where no ACL covers these resources. */
+export function useMayReadAccess(): boolean {
+  return [
+    useAllowed("ACL_TENANT", ["READ"]),
+    useAllowed("ACL_PRINCIPAL", ["READ"]),
+    useAllowed("ACL_QUOTA", ["READ"]),
+  ].includes(true);
 }

@@ -1,16 +1,12 @@
 /** The calls that retrace a run. A long history takes several of them. */
 
-import type { NodeRunId, RepairAction, RepairResult, StepVariables, WfRunId } from "../contract";
+import type { NodeRunId, RepairResult, RepairWfRunRequest, StepVariables } from "../contract";
 import { call } from "./calls";
 
 /** `progress` gets the number of steps that have been retraced so far. */
-export async function repair(
-  wfRunId: WfRunId,
-  action: RepairAction,
-  progress: (steps: number) => void,
-): Promise<RepairResult> {
+export async function repair(request: RepairWfRunRequest, progress: (steps: number) => void): Promise<RepairResult> {
   for (;;) {
-    const result = await call("konik.v1.Runs/RepairWfRun", { wfRunId, action });
+    const result = await call("konik.v1.Runs/RepairWfRun", request);
     if (result.isDone) return result;
     progress(Number(result.steps ?? 0));
   }

@@ -1,7 +1,8 @@
 /** Confirmation dialogs, and forms for values. */
 
 import type { ComponentChildren } from "preact";
-import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useContext, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { IsReadOnly } from "../api/permissions";
 import type { VariableType, VariableValue } from "../contract";
 import { Trouble } from "./layout";
 
@@ -9,7 +10,9 @@ import { Trouble } from "./layout";
 export function Action(props: {
   name: string;
   question: string;
-  act: () => Promise<unknown>;
+  act: (reason: string) => Promise<unknown>;
+  /** Whether the dialog asks for a reason, which the history of the runs records. */
+  hasReason?: boolean;
   done?: () => void;
   opened?: () => void;
   closed?: () => void;
@@ -27,15 +30,17 @@ export function Action(props: {
   const [trouble, tell] = useState<Error>();
   const [isBusy, work] = useState(false);
   const [isOpen, open] = useState(false);
+  const [reason, give] = useState("");
   useLayoutEffect(() => {
     if (isOpen) dialog.current?.showModal();
   }, [isOpen]);
+  if (useContext(IsReadOnly)) return null;
   const act = async (event: Event) => {
     event.preventDefault();
     work(true);
     tell(undefined);
     try {
-      await props.act();
+      await props.act(reason.trim());
       dialog.current?.close();
       props.done?.();
     } catch (error) {
@@ -50,7 +55,7 @@ export function Action(props: {
         type="button"
         class={props.obstacle ? "unavailable" : props.isDangerous ? "danger" : props.isPrimary ? "primary" : ""}
         title={props.obstacle}
-        onClick={() => (tell(undefined), open(true), props.opened?.())}
+        onClick={() => (tell(undefined), give(""), open(true), props.opened?.())}
       >
         {props.name}
       </button>
@@ -70,6 +75,16 @@ export function Action(props: {
             <>
               <p>{props.question}</p>
               {isOpen && props.children}
+              {isOpen && props.hasReason && (
+                <label>
+                  Reason
+                  <input
+                    value={reason}
+                    placeholder="optional, recorded with your name"
+                    onInput={(event) => give(event.currentTarget.value)}
+                  />
+                </label>
+              )}
             </>
           )}
           <Trouble of={trouble} />

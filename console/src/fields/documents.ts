@@ -1,6 +1,6 @@
 /** Values as JSON documents. A number keeps its digits, which JavaScript's own numbers would round. */
 
-import { isLosslessNumber, LosslessNumber, parse, stringify } from "lossless-json";
+import { compareLosslessNumber, isLosslessNumber, LosslessNumber, parse, stringify } from "lossless-json";
 import { idText } from "../api/ids";
 import { type AskedType, valueOf } from "../components/dialog";
 import type { VariableValue } from "../contract";
@@ -19,6 +19,15 @@ export function isObject(value: unknown): value is JsonObject {
 /** A field may have the name of something that every object inherits, such as `constructor`. */
 export function own<T>(from: Record<string, T> | T[] | undefined, name: string): T | undefined {
   return from && Object.hasOwn(from, name) ? (from as Record<string, T>)[name] : undefined;
+}
+
+/** The order of keys does not matter, and a missing value equals null. */
+export function areEqual(one: Json = null, other: Json = null): boolean {
+  if (isObject(one) && isObject(other))
+    return Object.keys({ ...one, ...other }).every((key) => areEqual(own(one, key), own(other, key)));
+  if (Array.isArray(one) && Array.isArray(other))
+    return one.length === other.length && one.every((each, index) => areEqual(each, other[index]));
+  return isLosslessNumber(one) && isLosslessNumber(other) ? compareLosslessNumber(one, other) === 0 : one === other;
 }
 
 export function documentOf(value: VariableValue = {}): Json {

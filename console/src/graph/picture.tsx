@@ -39,6 +39,8 @@ export interface Mark {
   status?: string;
   /** A few words in the box, such as a duration. */
   note?: ComponentChildren;
+  /** Replaces the source line in the box. */
+  caption?: string;
   /** Drawn on the corner of the box. */
   badges?: ComponentChildren;
 }
@@ -148,7 +150,11 @@ function Content({ vertex, mark }: { vertex: Vertex; mark: Mark }) {
       </span>
       <b>{PREFIXED.has(kind) ? nameOf(vertex) : title}</b>
       <span class="note">{mark.note}</span>
-      {lines[0] && <SourceLine of={lines[0].text ? lines[0] : { place: "", text: lines[0].place }} />}
+      {mark.caption ? (
+        <span class="caption">{mark.caption}</span>
+      ) : (
+        lines[0] && <SourceLine of={lines[0].text ? lines[0] : { place: "", text: lines[0].place }} />
+      )}
     </>
   );
 }

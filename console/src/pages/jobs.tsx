@@ -103,6 +103,12 @@ export function Jobs({ answer = [], trouble, again }: { answer?: BulkJob[]; trou
             {job.incidentResolution && <Resolution of={job} />}
             {job.bulkDeleteWfRun && <Uncounted of={job} title="Deletion of runs" />}
             {job.bulkRetention && <Uncounted of={job} title="New retention for the runs" />}
+            {job.caller && (
+              <span class="detail">
+                Ordered by {job.caller}
+                {job.callerReason && `: ${job.callerReason}`}
+              </span>
+            )}
             {job.reason && <span class="detail">Reason: {job.reason}</span>}
             {isRunning(job) && (
               <Action

@@ -1,6 +1,7 @@
 /** The navigation. */
 
 import type { ComponentChildren } from "preact";
+import { useMayReadAccess } from "../api/permissions";
 import { Icon, type IconName } from "../components/icons";
 import { runsIn, useIncidents } from "../pages/incidents/counts";
 import { link } from "../routes";
@@ -12,23 +13,32 @@ export interface Entry {
 }
 
 /** A line separates the `groups`. The children follow them. */
-export function Sidebar(props: { groups: Entry[][]; current: string; children?: ComponentChildren }) {
+export function Sidebar(props: {
+  groups: Entry[][];
+  current: string;
+  search?: ComponentChildren;
+  children?: ComponentChildren;
+}) {
+  const showsAccess = useMayReadAccess();
   return (
     <header class="sidebar">
       <div>
         <a class="brand" href={link()}>
           <Logo /> Konik
         </a>
+        {props.search}
         <nav aria-label="Console">
           {props.groups.map((entries, index) => (
             <>
               {index > 0 && <hr />}
-              {entries.map(({ path, title, icon }) => (
-                <a href={link(path)} aria-current={path === props.current ? "page" : undefined}>
-                  <Icon name={icon} /> {title}
-                  {path === "incidents" && <Attention />}
-                </a>
-              ))}
+              {entries
+                .filter(({ path }) => path !== "access" || showsAccess)
+                .map(({ path, title, icon }) => (
+                  <a href={link(path)} aria-current={path === props.current ? "page" : undefined}>
+                    <Icon name={icon} /> {title}
+                    {path === "incidents" && <Attention />}
+                  </a>
+                ))}
             </>
           ))}
         </nav>

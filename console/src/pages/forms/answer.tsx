@@ -7,11 +7,11 @@ import { useKept } from "../../api/kept";
 import { Panel, Trouble } from "../../components/layout";
 import { Linked } from "../../components/linked";
 import type { Form, UserTaskRun } from "../../contract";
-import { documentOf, type Values } from "../../fields/documents";
+import { areEqual, documentOf, type JsonObject, own, type Values } from "../../fields/documents";
 import type { Draft } from "../../fields/drafts";
 import { useEditor, type Variable, variableOf } from "../../fields/editor";
 import { labelOf, parseSchema } from "../../fields/schema";
-import { ShownParts } from "../../fields/shown";
+import { Shown, ShownParts } from "../../fields/shown";
 import { formLink, requireUser } from "./parts";
 
 function fieldsOf({ schema, fields = [] }: Form): { description?: string; variables: Variable[] } {
@@ -127,15 +127,54 @@ export function AnswerForm({ form, user, command }: { form: Form; user: string; 
 /** The answer, or else the draft. */
 export function Results({ form }: { form: Form }) {
   const { status, initial, results } = form.userTaskRun!;
-  const values = Object.entries({ ...(status !== "DONE" && initial), ...results });
+  const [proposed, values, { variables }] = [documentsOf(initial), documentsOf(results), fieldsOf(form)];
+  if (status !== "DONE" || !initial)
+    return (
+      <Panel title={status === "DONE" ? "Answer" : "Draft"}>
+        <ShownParts of={variables} value={{ ...proposed, ...values }} />
+      </Panel>
+    );
+  const changed = changedFields(proposed, values);
   return (
-    <Panel title={status === "DONE" ? "Answer" : "Draft"}>
-      <ShownParts
-        of={fieldsOf(form).variables}
-        value={Object.fromEntries(values.map(([name, value]) => [name, documentOf(value)]))}
-      />
+    <Panel title="Answer">
+      <table class="comparison">
+        <thead>
+          <tr>
+            <th>Field</th>
+            <th>Proposed</th>
+            <th>Answered</th>
+          </tr>
+        </thead>
+        <tbody>
+          {variables.map(({ name, label, field }) => (
+            <tr key={name}>
+              <td class="faint">
+                {label} {changed.includes(name) && <span class="detail changed">changed</span>}
+              </td>
+              <td>
+                <Shown field={field} value={own(proposed, name) ?? null} />
+              </td>
+              <td>
+                <Shown
+                  field={field}
+                  value={Object.hasOwn(values, name) ? values[name]! : (field.schema.default ?? null)}
+                />
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
     </Panel>
   );
+}
+
+function documentsOf(values: Values = {}): JsonObject {
+  return Object.fromEntries(Object.entries(values).map(([name, value]) => [name, documentOf(value)]));
+}
+
+/** The names of the proposed fields that the answer has changed. */
+export function changedFields(proposed: JsonObject, answered: JsonObject): string[] {
+  return Object.keys(proposed).filter((name) => !areEqual(proposed[name], own(answered, name)));
 }
 
 /** What the user had typed into a form that has since closed or moved, so that it can still be copied. */

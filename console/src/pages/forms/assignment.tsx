@@ -15,12 +15,13 @@ export function useMayAssign(name?: string): boolean {
 }
 
 /** Replaces the form's user and group, even if it is claimed. */
-export function assign(task: UserTaskRun, user?: string, group?: string): Promise<unknown> {
+export function assign(task: UserTaskRun, user?: string, group?: string, reason?: string): Promise<unknown> {
   return call("littlehorse.LittleHorse/AssignUserTaskRun", {
     userTaskRunId: task.id,
     userId: user || undefined,
     userGroup: group || undefined,
     overrideClaim: true,
+    reason,
   });
 }
 
@@ -36,7 +37,8 @@ export function Assign({ task }: { task: UserTaskRun }) {
       name="Assign"
       question="Assign the form to a person, to a group, or to a person in a group."
       opened={() => change({ group: task.userGroup ?? "" })}
-      act={() => assign(task, texts.user?.trim(), texts.group?.trim())}
+      hasReason
+      act={(reason) => assign(task, texts.user?.trim(), texts.group?.trim(), reason)}
     >
       <Fields of={ASSIGNEES} texts={texts} changed={change} />
     </Action>
@@ -52,7 +54,7 @@ const MOVE: Asked[] = [
 export function MoveForms({ done }: { done: () => void }) {
   const [texts, change] = useState<Record<string, string>>({});
   const [progress, report] = useState("");
-  const move = async () => {
+  const move = async (reason: string) => {
     const [from, user, group] = MOVE.map(({ name }) => texts[name]?.trim());
     if (!from) throw Error("Enter the name of the person whose forms are to move.");
     const { results = [] } = await everyPage("konik.v1.Forms/ListForms", { box: "MINE", userId: from });
@@ -60,7 +62,7 @@ export function MoveForms({ done }: { done: () => void }) {
     const refusals: string[] = [];
     for (const [index, task] of results.entries()) {
       try {
-        if (user || group || task.userGroup) await assign(task, user, group || task.userGroup);
+        if (user || group || task.userGroup) await assign(task, user, group || task.userGroup, reason);
         else refusals.push(`${titleOf(task)}: it has no group to return to`);
       } catch (error) {
         if (!(error instanceof Refusal)) throw error;
@@ -77,6 +79,7 @@ export function MoveForms({ done }: { done: () => void }) {
       name="Move forms"
       question="All open forms of one person are reassigned, with their drafts and comments."
       opened={() => report("")}
+      hasReason
       act={move}
     >
       <Fields of={MOVE} texts={texts} changed={change} />

@@ -26,6 +26,7 @@ export function History(props: Props) {
           <li>
             <Time of={event.time} />{" "}
             {event.commentAdded ? <Comment {...props} added={event} /> : eventText(event, props.task)}
+            {event.reason && <span class="detail">Reason: {event.reason}</span>}
           </li>
         ))}
       </ul>

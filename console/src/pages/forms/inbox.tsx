@@ -1,21 +1,21 @@
 /** The inbox: the forms of the user and of the user's groups, the most urgent first. */
 
 import { useContext, useMemo } from "preact/hooks";
-import { call } from "../../api/calls";
+import { call, fullPage } from "../../api/calls";
 import { useCurrent } from "../../api/hooks";
 import { useKept } from "../../api/kept";
-import { CurrentCaller, useAllowed, useLoginName } from "../../api/permissions";
+import { CurrentCaller, READING, useAllowed, useLoginName } from "../../api/permissions";
 import { Empty, Header, Trouble } from "../../components/layout";
 import { Pager, usePages } from "../../components/pager";
 import { RunLinkById } from "../../components/run_link";
 import { Time } from "../../components/time";
-import type { FormList, ListFormsRequest, ListFormsRequest_Box as Box, UserTaskRun } from "../../contract";
+import type { FormList, ListFormsRequest_Box as Box, UserTaskRun } from "../../contract";
 import { link } from "../../routes";
+import { Answers } from "./answers";
 import { MoveForms, useMayAssign } from "./assignment";
 import { assigneeOf, Due, formLink, titleOf, useUser } from "./parts";
 
 const PAGE_FORMS = 25;
-const PAGE_CALLS_MAX = 20;
 const HOUR_MS = 3_600_000;
 
 const BOXES: Record<Box, { title: string; empty: string }> = {
@@ -29,11 +29,16 @@ const DUE_HOURS = { "within an hour": 1, "within a day": 24, "within a week": 7 
 
 type Filters = Partial<Record<"title" | "name" | "hours" | "user" | "group", string>>;
 
-/** `tab` is a box in lower case. Without it, the first box that has open forms is shown. */
+/** `tab` is a box in lower case, or `answers`. Without it, the first box that has open forms is shown. */
 export function Inbox({ tab }: { tab?: string }) {
   const { user, field } = useUser();
   const hasGroups = !!useContext(CurrentCaller)?.groups;
-  const boxes = (Object.keys(BOXES) as Box[]).filter((box) => box === "OPEN" || (box === "GROUPS" ? hasGroups : user));
+  const mayAnswer = useAllowed("ACL_USER_TASK", ["ANSWER", "RUN"]);
+  const mayAudit = useAllowed("ACL_USER_TASK", READING);
+  const isAudit = mayAudit && tab === "answers";
+  const boxes = (Object.keys(BOXES) as Box[]).filter(
+    (box) => box === "OPEN" || (mayAnswer && (box === "GROUPS" ? hasGroups : user)),
+  );
   const requestOf = (box: Box) => ({ box, userId: box === "MINE" || box === "ANSWERED" ? user : undefined });
   const { answer, trouble, again } = useCurrent(async () => {
     const count = async (box: Box) =>
@@ -46,7 +51,7 @@ export function Inbox({ tab }: { tab?: string }) {
     () => counts && (boxes.find((box) => box !== "ANSWERED" && counts.get(box)?.count) ?? boxes[0]),
     [!counts, user, tab],
   );
-  const current = boxes.find((box) => box.toLowerCase() === tab) ?? first;
+  const current = isAudit ? undefined : (boxes.find((box) => box.toLowerCase() === tab) ?? first);
   return (
     <main class="forms">
       <Header title="Forms">
@@ -59,8 +64,15 @@ export function Inbox({ tab }: { tab?: string }) {
             {BOXES[box].title} {counts?.has(box) && <span class="tag">{countText(counts.get(box)!)}</span>}
           </a>
         ))}
+        {mayAudit && (
+          <a href={link("forms", "answers")} aria-current={isAudit ? "page" : undefined}>
+            All answers
+          </a>
+        )}
       </nav>
-      {current ? (
+      {isAudit ? (
+        <Answers />
+      ) : current ? (
         <Forms key={`${current}/${user}`} {...requestOf(current)} total={counts?.get(current)} />
       ) : (
         <Trouble of={trouble} />
@@ -71,18 +83,6 @@ export function Inbox({ tab }: { tab?: string }) {
 
 function countText({ count, isCountCapped }: FormList): string {
   return `${Number(count ?? 0).toLocaleString()}${isCountCapped ? "+" : ""}`;
-}
-
-/** A filter can leave a page short or empty, although more forms match. */
-async function fullPage(request: ListFormsRequest, bookmark?: string) {
-  const forms: UserTaskRun[] = [];
-  let calls = 0;
-  do {
-    const page = await call("konik.v1.Forms/ListForms", { ...request, bookmark, limit: PAGE_FORMS - forms.length });
-    forms.push(...(page.results ?? []));
-    bookmark = page.bookmark;
-  } while (bookmark && forms.length < PAGE_FORMS && ++calls < PAGE_CALLS_MAX);
-  return { forms, next: bookmark };
 }
 
 function Forms({ box, userId, total }: { box: Box; userId?: string; total?: FormList }) {
@@ -99,9 +99,9 @@ function Forms({ box, userId, total }: { box: Box; userId?: string; total?: Form
       name: name?.trim(),
       dueBefore: hours ? new Date(Date.now() + Number(hours) * HOUR_MS).toJSON() : undefined,
     };
-    return fullPage(request, pages.bookmark);
+    return fullPage("konik.v1.Forms/ListForms", { ...request, limit: PAGE_FORMS, bookmark: pages.bookmark });
   }, [search, pages.bookmark, total?.count]);
-  const { forms = [], next } = answer ?? {};
+  const { results: forms = [], bookmark: next } = answer ?? {};
   const isFiltered = Object.values(filters).some(Boolean);
   const order = box === "ANSWERED" ? "the latest first" : "the most urgent first";
   return (
@@ -135,7 +135,7 @@ function Forms({ box, userId, total }: { box: Box; userId?: string; total?: Form
 function FilterFields(props: { box: Box; of: Filters; changed: (filters: Filters) => void; forms: UserTaskRun[] }) {
   const { box, of: filters, changed } = props;
   const groups = useContext(CurrentCaller)?.groups ?? [];
-  const showsOthers = useAllowed("ACL_USER_TASK", ["READ"]) && box === "OPEN";
+  const showsOthers = useAllowed("ACL_USER_TASK", READING) && box === "OPEN";
   // The cluster lists the forms of a user plus those of a group, so each of these two filters replaces the other.
   const field = (key: keyof Filters, replaced?: Filters) => ({
     value: filters[key] ?? "",
@@ -196,7 +196,7 @@ function FilterFields(props: { box: Box; of: Filters; changed: (filters: Filters
 }
 
 function Table({ of: forms, areAnswered }: { of: UserTaskRun[]; areAnswered: boolean }) {
-  const mayReadRuns = useAllowed("ACL_WORKFLOW", ["READ"]);
+  const mayReadRuns = useAllowed("ACL_WORKFLOW", READING);
   const login = useLoginName()?.toLowerCase();
   const when = areAnswered ? "Answered" : "Due";
   return (

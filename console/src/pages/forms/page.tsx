@@ -4,7 +4,7 @@ import { useEffect, useMemo, useRef } from "preact/hooks";
 import { call, Refusal } from "../../api/calls";
 import { useCommand, useFollowed } from "../../api/hooks";
 import { idText } from "../../api/ids";
-import { useAllowed } from "../../api/permissions";
+import { READING, useAllowed } from "../../api/permissions";
 import { Action } from "../../components/dialog";
 import { Empty, Fact, Facts, Header, Panel, Trouble } from "../../components/layout";
 import { Linked } from "../../components/linked";
@@ -33,7 +33,7 @@ export function FormPage({ id }: { id: GetFormRequest }) {
   const name = form?.userTaskRun?.userTaskDefId?.name;
   const mayAnswer = useAllowed("ACL_USER_TASK", ["ANSWER", "RUN"], name);
   const mayAnswerAny = useAllowed("ACL_USER_TASK", ["RUN"], name);
-  const mayReadRun = useAllowed("ACL_WORKFLOW", ["READ"]);
+  const mayReadRun = useAllowed("ACL_WORKFLOW", READING);
   const mayAssign = useMayAssign(name);
   if (!form) return <Absent id={id} reason={trouble} refusal={answering.trouble ?? claiming.trouble} />;
 
@@ -73,7 +73,8 @@ export function FormPage({ id }: { id: GetFormRequest }) {
             name="Cancel the form"
             question="The form is closed, and its step fails in the run."
             isDangerous
-            act={() => call("littlehorse.LittleHorse/CancelUserTaskRun", { userTaskRunId: task.id })}
+            hasReason
+            act={(reason) => call("littlehorse.LittleHorse/CancelUserTaskRun", { userTaskRunId: task.id, reason })}
           />
         )}
       </Header>
@@ -164,12 +165,12 @@ function Outcome({ task }: { task: UserTaskRun }) {
   );
 }
 
-function Details({ form }: { form: Form }) {
+export function Details({ form, title = "Details" }: { form: Form; title?: string }) {
   const { notes, shown } = form.userTaskRun!;
   const field = useMemo(() => parseSchema(form.shownSchema), [form.shownSchema]);
   if (!notes && !shown) return null;
   return (
-    <Panel title="Details">
+    <Panel title={title}>
       {notes && (
         <p>
           <Linked text={notes} />

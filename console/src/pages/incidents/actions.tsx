@@ -1,6 +1,5 @@
 /** Bulk actions on the runs of an incident. */
 
-import { useState } from "preact/hooks";
 import { call } from "../../api/calls";
 import { useRepairDenial } from "../../api/permissions";
 import { Action } from "../../components/dialog";
@@ -17,24 +16,19 @@ interface Props {
 /** With `isComplete`, it also offers the actions that are rarely used. */
 export function Actions({ of: incident, started, isComplete }: Props & { isComplete?: boolean }) {
   const { id, wfSpecName, step, state = "FAILED", wfRuns } = incident;
-  const [reason, give] = useState("");
   const denial = useRepairDenial(wfSpecName);
   const includeWaiting = incident.unserved && true;
-  const resolve = (action: Verb) => async () =>
+  const resolve = (action: Verb) => async (reason: string) =>
     started(await call("konik.v1.Runs/ResolveIncident", { id, wfSpecName, action, reason, includeWaiting }));
   const runs = `${runsText(wfRuns)} of ${wfSpecName}`;
   const abort = (
     <Action
       name={includeWaiting ? "Abort the waiting runs" : "Abort"}
       question={`${runs} will compensate and end.${includeWaiting ? " Nothing has failed: a worker could still run them." : ""}`}
+      hasReason
       act={resolve("ABORT")}
       isDangerous
-    >
-      <label>
-        Reason
-        <input value={reason} onInput={(event) => give(event.currentTarget.value)} />
-      </label>
-    </Action>
+    />
   );
   if (state === "STUCK")
     return (
@@ -52,6 +46,7 @@ export function Actions({ of: incident, started, isComplete }: Props & { isCompl
           <Action
             name="Rescue"
             question={`${runs} will leave this incident, and continue unchanged. Repair the reported loss first.`}
+            hasReason
             act={resolve("RESCUE")}
           />
         )}
@@ -64,6 +59,7 @@ export function Actions({ of: incident, started, isComplete }: Props & { isCompl
         <Action
           name="Rescue"
           question={`${runs} will make the next attempt at ${step?.label} without waiting for the backoff.`}
+          hasReason
           act={resolve("RESCUE")}
           isPrimary={isComplete}
         />
@@ -78,6 +74,7 @@ export function Actions({ of: incident, started, isComplete }: Props & { isCompl
         name="Rescue"
         question={`${runs} will repeat ${step?.label}${isUndo ? ", and keep their status" : " and continue"}.`}
         obstacle={obstacle}
+        hasReason
         act={resolve("RESCUE")}
         isPrimary={isComplete}
       />
@@ -86,6 +83,7 @@ export function Actions({ of: incident, started, isComplete }: Props & { isCompl
           name="Skip the step"
           question={`${runs} will continue as if ${step?.label} had returned nothing.`}
           obstacle={state === "HELD" && step?.kind === "CHILD_WORKFLOW" ? undefined : obstacle}
+          hasReason
           act={resolve("SKIP")}
         />
       )}
@@ -95,6 +93,7 @@ export function Actions({ of: incident, started, isComplete }: Props & { isCompl
             name="Fail"
             question={`${runs} will run their finally blocks and compensations, and end with the error.`}
             obstacle={denial}
+            hasReason
             act={resolve("FAIL")}
             isDangerous
           />
@@ -105,6 +104,7 @@ export function Actions({ of: incident, started, isComplete }: Props & { isCompl
           name="Dismiss"
           question={`${runs} will leave this incident. Each keeps its status and its history.`}
           obstacle={isUndo ? denial : undefined}
+          hasReason
           act={resolve("ABORT")}
           isDangerous={!incident.isBusinessError}
         />

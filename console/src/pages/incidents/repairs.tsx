@@ -1,8 +1,9 @@
 /** Repairs all runs of an incident, as a bulk job. */
 
+import { useContext } from "preact/hooks";
 import { call } from "../../api/calls";
 import { useEveryPage, useLoaded } from "../../api/hooks";
-import { useRepairDenial } from "../../api/permissions";
+import { IsReadOnly, useRepairDenial } from "../../api/permissions";
 import { isTask } from "../../api/specs";
 import { Panel } from "../../components/layout";
 import { runsText } from "../../components/run_link";
@@ -24,10 +25,10 @@ interface Props {
 
 /** Variables and steps are those of the current version. */
 export function Repairs({ workflow, of: incident, started }: Props) {
-  if (incident.step?.isFailedCompensation || isTask(workflow)) return null;
+  if (useContext(IsReadOnly) || incident.step?.isFailedCompensation || isTask(workflow)) return null;
   const request = { wfSpecName: workflow, id: incident.id, action: "REPAIR" } as const;
-  const apply = async (repair: RepairAction) =>
-    started(await call("konik.v1.Runs/ResolveIncident", { ...request, repair }));
+  const apply = async (repair: RepairAction, reason: string) =>
+    started(await call("konik.v1.Runs/ResolveIncident", { ...request, repair, reason }));
   return (
     <Panel title="Repairs" note="Each acts on all runs of the incident.">
       <Choices workflow={workflow} of={incident} apply={apply} />

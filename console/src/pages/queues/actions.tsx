@@ -18,14 +18,12 @@ interface Props {
 }
 
 export function QueueActions({ of, queues, changed, started }: Props) {
-  const [reason, give] = useState("");
   const calls = (to = "") => waitingCalls(queues.filter((each) => each.name !== to));
   const jobs = total(queues, "waitingJobs");
   const abort: ResolveIncidentRequest = {
     queues: of,
     wfSpecName: of.task && TASK_PREFIX + of.task,
     action: "ABORT",
-    reason,
   };
   return (
     <>
@@ -49,14 +47,10 @@ export function QueueActions({ of, queues, changed, started }: Props) {
         name="Abort"
         question={`${counted(jobs, "waiting job")} in ${selectionText(of)} will end, including any that are delayed or retrying. Running jobs and the calls of workflows stay.`}
         obstacle={jobs ? undefined : "No job is waiting. To end the call of a workflow, abort its run."}
-        act={async () => started(await call("konik.v1.Runs/ResolveIncident", abort))}
+        hasReason
+        act={async (reason) => started(await call("konik.v1.Runs/ResolveIncident", { ...abort, reason }))}
         isDangerous
-      >
-        <label>
-          Reason
-          <input value={reason} onInput={(event) => give(event.currentTarget.value)} />
-        </label>
-      </Action>
+      />
     </>
   );
 }
@@ -88,7 +82,8 @@ export function Move(props: {
       question={`${props.subject(to.trim())} will move out of ${selectionText(props.from)}. Later calls are not redirected.`}
       obstacle={props.obstacle}
       isIncomplete={!request.toQueue}
-      act={async () => props.started(await call("konik.v1.Runs/ResolveIncident", request))}
+      hasReason
+      act={async (reason) => props.started(await call("konik.v1.Runs/ResolveIncident", { ...request, reason }))}
     >
       <Destination task={props.from.task} value={to} changed={choose} />
     </Action>

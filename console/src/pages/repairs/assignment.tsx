@@ -44,11 +44,11 @@ export function SetVariable({ target, spec, current = [] }: { target: Target; sp
   const isQuoted = variable.type.startsWith("JSON") && value.str !== undefined;
   const text = typed ?? (masked ? "" : isQuoted ? JSON.stringify(value.str) : editable(value));
   const reset = () => (type(undefined), setNone(false));
-  const set = () => {
+  const set = async (reason: string) => {
     const given = isNone ? {} : parsed(variable.type, text);
     const [unknown] = unknownFields(spec, variable.name, JSON.parse(given.jsonObj ?? given.jsonArr ?? "null"));
     if (unknown) throw Error(unknown);
-    return target.apply({ assign: { variables: { [variable.name]: given } } });
+    return target.apply({ assign: { variables: { [variable.name]: given } } }, reason);
   };
   return (
     <Action
@@ -56,7 +56,8 @@ export function SetVariable({ target, spec, current = [] }: { target: Target; sp
       question={`${target.name} will continue with the new value. Nothing else changes, and no step is repeated.`}
       obstacle={target.obstacle}
       opened={reset}
-      act={async () => set()}
+      hasReason
+      act={set}
     >
       <label>
         Variable

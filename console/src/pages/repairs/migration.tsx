@@ -93,7 +93,8 @@ export function Migrate(props: {
       obstacle={target.obstacle}
       opened={() => (offered.clear(), consent([]), open(true))}
       closed={() => open(false)}
-      act={() => target.apply({ migrate })}
+      hasReason
+      act={(reason) => target.apply({ migrate }, reason)}
       isIncomplete={isWhole ? moving === 0 : judged === 0}
       isPrimary={props.isPrimary}
       isWide={!isSingle}

@@ -23,7 +23,8 @@ export function Rewind(props: { name: string; target: Target; to: RepairAction_R
         choose(false);
         consent("");
       }}
-      act={() => target.apply({ rewind: { ...to, compensate, accept } })}
+      hasReason
+      act={(reason) => target.apply({ rewind: { ...to, compensate, accept } }, reason)}
     >
       {props.children}
       <label class="check">

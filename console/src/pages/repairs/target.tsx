@@ -3,7 +3,7 @@
 import { useState } from "preact/hooks";
 import { useRepairDenial } from "../../api/permissions";
 import { repair } from "../../api/repairs";
-import type { RepairAction, WfRun, WfRunId, WfSpec } from "../../contract";
+import type { RepairAction, RepairWfRunRequest, WfRun, WfSpec } from "../../contract";
 import { findingsText } from "./report";
 
 export interface Target {
@@ -11,7 +11,7 @@ export interface Target {
   name: string;
   /** Why no repair is possible. */
   obstacle?: string;
-  apply: (action: RepairAction) => Promise<unknown>;
+  apply: (action: RepairAction, reason: string) => Promise<unknown>;
   /** How far the repair in progress has come. */
   progress?: string;
 }
@@ -19,15 +19,16 @@ export interface Target {
 export const NOT_PYTHON = "Only runs of a @workflow function can be repaired, and this workflow is from a builder.";
 
 /** A run that stays in its version is an error too. */
-async function repairOrThrow(id: WfRunId, action: RepairAction, progress: (steps: number) => void) {
-  const { verdict } = await repair(id, action, progress);
-  if (action.migrate && !verdict?.moves) throw Error(`The run stays: ${findingsText(verdict)}.`);
+async function repairOrThrow(request: RepairWfRunRequest, progress: (steps: number) => void) {
+  const { verdict } = await repair(request, progress);
+  if (request.action?.migrate && !verdict?.moves) throw Error(`The run stays: ${findingsText(verdict)}.`);
 }
 
 export function useRunTarget(run: WfRun, spec: WfSpec): Target {
   const [steps, count] = useState<number>();
   const denial = useRepairDenial(run.wfSpecId?.name);
-  const apply = (action: RepairAction) => repairOrThrow(run.id!, action, count).finally(() => count(undefined));
+  const apply = (action: RepairAction, reason: string) =>
+    repairOrThrow({ wfRunId: run.id, action, reason }, count).finally(() => count(undefined));
   const progress = steps === undefined ? undefined : `${steps.toLocaleString()} steps retraced`;
   return { name: "The run", obstacle: spec.module ? denial : NOT_PYTHON, apply, progress };
 }

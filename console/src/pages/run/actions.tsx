@@ -6,7 +6,7 @@ import { abort, obstacleToRescue, pause, remove, rescue, resume, terminate } fro
 import { useEveryPage } from "../../api/hooks";
 import { idText } from "../../api/ids";
 import { hasCode } from "../../api/specs";
-import { Action, Fields } from "../../components/dialog";
+import { Action } from "../../components/dialog";
 import { Trouble } from "../../components/layout";
 import { hasFailed, mood } from "../../components/status";
 import type { WfRun, WfSpec } from "../../contract";
@@ -69,11 +69,18 @@ export function Actions({ run, spec }: { run: WfRun; spec?: WfSpec }) {
         <Action
           name="Pause"
           question={`No further step starts until the run is resumed. ${spec?.module ? "Its child workflows pause too." : "Open forms are cancelled, which fails the run when it resumes."}`}
-          act={() => pause(id)}
+          hasReason
+          act={(reason) => pause(id, reason)}
         />
       )}
       {state === "still" && (
-        <Action isPrimary name="Resume" question="The run continues where it was paused." act={() => resume(id)} />
+        <Action
+          isPrimary
+          name="Resume"
+          question="The run continues where it was paused."
+          hasReason
+          act={(reason) => resume(id, reason)}
+        />
       )}
       {hasFailed(run.status) && !mayHaveCleanedUp && (
         <Action
@@ -81,26 +88,31 @@ export function Actions({ run, spec }: { run: WfRun; spec?: WfSpec }) {
           isPrimary
           question="The failed step is repeated, and the run continues. Fix the cause first."
           obstacle={obstacleToRescue(run)}
-          act={() => rescue(id)}
+          hasReason
+          act={(reason) => rescue(id, reason)}
         />
       )}
       {mayHaveCleanedUp && <RescueAfterCleanup run={run} spec={spec} />}
       {(isOpen || run.status === "ERROR") && spec && hasCode(spec) && <MigrateRun run={run} spec={spec} />}
       {!isOpen && spec && <Rerun run={run} spec={spec} />}
       {isOpen && spec && (
-        <End
+        <Action
           name="Abort"
           obstacle={
             spec.module ? undefined : "Only a run of a @workflow function can be aborted. Terminate it instead."
           }
           question="Aborted is raised in the run and its child workflows. Running tasks are told to stop, and finally blocks and compensations run."
+          isDangerous
+          hasReason
           act={(reason) => abort(id, reason)}
         />
       )}
       {isOpen && (
-        <End
+        <Action
           name="Terminate"
           question="The run and the child workflows that it waits for end at once. No finally block and no compensation runs."
+          isDangerous
+          hasReason
           act={(reason) => terminate(id, reason)}
         />
       )}
@@ -126,10 +138,11 @@ function RescueAfterCleanup({ run, spec }: { run: WfRun; spec: WfSpec }) {
       isPrimary
       question="If only finally blocks have run since a step failed, that step is repeated, and they run again later. Otherwise deploy a fix and migrate the run, or rewind it."
       opened={() => consent("")}
-      act={() =>
+      hasReason
+      act={(reason) =>
         accept.length
-          ? target.apply({ migrate: { wfSpecId: run.wfSpecId, accept, failed: true } })
-          : call("littlehorse.LittleHorse/RescueThreadRun", { wfRunId: run.id })
+          ? target.apply({ migrate: { wfSpecId: run.wfSpecId, accept, failed: true } }, reason)
+          : call("littlehorse.LittleHorse/RescueThreadRun", { wfRunId: run.id, reason })
       }
     >
       <label>
@@ -151,14 +164,4 @@ function MigrateRun({ run, spec }: { run: WfRun; spec: WfSpec }) {
   if (!current || (isCurrent && !run.threadsHeld && !run.endTime)) return null;
   const obstacle = isCurrent ? "The run has the current version. Deploy the fixed code first." : target.obstacle;
   return <Migrate target={{ ...target, obstacle }} to={current} runs={[run.id!]} failed={!!run.endTime} isSingle />;
-}
-
-/** An action that ends a run, with an optional reason. */
-function End(props: { name: string; question: string; obstacle?: string; act: (reason: string) => Promise<unknown> }) {
-  const [texts, change] = useState<Record<string, string>>({});
-  return (
-    <Action {...props} isDangerous act={() => props.act(texts.reason ?? "")}>
-      <Fields of={[{ name: "reason", label: "Reason", type: "STR" }]} texts={texts} changed={change} />
-    </Action>
-  );
 }

@@ -142,7 +142,8 @@ export function Compensations({ run }: { run: WfRun }) {
               name="Rescue compensations"
               question="Each failed compensation is repeated as the same call. The run keeps its status."
               obstacle={run.compensationsUnresolved ? denial : settled}
-              act={() => call("konik.v1.Runs/RetryCompensations", { wfRunId: run.id })}
+              hasReason
+              act={(reason) => call("konik.v1.Runs/RetryCompensations", { wfRunId: run.id, reason })}
             />
           </div>
         )}

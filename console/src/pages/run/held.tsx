@@ -20,8 +20,8 @@ export function Held({ run, spec, history }: { run: WfRun; spec: WfSpec; history
   const [node, failure] = [step && nodeOf(spec, step), step?.failures?.at(-1)];
   const isCode = !!step?.entrypoint;
   const where = [node && !isCode ? described(node) : "the workflow's code", step && itemOf(step, spec, history)];
-  const rescue = (threadRunNumber: number, skipCurrentNode: boolean) => () =>
-    call("littlehorse.LittleHorse/RescueThreadRun", { wfRunId, threadRunNumber, skipCurrentNode });
+  const rescue = (threadRunNumber: number, skipCurrentNode: boolean) => (reason: string) =>
+    call("littlehorse.LittleHorse/RescueThreadRun", { wfRunId, threadRunNumber, skipCurrentNode, reason });
   return (
     <section class="callout bad" aria-label="Why it is held">
       <Icon name="pause" />
@@ -42,6 +42,7 @@ export function Held({ run, spec, history }: { run: WfRun; spec: WfSpec; history
                 ? "The code since the last step runs again. That helps only after you have set a variable."
                 : `${count > 1 ? "Each held step" : "The step"} is repeated as the same call, and the run continues. Fix the cause first.`
             }
+            hasReason
             act={rescue(0, false)}
             isPrimary
           />
@@ -49,13 +50,15 @@ export function Held({ run, spec, history }: { run: WfRun; spec: WfSpec; history
             name="Skip the step"
             question="The run continues as if the step had returned None."
             obstacle={isCode ? OWN_CODE : undefined}
+            hasReason
             act={rescue(step ? threadNumberOf(step) : 0, true)}
           />
           <Action
             name="Fail"
             question="The error takes its course now: finally blocks and compensations run, and the run ends."
             obstacle={denial}
-            act={() => call("konik.v1.Runs/FailWfRun", { wfRunId })}
+            hasReason
+            act={(reason) => call("konik.v1.Runs/FailWfRun", { wfRunId, reason })}
             isDangerous
           />
         </div>

@@ -24,6 +24,7 @@ import { Held } from "./held";
 import { Items } from "./items";
 import { Log } from "./log";
 import { marksOf } from "./marks";
+import { People } from "./people";
 import { type Progress, progressOf } from "./progress";
 import { AuditTrail, Children } from "./related";
 import { Executions } from "./step";
@@ -96,6 +97,7 @@ function Summary({ run }: { run: WfRun }) {
       </Fact>
       <Fact name="Started">
         <Time of={run.startTime} />
+        {!parent && run.startedBy && run.startedBy !== "anonymous" && `, by ${run.startedBy}`}
       </Fact>
       {run.delayedUntil && (
         <Fact name="Delayed until">
@@ -206,6 +208,7 @@ function Details({ run, spec }: { run: WfRun; spec: WfSpec }) {
           />
         </Inspector>
       </div>
+      <People run={run} />
       <div class="split">
         <div>
           <Timeline run={run} spec={spec} history={history} select={reveal} />

@@ -3,6 +3,7 @@
 import { useState } from "preact/hooks";
 import { call, NEWEST, stream } from "../../api/calls";
 import { useLoaded } from "../../api/hooks";
+import { useAllowed } from "../../api/permissions";
 import { Panel, Trouble } from "../../components/layout";
 import { RunLink } from "../../components/run_link";
 import { Status, summaryStatus } from "../../components/status";
@@ -74,6 +75,7 @@ export function AuditTrail({ of }: { of: string }) {
   const [records, add] = useState<AuditRecord[]>();
   const [trouble, tell] = useState<Error>();
   const [omitted, omit] = useState(0);
+  if (!useAllowed("ACL_ALL_RESOURCES", ["ALL_ACTIONS"])) return null;
   const read = async () => {
     const found: AuditRecord[] = [];
     let dropped = 0;

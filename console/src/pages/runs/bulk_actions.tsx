@@ -54,7 +54,7 @@ function Each(props: Many & { name: string; effect: string; act: Control; isDang
       if (!signal.aborted) find({ ids, trouble: error as Error });
     }
   };
-  const act = async () => {
+  const act = async (reason: string) => {
     const { signal } = dialog.current;
     const refusals: string[] = [];
     const left = found.ids.values();
@@ -62,7 +62,7 @@ function Each(props: Many & { name: string; effect: string; act: Control; isDang
     const work = async () => {
       for (const id of left) {
         if (signal.aborted) return;
-        await props.act(id).catch((error: Error) => refusals.push(`${idText(id)}: ${error.message}`));
+        await props.act(id, reason).catch((error: Error) => refusals.push(`${idText(id)}: ${error.message}`));
         tell(++done);
       }
     };
@@ -80,6 +80,7 @@ function Each(props: Many & { name: string; effect: string; act: Control; isDang
       question={found.isComplete ? `${runs} will ${props.effect}` : `Counting: ${runs} so far…`}
       isIncomplete={!found.isComplete}
       isDangerous={props.isDangerous}
+      hasReason={props.act !== remove}
       act={act}
       opened={count}
       closed={() => dialog.current.abort()}

@@ -91,6 +91,10 @@ export function Choice({ name, of, value, changed }: Field & { name: string; of:
   );
 }
 
+export function WorkflowChoice(props: Field) {
+  return <Choice name="Workflow" of={useStartable().answer?.results?.map((id) => id.name!) ?? []} {...props} />;
+}
+
 function Where({ names, value, changed }: Field & { names: string[] }) {
   const list = useId();
   return (

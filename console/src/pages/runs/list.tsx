@@ -1,9 +1,10 @@
 /** The list of runs, newest first. */
 
-import { useState } from "preact/hooks";
+import { useContext, useState } from "preact/hooks";
 import { call } from "../../api/calls";
 import { useLoaded } from "../../api/hooks";
 import { idOf, idText } from "../../api/ids";
+import { IsReadOnly } from "../../api/permissions";
 import { isTask } from "../../api/specs";
 import { Empty, Header, Panel, Trouble } from "../../components/layout";
 import { RunLink } from "../../components/run_link";
@@ -112,12 +113,13 @@ function Chosen({ chosen, choose, search, canBeMore }: Choice & { search: Search
 
 function Table({ runs, chosen, choose }: Choice & { runs: RunSummary[] }) {
   const ids = runs.map((run) => idText(run.id));
+  const mayAct = !useContext(IsReadOnly);
   const areChosen = ids.every((id) => chosen.has(id));
   return (
     <table class="runs">
       <thead>
         <tr>
-          <th class="choice">
+          <th class="choice" hidden={!mayAct}>
             <input
               type="checkbox"
               aria-label="Select all on this page"
@@ -138,7 +140,7 @@ function Table({ runs, chosen, choose }: Choice & { runs: RunSummary[] }) {
           const id = ids[index]!;
           return (
             <tr key={id}>
-              <td class="choice">
+              <td class="choice" hidden={!mayAct}>
                 <input
                   type="checkbox"
                   aria-label={`Choose ${id}`}
@@ -193,7 +195,7 @@ function Arguments({ of: { inputs = [] } }: { of: RunSummary }) {
 }
 
 /** Retried tasks come first, so the first step has the error if there is one. */
-function Steps({ of: { steps = [], callState } }: { of: RunSummary }) {
+export function Steps({ of: { steps = [], callState } }: { of: RunSummary }) {
   const { failure, retriedError } = steps[0] ?? {};
   const error = failure ?? retriedError;
   return (

@@ -5,7 +5,7 @@ import { call } from "../../api/calls";
 import { useCurrent } from "../../api/hooks";
 import { Fact, Facts, Trouble } from "../../components/layout";
 import { words } from "../../components/time";
-import type { StepCount, TaskNode, WfSpec, WfSpecId } from "../../contract";
+import type { StepCount, StepTime, TaskNode, WfSpec, WfSpecId } from "../../contract";
 import { flowOf } from "../../graph/flows";
 import { Inspector, Listing } from "../../graph/inspector";
 import { type Flow, isUndoOf, type Vertex } from "../../graph/model";
@@ -47,23 +47,23 @@ async function countsOf(wfSpecId?: WfSpecId): Promise<Counts> {
   return counts;
 }
 
-/** The counts by the id of their vertex. A node without a vertex is counted at the vertex that shows its line. */
+/** A node without a vertex belongs to the vertex that shows its line. */
+export function vertexOf(of: StepCount | StepTime, vertices: Vertex[], spec: WfSpec): Vertex | undefined {
+  const { threadSpecName = "", nodeName = "", step } = of;
+  const node = spec.threadSpecs?.[threadSpecName]?.nodes?.[nodeName];
+  return (
+    vertices.find(
+      (each) => (each.thread === threadSpecName && each.nodes.includes(nodeName)) || isUndoOf(each, node),
+    ) ?? vertices.find((each) => each.lines.some(({ place }) => place === step?.place))
+  );
+}
+
+/** The counts by the id of their vertex. */
 function talliesOf(vertices: Vertex[], spec: WfSpec, counts?: Counts): Map<string, Tally> {
   const tallies = new Map<string, Tally>();
-  for (const {
-    threadSpecName = "",
-    nodeName = "",
-    step,
-    waiting = 0,
-    retrying = 0,
-    held = 0,
-    failed = 0,
-  } of counts?.steps ?? []) {
-    const node = spec.threadSpecs?.[threadSpecName]?.nodes?.[nodeName];
-    const vertex =
-      vertices.find(
-        (each) => (each.thread === threadSpecName && each.nodes.includes(nodeName)) || isUndoOf(each, node),
-      ) ?? vertices.find((each) => each.lines.some(({ place }) => place === step?.place));
+  for (const count of counts?.steps ?? []) {
+    const { waiting = 0, retrying = 0, held = 0, failed = 0 } = count;
+    const vertex = vertexOf(count, vertices, spec);
     if (!vertex) continue;
     const sum = tallies.get(vertex.id) ?? { waiting: 0, retrying: 0, held: 0, failed: 0 };
     tallies.set(vertex.id, {
@@ -77,7 +77,7 @@ function talliesOf(vertices: Vertex[], spec: WfSpec, counts?: Counts): Map<strin
 }
 
 /** Each frame is followed by its content. */
-function inOrder(flow: Flow): Vertex[] {
+export function inOrder(flow: Flow): Vertex[] {
   return flow.vertices.flatMap((vertex) => [vertex, ...vertex.flows.flatMap(inOrder)]);
 }
 

@@ -54,10 +54,10 @@ export function FromNowOn(props: {
     [isOpen, asked],
   );
   const switches = answer?.switches ?? [];
-  const act = async () => {
-    await call("konik.v1.Runs/PutSwitchRule", { wfSpecId, accept });
+  const act = async (reason: string) => {
+    await call("konik.v1.Runs/PutSwitchRule", { wfSpecId, accept, reason });
     const migrate = { wfSpecId, accept, ifCurrent: true, fromNowOn: true };
-    props.started(await call("konik.v1.Runs/MigrateWfRuns", { migrate }));
+    props.started(await call("konik.v1.Runs/MigrateWfRuns", { migrate, reason }));
   };
   const accepted = rule && versionOf(rule.wfSpecId) === versionOf(wfSpecId) ? (rule.accept ?? []) : [];
   return (
@@ -67,6 +67,7 @@ export function FromNowOn(props: {
       obstacle={obstacle}
       opened={() => (consent(accepted), open(true))}
       closed={() => open(false)}
+      hasReason
       act={act}
       isIncomplete={
         answer?.asked !== asked ||

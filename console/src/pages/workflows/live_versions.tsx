@@ -45,7 +45,7 @@ export function LiveVersions(props: { ids: WfSpecId[]; choose: (id: WfSpecId) =>
   const target: Target = {
     name: "Each run of an earlier version",
     obstacle: props.hasModule ? denial : NOT_PYTHON,
-    apply: async ({ migrate }) => jobs.started(await call("konik.v1.Runs/MigrateWfRuns", { migrate })),
+    apply: async ({ migrate }, reason) => jobs.started(await call("konik.v1.Runs/MigrateWfRuns", { migrate, reason })),
   };
   const emptyUntil = useRef(new Map<string, number>()).current;
   const { answer, trouble } = useCurrent(async () => {

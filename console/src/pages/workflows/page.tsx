@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import { call } from "../../api/calls";
 import { useEveryPage, useLoaded } from "../../api/hooks";
 import { idText } from "../../api/ids";
+import { useAllowed } from "../../api/permissions";
 import { isTask, requirePlainInputs } from "../../api/specs";
 import { Action } from "../../components/dialog";
 import { Empty, Header, Trouble } from "../../components/layout";
@@ -19,9 +20,11 @@ import { Diagram } from "./diagram";
 import { Differences } from "./differences";
 import { LiveVersions } from "./live_versions";
 import { Tasks } from "./tasks";
+import { Times } from "./times";
 import { newestFirst, versionOf } from "./versions";
 
-export function Workflow({ name }: { name: string }) {
+export function Workflow({ name, showsTimes }: { name: string; showsTimes: boolean }) {
+  const mayStart = useAllowed("ACL_WORKFLOW", ["RUN"], name);
   const versions = useEveryPage("littlehorse.LittleHorse/SearchWfSpec", { name });
   const ids = (versions.answer?.results ?? []).toSorted(newestFirst);
   const [chosen, choose] = useState(0);
@@ -84,9 +87,22 @@ export function Workflow({ name }: { name: string }) {
         />
       )}
       {spec.answer && before.answer && <Differences before={before.answer} after={spec.answer} />}
-      {spec.answer && <Diagram key={JSON.stringify(spec.answer.id)} spec={spec.answer} before={before.answer} />}
+      {!isTask(name) && (
+        <nav class="tabs" aria-label="Figures">
+          <a href={link("workflows", name)} aria-current={showsTimes ? undefined : "page"}>
+            Right now
+          </a>
+          <a href={link("workflows", name, "times")} aria-current={showsTimes ? "page" : undefined}>
+            Step times
+          </a>
+        </nav>
+      )}
+      {spec.answer && showsTimes && <Times key={JSON.stringify(spec.answer.id)} spec={spec.answer} />}
+      {spec.answer && !showsTimes && (
+        <Diagram key={JSON.stringify(spec.answer.id)} spec={spec.answer} before={before.answer} />
+      )}
       {spec.answer && <Tasks key={JSON.stringify(id)} spec={spec.answer} />}
-      {spec.answer && <Curl name={name} versions={ids.length} />}
+      {spec.answer && mayStart && <Curl name={name} versions={ids.length} />}
       <Schedules workflow={name} />
       <Runs key={name} workflow={name} />
     </main>

@@ -1,0 +1,149 @@
+/** The picture of a workflow, with the time that its runs spend at each step. */
+
+import { useMemo } from "preact/hooks";
+import { call } from "../../api/calls";
+import { useRequested } from "../../api/hooks";
+import { idText } from "../../api/ids";
+import { useKept } from "../../api/kept";
+import { Fact, Facts, Trouble } from "../../components/layout";
+import { usePeriod } from "../../components/period";
+import { RunLinkById, runsText } from "../../components/run_link";
+import { StepName } from "../../components/step";
+import { duration } from "../../components/time";
+import type { StepTime, StepTime_Percentile, StepTimes, WfSpec } from "../../contract";
+import { flowOf } from "../../graph/flows";
+import { type Mark, Picture } from "../../graph/picture";
+import { Source } from "../../graph/source";
+import { inOrder, vertexOf } from "./diagram";
+import { versionOf } from "./versions";
+
+const keyOf = (step: StepTime) => `${step.threadSpecName}/${step.nodeName}`;
+const totalOf = (step: StepTime) => Number(step.totalMs ?? 0);
+
+function lasted({ ms, isLowerBound }: StepTime_Percentile = {}): string {
+  return `${isLowerBound ? "≥ " : ""}${duration(Number(ms ?? 0))}`;
+}
+
+function sampleText({ wfRuns = "0", isEstimate, sampled = 0, truncated }: StepTimes, version: string): string {
+  if (!sampled) return `No stored run of version ${version} started in this period.`;
+  const all = `${isEstimate ? "about " : ""}${runsText(wfRuns)} of version ${version}`;
+  const isWhole = !isEstimate && sampled === Number(wfRuns);
+  const basis = isWhole ? `the ${all}` : `a random sample of ${sampled} among ${all}`;
+  return `Counts and times are of ${basis}.${truncated ? ` Of ${runsText(truncated)}, only the latest steps count.` : ""}`;
+}
+
+function markOf({ passed = 0, waiting, median, p95, isSlowest }: StepTime): Mark {
+  const counts = `${passed} passed${waiting ? `, ${waiting} waiting` : ""}`;
+  const times = `median ${lasted(median)} · p95 ${lasted(p95)}`;
+  return {
+    mood: isSlowest ? "still slowest" : undefined,
+    status: [isSlowest && "slowest", counts, times].filter(Boolean).join(", "),
+    note: isSlowest && "slowest",
+    caption: times,
+    badges: <span>{counts}</span>,
+  };
+}
+
+export function Times({ spec }: { spec: WfSpec }) {
+  const flow = useMemo(() => flowOf(spec, new Source(spec)), [spec]);
+  const period = usePeriod("Runs started", "last 30 days");
+  const request = {
+    wfSpecName: spec.id?.name,
+    wfSpecMajorVersion: spec.id?.majorVersion ?? 0,
+    wfSpecRevision: spec.id?.revision ?? 0,
+    earliestStart: period.since,
+    latestStart: period.until && new Date(Date.parse(period.until) - 1).toJSON(),
+  };
+  const { answer, trouble } = useRequested(request, () => call("konik.v1.Overview/GetStepTimes", request));
+  // It is kept, so that Back from one of the slowest runs returns to their list.
+  const [key, select] = useKept<string>(`times/${JSON.stringify(spec.id)}`);
+  const steps = answer?.steps?.toSorted((one, other) => totalOf(other) - totalOf(one)) ?? [];
+  const selected = steps.find((step) => keyOf(step) === key);
+  const vertices = inOrder(flow);
+  const idOf = (step?: StepTime) => step && vertexOf(step, vertices, spec)?.id;
+  // Percentiles do not add up, so a vertex with several steps shows the slowest one. The ranking has them all.
+  const drawn = new Map(steps.toReversed().map((step) => [idOf(step) ?? "", step]));
+  const choose = (step?: StepTime) => select(step && step !== selected ? keyOf(step) : undefined);
+  return (
+    <>
+      <div class="filters">
+        {period.fields}
+        <span class="check" role="status">
+          {answer && sampleText(answer, versionOf(spec.id))}
+        </span>
+      </div>
+      <Trouble of={period.trouble ?? trouble} />
+      <div class="workbench times">
+        <section aria-label="Graph">
+          <Picture
+            flow={flow}
+            marks={new Map([...drawn].map(([id, step]) => [id, markOf(step)]))}
+            current={idOf(selected ?? steps.find((step) => step.isSlowest))}
+            selected={idOf(selected)}
+            select={({ id }) => choose(drawn.get(id))}
+          />
+        </section>
+        {selected ? <SlowestRuns of={selected} close={() => choose()} /> : <Ranking of={steps} choose={choose} />}
+      </div>
+    </>
+  );
+}
+
+function Ranking({ of: steps, choose }: { of: StepTime[]; choose: (step: StepTime) => void }) {
+  return (
+    <section class="inspector" aria-label="Time by step" tabIndex={0}>
+      <h2>
+        Time by step <span class="faint">Bars compare the total times.</span>
+      </h2>
+      <ul class="occupied">
+        {steps.map((step) => (
+          <li key={keyOf(step)} class={step.isSlowest ? "still" : "neutral"}>
+            <button onClick={() => choose(step)}>
+              <span>
+                <StepName of={step.step} /> <span class="faint">{step.step?.place}</span>
+              </span>
+              {step.isSlowest && <span class="status">slowest</span>}
+              <span class="share" style={{ "--share": `${(100 * totalOf(step)) / (totalOf(steps[0]!) || 1)}%` }} />
+              <span class="faint">
+                {markOf(step).caption} · {markOf(step).badges}
+              </span>
+            </button>
+          </li>
+        ))}
+      </ul>
+    </section>
+  );
+}
+
+function SlowestRuns({ of: step, close }: { of: StepTime; close: () => void }) {
+  const { passed = 0, waiting = 0, visits = 0, median, p95 } = step;
+  return (
+    <section class="inspector" aria-label="Step" tabIndex={0}>
+      <h2>
+        <StepName of={step.step} /> <span class="faint">{step.step?.place}</span>
+        <button class="small" onClick={close}>
+          All steps
+        </button>
+      </h2>
+      <Facts>
+        <Fact name="Median">{lasted(median)}</Fact>
+        <Fact name="p95">{lasted(p95)}</Fact>
+        <Fact name="Passed">{passed}</Fact>
+        <Fact name="Waiting">{waiting}</Fact>
+      </Facts>
+      {visits > passed + waiting && <p class="faint">The times are of {visits.toLocaleString()} rounds or branches.</p>}
+      {p95?.isLowerBound && <p class="faint">Too many runs still wait here, so a time with ≥ will grow.</p>}
+      <h3>The slowest runs of the sample</h3>
+      <ul class="entries slow-runs">
+        {step.slowestRuns?.map(({ wfRunId, ms, isWaiting }) => (
+          <li key={idText(wfRunId)}>
+            <RunLinkById id={wfRunId} workflow={step.wfSpecId?.name} />
+            <span class="number">
+              {lasted({ ms })} {isWaiting && <span class="detail">still waiting</span>}
+            </span>
+          </li>
+        ))}
+      </ul>
+    </section>
+  );
+}

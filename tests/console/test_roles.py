@@ -1,0 +1,162 @@
+"""Support, an auditor and a manager each ask their question about 2,000 loans on two partitions."""
+
+import csv
+import json
+import re
+from datetime import timedelta
+
+import pytest
+from playwright.sync_api import expect
+
+from tests.console import bank
+from tests.console.browsing import answer
+from tests.console.documents import SEEN
+from tests.console.forms import DESKTOP, button, field, look_at_both_widths
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture(scope="module")
+def history():
+    return bank.History()
+
+
+@pytest.fixture(scope="module")
+def served(history, tmp_path_factory):
+    with bank.serving(history, tmp_path_factory.mktemp("bank")) as served:
+        yield served
+
+
+@pytest.fixture
+def visit(served, browser):
+    """Opens an address as a user with one role. A call that the role does not allow fails the test."""
+    (address, token), errors = served, []
+    with browser.new_page(base_url=address, ignore_https_errors=True, viewport=DESKTOP, timezone_id="UTC") as page:
+        page.on("pageerror", lambda error: errors.append(error))
+        page.on("response", lambda response: response.status == 403 and errors.append(response.url))
+
+        def visit(user, role, path="/"):
+            page.add_init_script(f"sessionStorage.setItem('token', '{token(user, role)}')")
+            page.goto(path)
+            return page
+
+        yield visit
+    assert errors == []
+
+
+def region(page, name):
+    return page.get_by_role("region", name=name, exact=True)
+
+
+def rows(within):
+    return within.locator("tbody tr")
+
+
+def find(page, text):
+    field(page, "Find").fill(text)
+    field(page, "Find").press("Enter")
+
+
+def expect_no_action_or_error(page):
+    expect(page.locator("main").locator("dialog, [role=alert], .choice:visible")).to_have_count(0)
+
+
+def test_support_finds_what_has_happened_to_a_customer(visit, images):
+    page = visit("sue", "support")
+    find(page, "nobody/100%")
+    expect(page.get_by_text("No run matches.")).to_be_visible()
+    find(page, "LOAN-194")
+    expect(page.locator("mark")).to_have_text(["loan-194", *[re.compile(r"loan-194\d")] * 10])
+    find(page, "ada")
+    expect(rows(page)).to_contain_text(["application.customer"] * len(bank.CUSTOMERS))
+    look_at_both_widths(page, images / "find.png")
+    find(page, " ada okafor ")
+    expect(rows(page).get_by_role("link")).to_have_text(["loan-1700", "loan-1420", "loan-310"])
+
+    page.get_by_role("link", name="loan-1700").click()
+    region(page, "Graph").get_by_role("button", name="task pay, completed").click()
+    expect(region(page, "Step")).to_contain_text("P-1")
+    actions = ["sam.*started", "otto.*paused.*payslip", "otto.*resumed.*employer", "otto.*assigned", "hanna.*answered"]
+    expect(rows(region(page, "Who did what"))).to_contain_text([re.compile(each) for each in actions])
+    expect_no_action_or_error(page)
+    look_at_both_widths(page, SEEN / "people.png")
+
+
+@pytest.mark.parametrize("role", ["support", pytest.param("auditor", marks=pytest.mark.fuzz)])
+def test_no_page_offers_a_reader_an_action_or_shows_an_error(visit, role):
+    page = visit("sue", role, "/#/runs/loan-1999")
+    expect(region(page, "Waiting for")).to_be_visible()
+    expect_no_action_or_error(page)
+    for entry in page.get_by_role("navigation", name="Console").get_by_role("link").all():
+        entry.click()
+        expect(entry).to_have_attribute("aria-current", "page")
+        expect(page.locator("td:visible, .empty").first).to_be_visible()
+        expect_no_action_or_error(page)
+
+
+def exported(page, format):
+    with page.expect_download() as download:
+        button(page, f"Export {format}").click()
+    return download.value.path().read_bytes().decode().splitlines(keepends=True)
+
+
+def test_an_auditor_sees_who_approved_and_what_they_saw(visit, history, images):
+    page = visit("audrey", "auditor", "/#/forms")
+    page.get_by_role("link", name="All answers").click()
+    expect(rows(page)).to_have_count(25)
+    look_at_both_widths(page, SEEN / "all-answers.png")
+    page.get_by_label("Workflow").select_option("loan")
+    field(page, "Person").fill("Hanna")
+    expect(rows(page)).to_have_text([re.compile("Ada Okafor.*hanna.*Changed: Amount, Reasoning")])
+    page.get_by_role("button", name="Review: Ada Okafor").click()
+    expect(region(page, "Shown")).to_contain_text("39000.00")
+    amount = rows(region(page, "Answer")).filter(has_text="Amount")
+    expect(amount.get_by_role("cell")).to_have_text(["Amount changed", "8500.50", "7000.00"])
+    lines = exported(page, "CSV")
+    headings, cells = csv.reader(lines)
+    assert headings[0].startswith("\ufeff") and bank.FORMULA in "".join(cells)
+    assert not any(cell.startswith("=") for cell in cells)
+    expect_no_action_or_error(page)
+    look_at_both_widths(page, images / "answers.png")
+
+    field(page, "Person").fill("")
+    first, last = (history.kit.now.date() - timedelta(days=days) for days in (12, 3))
+    page.get_by_label("Answered").select_option("between dates")
+    field(page, "First day").fill(str(first))
+    field(page, "Last day").fill(str(last))
+    expected = sorted(user for time, user in history.answers if first <= time.date() <= last)
+    assert len(expected) > 1_000, "the export needs several pages"
+    assert sorted(json.loads(line)["user"] for line in exported(page, "JSON lines")) == expected
+
+
+def test_a_manager_sees_the_times_that_were_skipped(visit, images):
+    page = visit("max", "support", "/#/workflows/loan")
+    page.get_by_role("link", name="Step times").click()
+    sample = page.get_by_text("Counts and times are of")
+    expect(sample).to_contain_text(re.compile(r"a random sample of \d+ among (about [12],\d{3}|2,000) runs"))
+    slowest = region(page, "Graph").get_by_role("button", name="slowest")
+    expect(slowest).to_have_accessible_name(re.compile(r"review, slowest, \d+ passed.*median 5 h · p95 1 d 6 h$"))
+    expect(region(page, "Graph").get_by_role("button", name="form sign")).to_contain_text("median 20 min · p95 3 h")
+    look_at_both_widths(page, images / "step-times.png")
+
+    slowest.click()
+    runs = region(page, "Step").get_by_role("listitem")
+    expect(runs).to_contain_text(["1 d 6 h"] * 10)
+    expect_no_action_or_error(page)
+    look_at_both_widths(page, SEEN / "slowest-runs.png")
+    runs.first.get_by_role("link").click()
+    expect(region(page, "Timeline")).to_contain_text("1 d 6 h")
+    page.go_back()
+    page.get_by_label("Runs started").select_option("last 24 hours")
+    expect(sample).to_contain_text("the 71 runs")
+    expect(runs.first).to_contain_text("still waiting")
+
+
+def test_an_operators_reasons_are_recorded_with_their_name(visit):
+    page = visit("otto", "operator")
+    field(page, "Choose loan-1997").check()
+    answer(page, "Pause", {"Reason": "Fraud <b>check</b>"})
+    page.get_by_role("link", name="loan-1997").click()
+    answer(page, "Resume", {"Reason": "Cleared"})
+    actions = [re.compile("otto.*paused.*Fraud <b>check</b>"), re.compile("otto.*resumed.*Cleared")]
+    expect(rows(region(page, "Who did what"))).to_contain_text(actions)
