@@ -176,7 +176,7 @@ def _start(
             _require_nothing_owed(finished := wf_runs.require(context, id))
             inherited, received = successors.left_by(finished), memory.received(context, finished.prefix)
         wf_run.generation = existing.generation + 1
-        termination.replace(wf_runs.require(context, id), starter)
+        termination.replace(wf_runs.require(context, id), RunAction(caller=starter))
         memory.set_received(context, keys.wf_run(context.tenant, id), received)
     delays.schedule(context, request, wf_run)
     if request.HasField("expires_ms"):

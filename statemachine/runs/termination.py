@@ -40,7 +40,7 @@ def _on_parent_terminated(context: Context, request: TerminateWfRunRequest) -> N
         engine_of(run.plan).terminate(run, failures.terminated(request.reason))
 
 
-def replace(run: Run, caller: str) -> None:
+def replace(run: Run, origin: RunAction) -> None:
     """Terminates and deletes the run within this transaction, so that a new run can take its id.
 
     Raises FAILED_PRECONDITION if it is too large for one transaction.
@@ -54,7 +54,7 @@ def replace(run: Run, caller: str) -> None:
     if run.plan.semantics.owns_children and run.next_retention().HasField("seconds"):
         _delete_finished_children(run)
     engine_of(run.plan).terminate(run, failures.terminated("a new run has replaced it"), is_deleted_next=True)
-    run_actions.record(run, RunAction.DELETED, RunAction(caller=caller), "for a new run")
+    run_actions.record(run, RunAction.DELETED, origin, "for a new run")
     deletion.delete_at_once(context, id)
 
 

@@ -11,7 +11,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.sessions import masks, recording
 from konik.statemachine.engines.python.live.steps.step import value_of
 from konik.statemachine.names import is_name
-from konik.statemachine.runs import failures, ids, termination, wf_runs
+from konik.statemachine.runs import failures, ids, run_actions, termination, wf_runs
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.incidents import compensations
 from konik.statemachine.runs.node_type import At
@@ -35,7 +35,7 @@ def make_available(at: At) -> None:
         raise _taken(run, id, "is being deleted. Rescue this run")
     if (obstacle := _obstacle(run, existing)) is not None:
         raise _taken(run, id, obstacle)
-    termination.replace(existing)
+    termination.replace(existing, run_actions.by_parent(existing))
 
 
 def _chosen(at: At) -> str:
