@@ -14,6 +14,7 @@ from pathlib import Path
 
 from rich.console import Console
 from rich.table import Table
+from zstandard import ZstdDecompressor
 
 from konik.bench.cluster import Cluster, run_measurement, started
 from konik.bench.scenarios import instructions
@@ -63,9 +64,10 @@ async def start(cluster: Cluster, kind: str, count: int) -> None:
 
 async def sizes(cluster: Cluster) -> tuple[int, int]:
     """Returns the bytes of the log and of the state. A backup has the state's records without their pages."""
-    await write_backup(cluster.client, backup := io.BytesIO())
+    description = await write_backup(cluster.client, backup := io.BytesIO())
     (node,) = (await cluster.figures()).values()
-    return node.log_bytes, len(backup.getvalue())
+    snapshot = backup.getvalue()[-description.size :]
+    return node.log_bytes, len(ZstdDecompressor().decompressobj().decompress(snapshot))
 
 
 async def measure(python: str, directory: Path, starts: int) -> dict[str, float]:

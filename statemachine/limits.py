@@ -624,7 +624,7 @@ PAGE_BYTES_MAX = 3_500_000
 """The bytes that one page may read, and therefore return. LittleHorse's clients accept at most 4 MiB."""
 
 FIND_SEEKS_MAX = 20_000
-"""Index lookups for one page of FindRuns. An indexed field needs about three, or seven with a match."""
+"""Index lookups for one page of FindRuns. An indexed field needs about two, or seven with a match."""
 
 FIND_SEEKS_PER_RUN = 10
 """What reading a WfRun by its id counts as."""
