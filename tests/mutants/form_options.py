@@ -7,7 +7,7 @@ TESTS = "workflows/test_form_options.py::"
 MUTANTS = (
     Mutant(
         "an excluded name is refused in any letter case",
-        "konik.statemachine.runs.four_eyes",
+        "konik.statemachine.indexing.index_keys",
         "name.strip().lower()",
         "name.strip()",
         TESTS + "test_the_starter_is_excluded_and_the_answer_has_its_user_caller_and_time",
