@@ -11,10 +11,10 @@ RUNS = [f"ada-{number:02}" for number in range(12)]
 @in_simulated_time
 async def test_a_bookmark_survives_a_split():
     cluster = Partitioned(2)
-    cluster.partitions[0].put_workflow(lambda wf: wf.declare_str("name").searchable())
+    cluster.partitions[0].put_workflow(lambda wf: wf.declare_str("customer").searchable())
     cluster.deliver()
     for id, name in zip(RUNS, ["Ada", "ADA", "ada"] * 4, strict=True):
-        cluster.home(id).start(id, "wf", name=name)
+        cluster.home(id).start(id, "wf", customer=name)
         cluster.wait(1)
     request, pages = FindRunsRequest(text="ada", limit=5), []
     while not pages or request.bookmark:
