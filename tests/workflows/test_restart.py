@@ -34,6 +34,7 @@ from konik.sdk import (
 from konik.sdk.cli.outline import outline
 from konik.sdk.drawing import drawing
 from konik.statemachine import limits
+from konik.statemachine.indexing import samples
 from konik.statemachine.storage import keys
 from konik.testing import Cluster, rehearse
 from tests.samples import fuzzed
@@ -384,6 +385,7 @@ def endless(number: int = 0) -> None:
 
 @pytest.mark.parametrize("rounds", [40, pytest.param(150, marks=pytest.mark.slow), *fuzzed(2_000)])
 def test_a_run_that_restarts_has_a_bounded_size(rounds, monkeypatch):
+    monkeypatch.setattr(samples, "top_level", lambda *run: 1)  # Otherwise a child's keys depend on its id.
     monkeypatch.setattr(limits, "HANDLERS_KEPT_MIN", 5)
     cluster = Cluster(endless)
     run, sizes = cluster.start(endless), []
