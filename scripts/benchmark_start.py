@@ -75,7 +75,7 @@ async def measure(python: str, directory: Path, starts: int) -> dict[str, float]
     with instructions.counting() as counts:
         async with started(1, directory, True, counts.command, instructions.START_MAX_S, python) as cluster:
             pids = [each.pid for each in (await cluster.figures()).values()]
-            await cluster.client.deploy(loan, remind)
+            await cluster.client.deploy(loan)
             for kind in ("loan", "job"):
                 print(f"{python}: bytes of a {kind}", file=sys.stderr)
                 await start(cluster, kind, CALLERS)
