@@ -38,7 +38,8 @@ LAST_NAMES = ["Larsen", "Wei", "Novak", "Roth", "Haddad", "Lind", "Moreau", "Cos
 CUSTOMERS = {310: "Ada Okafor", 940: "Adam Nowak", 1_420: "ADA OKAFOR", 1_700: "Ada Okafor", 1_998: "Adaeze Obi"}
 DISPUTED = 1_700
 """This loan was paused and reassigned, and it is the only one that hanna has reviewed."""
-FORMULA = "=1+1, she said"
+REASONING = "-1500.50, because a grant pays for the first term."
+"""A spreadsheet would take it for a formula."""
 
 OF_THE_NODE = (keys.META, keys.SESSION_RESULT, keys.CLIENT_RESULT, keys.CLIENT_RESULT_BY_AGE)
 OF_THE_WORKER = (keys.TICKET, keys.TICKET_PLACE, keys.ASSIGNED)
@@ -77,11 +78,11 @@ class History:
             run = self.kit.start(loan.options(id=f"loan-{number}"), application)
         form, review, user = self._latest_forms["credit"], draft_review(application), choose(["carol", "chris"])
         if number == DISPUTED:
-            review, user = replace(review, amount=Decimal("7000.00"), reasoning=FORMULA), "hanna"
+            review, user = replace(review, amount=Decimal("7000.00"), reasoning=REASONING), "hanna"
             self._after(35, self._as, "otto", lambda: self.kit.pause(run, reason="The payslip looks altered"))
             self._after(80, self._as, "otto", lambda: self.kit.resume(run, reason="The employer has confirmed it"))
             self._after(95, self._as, "otto", lambda: self.kit.assign_form(form, user="hanna"))
-        elif number % 3 != 2:
+        elif number % 6 != 2:  # A declined loan takes half the CPU time.
             review = replace(review, decision=Decision.DECLINE)
         self._after(choose(REVIEW_MINUTES), self._review, form, review, user)
 

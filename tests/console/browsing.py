@@ -8,7 +8,7 @@ from playwright.sync_api import Locator, Page, expect
 
 from tests.console.documents import ARE_WRITTEN, ROOT, SEEN
 
-NAVIGATION_HEIGHT = 520
+NAVIGATION_HEIGHT = 570
 SERIOUS = ("serious", "critical")
 PATHS = (
     "runs",

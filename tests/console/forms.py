@@ -33,6 +33,6 @@ def look_at_both_widths(page, picture):
     for size, scheme, path in ((PHONE, "dark", SEEN / f"{picture.stem}.phone.png"), (DESKTOP, "light", picture)):
         page.set_viewport_size(size)
         page.emulate_media(color_scheme=scheme)
-        assert serious(page) == []
+        assert not (violations := serious(page)), violations
         assert page.evaluate("scrollTo(0, 0), document.documentElement.scrollWidth") <= size["width"]
         take(page, path)

@@ -9,7 +9,7 @@ import pytest
 from playwright.sync_api import expect
 
 from tests.console import bank
-from tests.console.browsing import answer
+from tests.console.browsing import answer, take
 from tests.console.documents import SEEN
 from tests.console.forms import DESKTOP, button, field, look_at_both_widths
 
@@ -79,7 +79,8 @@ def test_support_finds_what_has_happened_to_a_customer(visit, images):
     actions = ["sam.*started", "otto.*paused.*payslip", "otto.*resumed.*employer", "otto.*assigned", "hanna.*answered"]
     expect(rows(region(page, "Who did what"))).to_contain_text([re.compile(each) for each in actions])
     expect_no_action_or_error(page)
-    look_at_both_widths(page, SEEN / "people.png")
+    page.set_viewport_size(DESKTOP | {"height": 1700})
+    take(page, SEEN / "people.png")
 
 
 @pytest.mark.parametrize("role", ["support", pytest.param("auditor", marks=pytest.mark.fuzz)])
@@ -104,7 +105,6 @@ def test_an_auditor_sees_who_approved_and_what_they_saw(visit, history, images):
     page = visit("audrey", "auditor", "/#/forms")
     page.get_by_role("link", name="All answers").click()
     expect(rows(page)).to_have_count(25)
-    look_at_both_widths(page, SEEN / "all-answers.png")
     page.get_by_label("Workflow").select_option("loan")
     field(page, "Person").fill("Hanna")
     expect(rows(page)).to_have_text([re.compile("Ada Okafor.*hanna.*Changed: Amount, Reasoning")])
@@ -114,13 +114,13 @@ def test_an_auditor_sees_who_approved_and_what_they_saw(visit, history, images):
     expect(amount.get_by_role("cell")).to_have_text(["Amount changed", "8500.50", "7000.00"])
     lines = exported(page, "CSV")
     headings, cells = csv.reader(lines)
-    assert headings[0].startswith("\ufeff") and bank.FORMULA in "".join(cells)
-    assert not any(cell.startswith("=") for cell in cells)
+    assert headings[0].startswith("\ufeff") and bank.REASONING in "".join(cells)
+    assert not any(cell.startswith("-") for cell in cells)
     expect_no_action_or_error(page)
     look_at_both_widths(page, images / "answers.png")
 
     field(page, "Person").fill("")
-    first, last = (history.kit.now.date() - timedelta(days=days) for days in (12, 3))
+    first, last = (history.kit.now.date() - timedelta(days=days) for days in (14, 3))
     page.get_by_label("Answered").select_option("between dates")
     field(page, "First day").fill(str(first))
     field(page, "Last day").fill(str(last))

@@ -51,22 +51,26 @@ export function Shown({ field, value }: { field: Field; value: Json }) {
   }
 }
 
-/** `others` is the type of the keys that are not among the parts. */
-export function ShownParts({ of: parts, value, others = UNTYPED }: { of: Part[]; value: JsonObject; others?: Field }) {
+/** Each part with its value or its default. `others` is the type of the keys that are not among the parts. */
+export function entriesOf(parts: Part[], value: JsonObject, others = UNTYPED) {
   const unknown = Object.keys(value).filter((key) => key !== "$final" && !parts.some(({ name }) => name === key));
+  return [...parts, ...unknown.map((name) => ({ name, label: name, field: others }))].map((part) => {
+    const given = own(value, part.name);
+    return { ...part, value: given === undefined ? (part.field.schema.default ?? null) : given };
+  });
+}
+
+export function ShownParts({ of: parts, value, others }: { of: Part[]; value: JsonObject; others?: Field }) {
   return (
     <dl class="shown">
-      {[...parts, ...unknown.map((name) => ({ name, label: name, field: others }))].map(({ name, label, field }) => {
-        const part = own(value, name);
-        return (
-          <div key={name}>
-            <dt title={field.schema.description}>{label}</dt>
-            <dd>
-              <Shown field={field} value={part === undefined ? (field.schema.default ?? null) : part} />
-            </dd>
-          </div>
-        );
-      })}
+      {entriesOf(parts, value, others).map(({ name, label, field, value }) => (
+        <div key={name}>
+          <dt title={field.schema.description}>{label}</dt>
+          <dd>
+            <Shown field={field} value={value} />
+          </dd>
+        </div>
+      ))}
     </dl>
   );
 }

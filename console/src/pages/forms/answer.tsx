@@ -11,7 +11,7 @@ import { areEqual, documentOf, type JsonObject, own, type Values } from "../../f
 import type { Draft } from "../../fields/drafts";
 import { useEditor, type Variable, variableOf } from "../../fields/editor";
 import { labelOf, parseSchema } from "../../fields/schema";
-import { Shown, ShownParts } from "../../fields/shown";
+import { entriesOf, Shown, ShownParts } from "../../fields/shown";
 import { formLink, requireUser } from "./parts";
 
 function fieldsOf({ schema, fields = [] }: Form): { description?: string; variables: Variable[] } {
@@ -134,7 +134,8 @@ export function Results({ form }: { form: Form }) {
         <ShownParts of={variables} value={{ ...proposed, ...values }} />
       </Panel>
     );
-  const changed = changedFields(proposed, values);
+  const entries = entriesOf(variables, values);
+  const changed = changedFields(proposed, Object.fromEntries(entries.map(({ name, value }) => [name, value])));
   return (
     <Panel title="Answer">
       <table class="comparison">
@@ -146,7 +147,7 @@ export function Results({ form }: { form: Form }) {
           </tr>
         </thead>
         <tbody>
-          {variables.map(({ name, label, field }) => (
+          {entries.map(({ name, label, field, value }) => (
             <tr key={name}>
               <td class="faint">
                 {label} {changed.includes(name) && <span class="detail changed">changed</span>}
@@ -155,10 +156,7 @@ export function Results({ form }: { form: Form }) {
                 <Shown field={field} value={own(proposed, name) ?? null} />
               </td>
               <td>
-                <Shown
-                  field={field}
-                  value={Object.hasOwn(values, name) ? values[name]! : (field.schema.default ?? null)}
-                />
+                <Shown field={field} value={value} />
               </td>
             </tr>
           ))}

@@ -33,11 +33,11 @@ type Filters = Partial<Record<"title" | "name" | "hours" | "user" | "group", str
 export function Inbox({ tab }: { tab?: string }) {
   const { user, field } = useUser();
   const hasGroups = !!useContext(CurrentCaller)?.groups;
-  const mayAnswer = useAllowed("ACL_USER_TASK", ["ANSWER", "RUN"]);
+  const hasOwnBoxes = useAllowed("ACL_USER_TASK", ["ANSWER", "READ"]);
   const mayAudit = useAllowed("ACL_USER_TASK", READING);
   const isAudit = mayAudit && tab === "answers";
   const boxes = (Object.keys(BOXES) as Box[]).filter(
-    (box) => box === "OPEN" || (mayAnswer && (box === "GROUPS" ? hasGroups : user)),
+    (box) => box === "OPEN" || (hasOwnBoxes && (box === "GROUPS" ? hasGroups : user)),
   );
   const requestOf = (box: Box) => ({ box, userId: box === "MINE" || box === "ANSWERED" ? user : undefined });
   const { answer, trouble, again } = useCurrent(async () => {

@@ -1,12 +1,15 @@
 /** Who started a run, acted on its forms, or controlled or repaired it. */
 
-import { everyPage } from "../../api/calls";
+import { fullPage } from "../../api/calls";
 import { useCurrent } from "../../api/hooks";
 import { Panel, Trouble } from "../../components/layout";
+import { Pager, usePages } from "../../components/pager";
 import { Time } from "../../components/time";
 import type { RunAction, RunAction_Via, WfRun } from "../../contract";
 import { link } from "../../routes";
 import { actorText, formLink } from "../forms/parts";
+
+const PAGE_ACTIONS = 200;
 
 const ROUTES: Record<Exclude<RunAction_Via, "DIRECT">, { name: string; page?: string }> = {
   BULK_JOB: { name: "bulk job" },
@@ -18,12 +21,14 @@ const ROUTES: Record<Exclude<RunAction_Via, "DIRECT">, { name: string; page?: st
 };
 
 export function People({ run }: { run: WfRun }) {
+  const pages = usePages();
   const { answer, trouble } = useCurrent(
-    () => everyPage("konik.v1.Runs/ListRunActions", { wfRunId: run.id }),
-    [run.status],
+    () => fullPage("konik.v1.Runs/ListRunActions", { wfRunId: run.id, limit: PAGE_ACTIONS, bookmark: pages.bookmark }),
+    [run.status, pages.bookmark],
   );
   const actions = answer?.results?.toSorted((one, other) => Date.parse(one.time!) - Date.parse(other.time!));
   const notes = [
+    (answer?.bookmark ?? pages.bookmark) && "The pages overlap in time.",
     answer?.hasDroppedSteps && "The actions at dropped steps are no longer stored.",
     answer?.hasHiddenForms && "Forms that you may not read are left out.",
   ];
@@ -45,6 +50,7 @@ export function People({ run }: { run: WfRun }) {
           ))}
         </tbody>
       </table>
+      <Pager of={pages} next={answer?.bookmark} label="Actions" />
     </Panel>
   );
 }

@@ -24,7 +24,7 @@ import { Times } from "./times";
 import { newestFirst, versionOf } from "./versions";
 
 export function Workflow({ name, showsTimes }: { name: string; showsTimes: boolean }) {
-  const mayStart = useAllowed("ACL_WORKFLOW", ["RUN"], name);
+  const showsCurl = useAllowed("ACL_WORKFLOW", ["READ", "RUN"], name);
   const versions = useEveryPage("littlehorse.LittleHorse/SearchWfSpec", { name });
   const ids = (versions.answer?.results ?? []).toSorted(newestFirst);
   const [chosen, choose] = useState(0);
@@ -102,7 +102,7 @@ export function Workflow({ name, showsTimes }: { name: string; showsTimes: boole
         <Diagram key={JSON.stringify(spec.answer.id)} spec={spec.answer} before={before.answer} />
       )}
       {spec.answer && <Tasks key={JSON.stringify(id)} spec={spec.answer} />}
-      {spec.answer && mayStart && <Curl name={name} versions={ids.length} />}
+      {spec.answer && showsCurl && <Curl name={name} versions={ids.length} />}
       <Schedules workflow={name} />
       <Runs key={name} workflow={name} />
     </main>

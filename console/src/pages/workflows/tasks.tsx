@@ -39,7 +39,7 @@ export function Tasks({ spec }: { spec: WfSpec }) {
   return (
     <Panel title="Tasks">
       <Trouble of={found.trouble} />
-      <table>
+      <table tabIndex={0}>
         <thead>
           <tr>
             <th>Task</th>
