@@ -11,7 +11,9 @@ import sys
 from dataclasses import dataclass
 from decimal import Decimal
 from pathlib import Path
+from tempfile import NamedTemporaryFile
 
+import lmdb
 from rich.console import Console
 from rich.table import Table
 from zstandard import ZstdDecompressor
@@ -63,11 +65,14 @@ async def start(cluster: Cluster, kind: str, count: int) -> None:
 
 
 async def sizes(cluster: Cluster) -> tuple[int, int]:
-    """Returns the bytes of the log and of the state. A backup has the state's records without their pages."""
+    """Returns the bytes of the log and of the state's records. The free space in their pages varies too much."""
     description = await write_backup(cluster.client, backup := io.BytesIO())
     (node,) = (await cluster.figures()).values()
     snapshot = backup.getvalue()[-description.size :]
-    return node.log_bytes, len(ZstdDecompressor().decompressobj().decompress(snapshot))
+    with NamedTemporaryFile() as file:
+        Path(file.name).write_bytes(ZstdDecompressor().decompressobj().decompress(snapshot))
+        with lmdb.open(file.name, subdir=False, readonly=True, lock=False) as state, state.begin() as read:
+            return node.log_bytes, sum(len(key) + len(value) for key, value in read.cursor())
 
 
 async def measure(python: str, directory: Path, starts: int) -> dict[str, float]:
