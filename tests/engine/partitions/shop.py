@@ -208,7 +208,8 @@ class Shop:
         window = some(window_start=self._time(), window_end=self._time(), chance=0.25)
         for method in ("SearchWfRun", "ListRuns") * 2:
             yield method, self._search(name)
-        yield "FindRuns", overview.FindRunsRequest(text=choice("ABR1"), **some(wf_spec_name=name))
+        for text in "AABB":  # Half of the requests are reversed, which FindRuns refuses.
+            yield "FindRuns", overview.FindRunsRequest(text=text, **some(wf_spec_name=name))
         yield "SearchVariable", queries.SearchVariableRequest(wf_spec_name=name, var_name="customer", value=value("a"))
         status = some(status=choice((enums.TASK_SCHEDULED, enums.TASK_SUCCESS, enums.TASK_FAILED)))
         yield "SearchTaskRun", queries.SearchTaskRunRequest(task_def_name=task, **status, **times)
