@@ -1,4 +1,4 @@
-"""Four weeks of examples/loans. The test kit runs them on its simulated clock, and a real node then serves its state."""
+"""Four weeks of examples/loans. The test kit runs them on its simulated clock, and a real node serves its state."""
 
 import sched
 from contextlib import contextmanager

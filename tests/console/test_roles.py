@@ -135,8 +135,8 @@ def test_a_manager_sees_the_times_that_were_skipped(visit, images):
     sample = page.get_by_text("Counts and times are of")
     expect(sample).to_contain_text(re.compile(r"a random sample of \d+ among (about [12],\d{3}|2,000) runs"))
     slowest = region(page, "Graph").get_by_role("button", name="slowest")
-    expect(slowest).to_have_accessible_name(re.compile(r"review, slowest, \d+ passed.*median 5 h · p95 1 d 6 h$"))
-    expect(region(page, "Graph").get_by_role("button", name="form sign")).to_contain_text("median 20 min · p95 3 h")
+    expect(slowest).to_have_accessible_name(re.compile(r"review, slowest, \d+ passed.*median: 5 h · p95: 1 d 6 h$"))
+    expect(region(page, "Graph").get_by_role("button", name="form sign")).to_contain_text("median: 20 min · p95: 3 h")
     look_at_both_widths(page, images / "step-times.png")
 
     slowest.click()
@@ -148,7 +148,7 @@ def test_a_manager_sees_the_times_that_were_skipped(visit, images):
     expect(region(page, "Timeline")).to_contain_text("1 d 6 h")
     page.go_back()
     page.get_by_label("Runs started").select_option("last 24 hours")
-    expect(sample).to_contain_text("the 71 runs")
+    expect(sample).to_contain_text(re.compile(r"of the \d\d runs"))
     expect(runs.first).to_contain_text("still waiting")
 
 

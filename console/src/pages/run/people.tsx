@@ -35,7 +35,7 @@ export function People({ run }: { run: WfRun }) {
   return (
     <Panel title="Who did what" note={notes.filter(Boolean).join(" ")}>
       <Trouble of={trouble} />
-      <table class="people">
+      <table class="people" tabIndex={0}>
         <thead>
           <tr>
             <th>When</th>

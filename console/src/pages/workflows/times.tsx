@@ -34,7 +34,7 @@ function sampleText({ wfRuns = "0", isEstimate, sampled = 0, truncated }: StepTi
 
 function markOf({ passed = 0, waiting, median, p95, isSlowest }: StepTime): Mark {
   const counts = `${passed} passed${waiting ? `, ${waiting} waiting` : ""}`;
-  const times = `median ${lasted(median)} · p95 ${lasted(p95)}`;
+  const times = `median: ${lasted(median)} · p95: ${lasted(p95)}`;
   return {
     mood: isSlowest ? "still slowest" : undefined,
     status: [isSlowest && "slowest", counts, times].filter(Boolean).join(", "),
