@@ -21,6 +21,7 @@ import lmdb
 import msgpack
 from google.protobuf.timestamp_pb2 import Timestamp
 
+from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.internal_pb2 import Timer
 from konik.bench.load import STEPS
 from konik.bench.state.load import RETENTION, mail, random_order, token
@@ -32,6 +33,7 @@ from konik.cluster.journal.journal import LINEAGE_TERMS, bootstrap
 from konik.cluster.raft.messages import Entry
 from konik.cluster.store.image import MAP_BYTES, MEMBERS, PAGE_BYTES, Checkpoint, Image, seal
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
+from konik.statemachine.indexing import samples
 from konik.statemachine.storage import counts, keys
 from konik.statemachine.topology.routes import ID_BYTES, sorted_id
 from konik.testing import Cluster
@@ -43,6 +45,7 @@ _RETENTION_MS: Final = int(RETENTION.total_seconds()) * 1000
 _MILLISECONDS: Final = range(300, 1000)
 """Within a second, the times whose nanoseconds take five bytes. A clone's fields must keep their lengths."""
 
+_TENANT: Final = "default"
 _INDEX, _TERM = 1_000, 1
 _ROUNDS_PER_COMMIT: Final = 100
 
@@ -54,10 +57,12 @@ class Model:
 
     def __init__(self, cluster: Cluster, tokens: list[str], *start: Any) -> None:
         before = cluster.engine.view.snapshot()
-        id = cluster.start(*start).read().id.id.encode()
+        run = cluster.start(*start).read()
+        id, self._spec = run.id.id.encode(), run.wf_spec_id
+        sampled = dict(self._sample_entries(run.id.id, _FIRST_MS))
         added = [(key, value) for key, value in cluster.engine.view.items() if key not in before]
         self.counts = {key: counts.of_row(value) for key, value in added if key.startswith(keys.COUNT)}
-        self._packed: bytes = msgpack.packb([(key, value) for key, value in added if id in key])
+        self._packed: bytes = msgpack.packb([(key, value) for key, value in added if id in key and key not in sampled])
         self._old, self._tokens = [id, *_encodings(_FIRST_MS), *map(str.encode, tokens)], len(tokens)
 
     def clone(self, id: str, time_ms: int) -> tuple[Pair, ...]:
@@ -68,7 +73,13 @@ class Model:
         for old_part, new_part in zip(self._old, new, strict=True):
             packed = packed.replace(old_part, new_part)
         pairs: tuple[Pair, ...] = msgpack.unpackb(packed, use_list=False)
-        return pairs
+        return pairs + self._sample_entries(id, time_ms)
+
+    def _sample_entries(self, id: str, time_ms: int) -> tuple[Pair, ...]:
+        """They depend on a hash of the id, so they cannot be cloned."""
+        spec = self._spec
+        groups = samples.groups(_TENANT, samples.top_level(spec.name, id), spec.name, spec.major_version, spec.revision)
+        return tuple((each + keys.long(time_ms) + keys.text(id), WfRunId(id=id).SerializeToString()) for each in groups)
 
 
 def _encodings(time_ms: int) -> list[bytes]:
