@@ -258,7 +258,7 @@ def test_deleting_a_run_with_a_queued_task_takes_one_batch_per_key(
     def keys_left() -> int:
         return sum(key[:1] == b"r" for key in shop.view.pairs)
 
-    before = keys_left()
+    before = keys_left() + 1  # The command first records who has deleted the run.
     shop.delete()
     counts = [keys_left()]
     while shop.is_due:
