@@ -290,7 +290,7 @@ class Client(Connection):
         With `dry_run`, it only counts them. The cluster does the work as a bulk job, which continues if the caller
         stops waiting. Raises WorkflowError if the job has to keep a run, such as one with a failed compensation.
         """
-        name = workflow if isinstance(workflow, str) else standalone.typed(workflow).name
+        name = standalone.name_of(workflow)
         operations = deletions.select(name, status, since, until)
         if (count := await deletions.count(self, operations)) and not dry_run:
             await deletions.delete(self, operations, reason)
@@ -486,12 +486,12 @@ class Client(Connection):
         returns = typed.returns
         return (Run(self, id, returns, typed) async for id in matching_ids(self, request))
 
-    async def find(self, text: str, *, workflow: Runnable[Any] | None = None, limit: int = 20) -> FoundRuns:
+    async def find(self, text: str, *, workflow: Runnable[Any] | str | None = None, limit: int = 20) -> FoundRuns:
         """Finds runs and jobs by the start of an id, a searchable input or a searchable variable.
 
         Letter case, accents and white space are ignored. Equal values come first, and the latest run of each.
         """
-        return await find_runs(self, text, "" if workflow is None else standalone.typed(workflow).name, limit)
+        return await find_runs(self, text, "" if workflow is None else standalone.name_of(workflow), limit)
 
     @overload
     def run(self, workflow: Runnable[Coroutine[Any, Any, R]], id: str | UUID) -> "Run[R]": ...
@@ -591,7 +591,7 @@ class Client(Connection):
         since: datetime | None = None,
         until: datetime | None = None,
         user: str | None = None,
-        workflow: str | None = None,
+        workflow: WorkflowFunction[..., Any] | str | None = None,
         limit: int = 50,
         after: str | None = None,
     ) -> AnswerPage:
@@ -599,7 +599,8 @@ class Client(Connection):
 
         `user` is the name that was given or the authenticated caller, in any letter case.
         """
-        return await answers.page(self, answers.list_request(since, until, user, workflow), limit, after)
+        name = None if workflow is None else standalone.name_of(workflow)
+        return await answers.page(self, answers.list_request(since, until, user, name), limit, after)
 
     async def form(self, id: str, *, user: str | None = None) -> FormDetails:
         """Describes a form, also one that has finished. Its `refusal` is about `user`, by default the caller."""
@@ -798,8 +799,7 @@ class Client(Connection):
         version: str | None = None,
     ) -> StepTimes:
         """Returns how long runs stay at each step, from a random sample of those that started in the period."""
-        typed = standalone.typed(workflow)
-        return await step_times.read(self, typed if isinstance(typed, str) else typed.name, since, until, version)
+        return await step_times.read(self, standalone.name_of(workflow), since, until, version)
 
     def changes(self, name: str, *, follow: bool = True) -> AsyncGenerator[Change]:
         """Yields the changes of a subscription that are not acknowledged: at least once, and in order for each run.

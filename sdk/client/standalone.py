@@ -96,6 +96,11 @@ def typed(given: Any) -> Any:
     return given if task is None else _workflow_of(task.plain)
 
 
+def name_of(given: Any) -> str:
+    """Returns the WfSpec's name for a workflow, a task, or that name itself."""
+    return given if isinstance(given, str) else str(typed(given).name)
+
+
 def startable(given: Any) -> Any:
     """Returns the WithOptions of a task or of its `options`, or the Repeated of its `every`."""
     if (task := task_in(given)) is None:

@@ -250,3 +250,12 @@ def test_a_skip_scan_finds_what_reading_every_key_finds(values):
         assert confirmed == [key for key, text in stored.items() if text.startswith(wanted)]
         equal = [key for key, text in stored.items() if text == wanted and is_whole(key)]
         assert list(skip_scans.matching(seek, b"", wanted, equal=True)) == equal
+
+
+@pytest.mark.parametrize("flow", [loan, "loan"])
+def test_a_workflow_is_given_as_its_function_or_its_name(cluster, flow):
+    start(cluster, "r1", loan, Customer("Ada"))
+    start(cluster, "r2", mail, "Ada")
+    assert ids(cluster, "ada", workflow=flow) == ["r1"]
+    assert cluster.answers(workflow=flow).forms == []
+    assert cluster.step_times(flow).runs == 1
