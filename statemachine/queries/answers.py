@@ -18,6 +18,7 @@ from konik.statemachine.indexing.index_keys import folded
 from konik.statemachine.plan import mask_tables
 from konik.statemachine.queries import answer_lines, forms, schemas
 from konik.statemachine.queries.calls import union
+from konik.statemachine.queries.shared.lookups import require_version
 from konik.statemachine.queries.shared.pagination import between, fill
 from konik.statemachine.registry import Traits, query
 from konik.statemachine.rejection import Rejection, invalid
@@ -29,10 +30,12 @@ _READ: Final = (ACL_USER_TASK, READ)
 
 @query("ListAnswers", ListAnswersRequest, _READ, traits=Traits(filters_names=True))
 def list_answers(reader: Reader, request: ListAnswersRequest) -> AnswerList:
-    """Raises INVALID_ARGUMENT for an unknown format, and UNAVAILABLE until an upgrade has indexed earlier answers."""
+    """Raises INVALID_ARGUMENT for an unknown format or WfSpec, and UNAVAILABLE until earlier answers are indexed."""
     if request.format not in request.Format.values():
         raise invalid(f"format must be one of {', '.join(request.Format.keys())}, but is {request.format}")
     workflow, person = request.wf_spec_name or None, folded(request.user_id) if request.user_id else None
+    if workflow:
+        require_version(reader, workflow, None, None)
     masks = dict[tuple[bytes, str, str], set[str]]()
 
     def pick(id: bytes) -> bytes | None:

@@ -20,7 +20,9 @@ from konik.statemachine import limits
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.indexing.index_keys import bounded_text, version
+from konik.statemachine.names import is_task_name
 from konik.statemachine.queries.overview import summary
+from konik.statemachine.queries.shared.lookups import require_version
 from konik.statemachine.queries.shared.pagination import Pair, ShareReader, everything, fill, limit_of
 from konik.statemachine.queries.shared.skip_scans import AFTER, folded, is_whole, matching
 from konik.statemachine.registry import Traits, query
@@ -39,13 +41,15 @@ _TIME_BYTES, _VERSION_BYTES = len(keys.long(0)), len(version(0, 0))
 
 @query("FindRuns", FindRunsRequest, (ACL_WORKFLOW, READ), traits=Traits(filters_names=True))
 def find_runs(reader: Reader, request: FindRunsRequest) -> RunMatchList:
-    """Raises INVALID_ARGUMENT for a blank text, and PERMISSION_DENIED for a WfSpec that the caller may not read."""
+    """Raises INVALID_ARGUMENT for a blank text or an unknown WfSpec, and PERMISSION_DENIED for an unreadable one."""
     if not folded(request.text):
         raise invalid("the text to find is blank; give the start of a name, an address or an id")
     if reader.last_first:
         raise invalid("FindRuns cannot be reversed; use the default order")
     if request.wf_spec_name:
         reader.require((ACL_WORKFLOW, READ), request.wf_spec_name)
+        if not is_task_name(request.wf_spec_name):  # A task need not have a WfSpec.
+            require_version(reader, request.wf_spec_name, None, None)
     request.limit = min(limit_of(request), limits.RUNS_LISTED_MAX)
     search = _Search(reader, request)
     return fill(reader, request, search.page, everything(search.prefix), scan=search.scan, pick=lambda row: row or None)

@@ -79,7 +79,7 @@ def test_every_combination_of_filters_selects_its_answers(office):
     tick, least, most = timedelta(microseconds=1), datetime.min.replace(tzinfo=UTC), datetime.max.replace(tzinfo=UTC)
     periods = (None, None), (least, most), (times["b"], times["d"]), (times["b"] + tick, times["d"] + tick)
     users = None, " ADA ", "Portal", "STRAUSS", " "
-    for (since, until), user, name in product(periods, users, (None, "undated", "dated", "unknown")):
+    for (since, until), user, name in product(periods, users, (None, "undated", "dated")):
         assert runs(office, since=since, until=until, user=user, workflow=name) == [
             id
             for id, of, _, *people in reversed(GIVEN)

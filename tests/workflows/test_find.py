@@ -259,3 +259,10 @@ def test_a_workflow_is_given_as_its_function_or_its_name(cluster, flow):
     assert ids(cluster, "ada", workflow=flow) == ["r1"]
     assert cluster.answers(workflow=flow).forms == []
     assert cluster.step_times(flow).runs == 1
+
+
+def test_a_misspelt_workflow_is_an_error(cluster):
+    with pytest.raises(InvalidArgument, match="laon"):
+        cluster.find("ada", workflow="laon")
+    with pytest.raises(InvalidArgument, match="laon"):
+        cluster.answers(workflow="laon")
