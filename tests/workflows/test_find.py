@@ -124,6 +124,9 @@ def test_case_accents_and_blanks_do_not_matter(cluster):
         "Straße": "STRASS",
         "GROSS": "groß",
         "İpek": "ipek",
+        "Łukasz": "lukasz",
+        "Søren": "SOREN",
+        "O\u2019Brien": "o'brien",
         "Işık": "IŞIK",  # noqa: RUF001
         "Οδυσσέας": "ΟΔΥΣΣΕΑΣ",
         "Jos\xe9": "jose\u0301",

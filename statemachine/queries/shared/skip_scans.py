@@ -28,6 +28,9 @@ AFTER: Final = b"\xff\xff"
 _IGNORED: Final = re.compile(r"[\s\x00-\x1f\xad\u0300-\u036f\u200b-\u200f\u202a-\u202e\u2060-\u2069\ufeff]")
 """White space, accents, and the invisible characters that pasted text has. Keys escape with control characters."""
 
+_PLAIN: Final = {ord(each): plain for each, plain in zip("đħłø\u0131\u2018\u2019", "dhloi''", strict=True)}
+"""What Unicode does not decompose: letters with a stroke, the Turkish dotless i, and curly apostrophes."""
+
 _CASED_END: Final = 0x1F000
 """No later character has a case."""
 
@@ -75,12 +78,12 @@ def _next_spelling(found: str, wanted: str) -> bytes:
 
 @cache
 def _foldings() -> dict[int, str]:
-    """Returns the characters that folding changes. Turkish pairs I with a dotless i, which therefore counts as i."""
+    """Returns the characters that folding changes."""
     everything = "".join(map(chr, range(_CASED_END)))
     changed = [each for each in everything if each.casefold() != each or not is_normalized("NFD", each)]
     changed += _IGNORED.findall(everything)
     foldings = {ord(each): _IGNORED.sub("", normalize("NFD", each).casefold()) for each in changed}
-    return foldings | {ord("\N{LATIN SMALL LETTER DOTLESS I}"): "i"}
+    return {code: text.translate(_PLAIN) for code, text in foldings.items()} | _PLAIN
 
 
 @cache
