@@ -189,7 +189,8 @@ _ADDED_IN_5: Final = {
 }
 
 _ADDED_IN_6: Final = {
-    "RunWfRequest": "if_version",
+    "RunWfRequest": "if_version match_times",
+    "TerminateWfRunRequest": "kill",
     "BackupReport": "destination kind restorable_ms problem",
     "RecordContinuousBackup": "report",
     "ForgetContinuousBackupRequest": "destination",

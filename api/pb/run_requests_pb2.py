@@ -28,7 +28,7 @@ from konik.api.pb import schedules_pb2 as konik_dot_v1_dot_schedules__pb2
 from konik.api.pb import values_pb2 as konik_dot_v1_dot_values__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1bkonik/v1/run_requests.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\x1a\x18konik/v1/schedules.proto\x1a\x15konik/v1/values.proto\"E\n\x1b\x44\x65leteScheduledWfRunRequest\x12&\n\x02id\x18\x01 \x01(\x0b\x32\x1a.konik.v1.ScheduledWfRunId\"3\n\x12\x44\x65leteWfRunRequest\x12\x1d\n\x02id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\"\xf3\x06\n\x0cRunWfRequest\x12\x14\n\x0cwf_spec_name\x18\x01 \x01(\t\x12\x1a\n\rmajor_version\x18\x02 \x01(\x05H\x00\x88\x01\x01\x12\x15\n\x08revision\x18\x03 \x01(\x05H\x01\x88\x01\x01\x12\x38\n\tvariables\x18\x04 \x03(\x0b\x32%.konik.v1.RunWfRequest.VariablesEntry\x12\x0f\n\x02id\x18\x05 \x01(\tH\x02\x88\x01\x01\x12\x30\n\x10parent_wf_run_id\x18\x06 \x01(\x0b\x32\x11.konik.v1.WfRunIdH\x03\x88\x01\x01\x12\x33\n\x0c\x65vent_def_id\x18\xfc\x07 \x01(\x0b\x32\x1c.konik.v1.ExternalEventDefId\x12/\n\revent_content\x18\xfd\x07 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12\x18\n\nevent_guid\x18\xfe\x07 \x01(\tH\x04\x88\x01\x01\x12+\n\tif_exists\x18\xe8\x07 \x01(\x0e\x32\x12.konik.v1.IfExistsH\x05\x88\x01\x01\x12\x15\n\x0ctrace_parent\x18\xe9\x07 \x01(\t\x12\"\n\x07headers\x18\xf8\n \x03(\x0b\x32\x10.konik.v1.Header\x12\x17\n\x0etask_signature\x18\x8e\x0c \x01(\t\x12\x11\n\x08\x64\x65lay_ms\x18\xc0\x0c \x01(\x03\x12/\n\ndelay_from\x18\xc1\x0c \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x17\n\x0e\x61nswer_with_id\x18\xc2\x0c \x01(\x08\x12\x18\n\nexpires_ms\x18\xd6\r \x01(\x03H\x06\x88\x01\x01\x12\x31\n\x0c\x65xpires_from\x18\xd7\r \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x17\n\x0eunless_waiting\x18\xd8\r \x01(\x08\x12\'\n\nif_version\x18\x98\x11 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x1aI\n\x0eVariablesEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\x42\x10\n\x0e_major_versionB\x0b\n\t_revisionB\x05\n\x03_idB\x13\n\x11_parent_wf_run_idB\r\n\x0b_event_guidB\x0c\n\n_if_existsB\r\n\x0b_expires_ms\"\xde\x03\n\x11ScheduleWfRequest\x12\x0f\n\x02id\x18\x01 \x01(\tH\x00\x88\x01\x01\x12\x14\n\x0cwf_spec_name\x18\x02 \x01(\t\x12\x1a\n\rmajor_version\x18\x03 \x01(\x05H\x01\x88\x01\x01\x12\x15\n\x08revision\x18\x04 \x01(\x05H\x02\x88\x01\x01\x12=\n\tvariables\x18\x05 \x03(\x0b\x32*.konik.v1.ScheduleWfRequest.VariablesEntry\x12\x30\n\x10parent_wf_run_id\x18\x06 \x01(\x0b\x32\x11.konik.v1.WfRunIdH\x03\x88\x01\x01\x12\x17\n\x0f\x63ron_expression\x18\x07 \x01(\t\x12+\n\x07options\x18\xe8\x07 \x01(\x0b\x32\x19.konik.v1.ScheduleOptions\x12\x19\n\x10interval_seconds\x18\xc0\x0c \x01(\x03\x12\x17\n\x0etask_signature\x18\x8e\x0c \x01(\t\x1aI\n\x0eVariablesEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\x42\x05\n\x03_idB\x10\n\x0e_major_versionB\x0b\n\t_revisionB\x13\n\x11_parent_wf_run_id\"S\n\x10StopWfRunRequest\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x19\n\x11thread_run_number\x18\x02 \x01(\x05\"U\n\x12ResumeWfRunRequest\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x19\n\x11thread_run_number\x18\x02 \x01(\x05\"t\n\x16RescueThreadRunRequest\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x19\n\x11thread_run_number\x18\x02 \x01(\x05\x12\x19\n\x11skip_current_node\x18\x03 \x01(\x08*c\n\x08IfExists\x12\x12\n\x0eIF_EXISTS_FAIL\x10\x00\x12\x11\n\rIF_EXISTS_USE\x10\x01\x12\x15\n\x11IF_EXISTS_REPLACE\x10\x02\x12\x19\n\x15IF_EXISTS_USE_RUNNING\x10\x03\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1bkonik/v1/run_requests.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\x1a\x18konik/v1/schedules.proto\x1a\x15konik/v1/values.proto\"E\n\x1b\x44\x65leteScheduledWfRunRequest\x12&\n\x02id\x18\x01 \x01(\x0b\x32\x1a.konik.v1.ScheduledWfRunId\"3\n\x12\x44\x65leteWfRunRequest\x12\x1d\n\x02id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\"\x89\x07\n\x0cRunWfRequest\x12\x14\n\x0cwf_spec_name\x18\x01 \x01(\t\x12\x1a\n\rmajor_version\x18\x02 \x01(\x05H\x00\x88\x01\x01\x12\x15\n\x08revision\x18\x03 \x01(\x05H\x01\x88\x01\x01\x12\x38\n\tvariables\x18\x04 \x03(\x0b\x32%.konik.v1.RunWfRequest.VariablesEntry\x12\x0f\n\x02id\x18\x05 \x01(\tH\x02\x88\x01\x01\x12\x30\n\x10parent_wf_run_id\x18\x06 \x01(\x0b\x32\x11.konik.v1.WfRunIdH\x03\x88\x01\x01\x12\x33\n\x0c\x65vent_def_id\x18\xfc\x07 \x01(\x0b\x32\x1c.konik.v1.ExternalEventDefId\x12/\n\revent_content\x18\xfd\x07 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12\x18\n\nevent_guid\x18\xfe\x07 \x01(\tH\x04\x88\x01\x01\x12+\n\tif_exists\x18\xe8\x07 \x01(\x0e\x32\x12.konik.v1.IfExistsH\x05\x88\x01\x01\x12\x15\n\x0ctrace_parent\x18\xe9\x07 \x01(\t\x12\"\n\x07headers\x18\xf8\n \x03(\x0b\x32\x10.konik.v1.Header\x12\x17\n\x0etask_signature\x18\x8e\x0c \x01(\t\x12\x11\n\x08\x64\x65lay_ms\x18\xc0\x0c \x01(\x03\x12/\n\ndelay_from\x18\xc1\x0c \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x17\n\x0e\x61nswer_with_id\x18\xc2\x0c \x01(\x08\x12\x18\n\nexpires_ms\x18\xd6\r \x01(\x03H\x06\x88\x01\x01\x12\x31\n\x0c\x65xpires_from\x18\xd7\r \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x17\n\x0eunless_waiting\x18\xd8\r \x01(\x08\x12\x14\n\x0bmatch_times\x18\xf6\x13 \x01(\x08\x12\'\n\nif_version\x18\x98\x11 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x1aI\n\x0eVariablesEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\x42\x10\n\x0e_major_versionB\x0b\n\t_revisionB\x05\n\x03_idB\x13\n\x11_parent_wf_run_idB\r\n\x0b_event_guidB\x0c\n\n_if_existsB\r\n\x0b_expires_ms\"\xde\x03\n\x11ScheduleWfRequest\x12\x0f\n\x02id\x18\x01 \x01(\tH\x00\x88\x01\x01\x12\x14\n\x0cwf_spec_name\x18\x02 \x01(\t\x12\x1a\n\rmajor_version\x18\x03 \x01(\x05H\x01\x88\x01\x01\x12\x15\n\x08revision\x18\x04 \x01(\x05H\x02\x88\x01\x01\x12=\n\tvariables\x18\x05 \x03(\x0b\x32*.konik.v1.ScheduleWfRequest.VariablesEntry\x12\x30\n\x10parent_wf_run_id\x18\x06 \x01(\x0b\x32\x11.konik.v1.WfRunIdH\x03\x88\x01\x01\x12\x17\n\x0f\x63ron_expression\x18\x07 \x01(\t\x12+\n\x07options\x18\xe8\x07 \x01(\x0b\x32\x19.konik.v1.ScheduleOptions\x12\x19\n\x10interval_seconds\x18\xc0\x0c \x01(\x03\x12\x17\n\x0etask_signature\x18\x8e\x0c \x01(\t\x1aI\n\x0eVariablesEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\x42\x05\n\x03_idB\x10\n\x0e_major_versionB\x0b\n\t_revisionB\x13\n\x11_parent_wf_run_id\"S\n\x10StopWfRunRequest\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x19\n\x11thread_run_number\x18\x02 \x01(\x05\"U\n\x12ResumeWfRunRequest\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x19\n\x11thread_run_number\x18\x02 \x01(\x05\"t\n\x16RescueThreadRunRequest\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x19\n\x11thread_run_number\x18\x02 \x01(\x05\x12\x19\n\x11skip_current_node\x18\x03 \x01(\x08*c\n\x08IfExists\x12\x12\n\x0eIF_EXISTS_FAIL\x10\x00\x12\x11\n\rIF_EXISTS_USE\x10\x01\x12\x15\n\x11IF_EXISTS_REPLACE\x10\x02\x12\x19\n\x15IF_EXISTS_USE_RUNNING\x10\x03\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -39,24 +39,24 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_RUNWFREQUEST_VARIABLESENTRY']._serialized_options = b'8\001'
   _globals['_SCHEDULEWFREQUEST_VARIABLESENTRY']._loaded_options = None
   _globals['_SCHEDULEWFREQUEST_VARIABLESENTRY']._serialized_options = b'8\001'
-  _globals['_IFEXISTS']._serialized_start=1924
-  _globals['_IFEXISTS']._serialized_end=2023
+  _globals['_IFEXISTS']._serialized_start=1946
+  _globals['_IFEXISTS']._serialized_end=2045
   _globals['_DELETESCHEDULEDWFRUNREQUEST']._serialized_start=143
   _globals['_DELETESCHEDULEDWFRUNREQUEST']._serialized_end=212
   _globals['_DELETEWFRUNREQUEST']._serialized_start=214
   _globals['_DELETEWFRUNREQUEST']._serialized_end=265
   _globals['_RUNWFREQUEST']._serialized_start=268
-  _globals['_RUNWFREQUEST']._serialized_end=1151
-  _globals['_RUNWFREQUEST_VARIABLESENTRY']._serialized_start=975
-  _globals['_RUNWFREQUEST_VARIABLESENTRY']._serialized_end=1048
-  _globals['_SCHEDULEWFREQUEST']._serialized_start=1154
-  _globals['_SCHEDULEWFREQUEST']._serialized_end=1632
-  _globals['_SCHEDULEWFREQUEST_VARIABLESENTRY']._serialized_start=975
-  _globals['_SCHEDULEWFREQUEST_VARIABLESENTRY']._serialized_end=1048
-  _globals['_STOPWFRUNREQUEST']._serialized_start=1634
-  _globals['_STOPWFRUNREQUEST']._serialized_end=1717
-  _globals['_RESUMEWFRUNREQUEST']._serialized_start=1719
-  _globals['_RESUMEWFRUNREQUEST']._serialized_end=1804
-  _globals['_RESCUETHREADRUNREQUEST']._serialized_start=1806
-  _globals['_RESCUETHREADRUNREQUEST']._serialized_end=1922
+  _globals['_RUNWFREQUEST']._serialized_end=1173
+  _globals['_RUNWFREQUEST_VARIABLESENTRY']._serialized_start=997
+  _globals['_RUNWFREQUEST_VARIABLESENTRY']._serialized_end=1070
+  _globals['_SCHEDULEWFREQUEST']._serialized_start=1176
+  _globals['_SCHEDULEWFREQUEST']._serialized_end=1654
+  _globals['_SCHEDULEWFREQUEST_VARIABLESENTRY']._serialized_start=997
+  _globals['_SCHEDULEWFREQUEST_VARIABLESENTRY']._serialized_end=1070
+  _globals['_STOPWFRUNREQUEST']._serialized_start=1656
+  _globals['_STOPWFRUNREQUEST']._serialized_end=1739
+  _globals['_RESUMEWFRUNREQUEST']._serialized_start=1741
+  _globals['_RESUMEWFRUNREQUEST']._serialized_end=1826
+  _globals['_RESCUETHREADRUNREQUEST']._serialized_start=1828
+  _globals['_RESCUETHREADRUNREQUEST']._serialized_end=1944
 # @@protoc_insertion_point(module_scope)

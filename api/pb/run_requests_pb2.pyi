@@ -37,7 +37,7 @@ class DeleteWfRunRequest(_message.Message):
     def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ...) -> None: ...
 
 class RunWfRequest(_message.Message):
-    __slots__ = ("wf_spec_name", "major_version", "revision", "variables", "id", "parent_wf_run_id", "event_def_id", "event_content", "event_guid", "if_exists", "trace_parent", "headers", "task_signature", "delay_ms", "delay_from", "answer_with_id", "expires_ms", "expires_from", "unless_waiting", "if_version")
+    __slots__ = ("wf_spec_name", "major_version", "revision", "variables", "id", "parent_wf_run_id", "event_def_id", "event_content", "event_guid", "if_exists", "trace_parent", "headers", "task_signature", "delay_ms", "delay_from", "answer_with_id", "expires_ms", "expires_from", "unless_waiting", "match_times", "if_version")
     class VariablesEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -64,6 +64,7 @@ class RunWfRequest(_message.Message):
     EXPIRES_MS_FIELD_NUMBER: _ClassVar[int]
     EXPIRES_FROM_FIELD_NUMBER: _ClassVar[int]
     UNLESS_WAITING_FIELD_NUMBER: _ClassVar[int]
+    MATCH_TIMES_FIELD_NUMBER: _ClassVar[int]
     IF_VERSION_FIELD_NUMBER: _ClassVar[int]
     wf_spec_name: str
     major_version: int
@@ -84,8 +85,9 @@ class RunWfRequest(_message.Message):
     expires_ms: int
     expires_from: _timestamp_pb2.Timestamp
     unless_waiting: bool
+    match_times: bool
     if_version: _ids_pb2.WfSpecId
-    def __init__(self, wf_spec_name: _Optional[str] = ..., major_version: _Optional[int] = ..., revision: _Optional[int] = ..., variables: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., id: _Optional[str] = ..., parent_wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., event_content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., event_guid: _Optional[str] = ..., if_exists: _Optional[_Union[IfExists, str]] = ..., trace_parent: _Optional[str] = ..., headers: _Optional[_Iterable[_Union[_values_pb2.Header, _Mapping]]] = ..., task_signature: _Optional[str] = ..., delay_ms: _Optional[int] = ..., delay_from: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., answer_with_id: bool = ..., expires_ms: _Optional[int] = ..., expires_from: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., unless_waiting: bool = ..., if_version: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ...) -> None: ...
+    def __init__(self, wf_spec_name: _Optional[str] = ..., major_version: _Optional[int] = ..., revision: _Optional[int] = ..., variables: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., id: _Optional[str] = ..., parent_wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., event_content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., event_guid: _Optional[str] = ..., if_exists: _Optional[_Union[IfExists, str]] = ..., trace_parent: _Optional[str] = ..., headers: _Optional[_Iterable[_Union[_values_pb2.Header, _Mapping]]] = ..., task_signature: _Optional[str] = ..., delay_ms: _Optional[int] = ..., delay_from: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., answer_with_id: bool = ..., expires_ms: _Optional[int] = ..., expires_from: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., unless_waiting: bool = ..., match_times: bool = ..., if_version: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ...) -> None: ...
 
 class ScheduleWfRequest(_message.Message):
     __slots__ = ("id", "wf_spec_name", "major_version", "revision", "variables", "parent_wf_run_id", "cron_expression", "options", "interval_seconds", "task_signature")

@@ -39,12 +39,14 @@ class AbortWfRunRequest(_message.Message):
     def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class TerminateWfRunRequest(_message.Message):
-    __slots__ = ("wf_run_id", "reason")
+    __slots__ = ("wf_run_id", "reason", "kill")
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
+    KILL_FIELD_NUMBER: _ClassVar[int]
     wf_run_id: _ids_pb2.WfRunId
     reason: str
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., reason: _Optional[str] = ...) -> None: ...
+    kill: bool
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., reason: _Optional[str] = ..., kill: bool = ...) -> None: ...
 
 class FailWfRunRequest(_message.Message):
     __slots__ = ("wf_run_id",)

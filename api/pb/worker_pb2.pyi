@@ -64,12 +64,14 @@ class HeldAttempts(_message.Message):
     def __init__(self, process: _Optional[str] = ..., attempts: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ...) -> None: ...
 
 class HeldAttempt(_message.Message):
-    __slots__ = ("task_run_id", "attempt_number")
+    __slots__ = ("task_run_id", "attempt_number", "is_killed")
     TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     ATTEMPT_NUMBER_FIELD_NUMBER: _ClassVar[int]
+    IS_KILLED_FIELD_NUMBER: _ClassVar[int]
     task_run_id: _ids_pb2.TaskRunId
     attempt_number: int
-    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., attempt_number: _Optional[int] = ...) -> None: ...
+    is_killed: bool
+    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., attempt_number: _Optional[int] = ..., is_killed: bool = ...) -> None: ...
 
 class WorkResponse(_message.Message):
     __slots__ = ("tasks", "timeouts_s", "accepted", "refused", "cancelled", "shared_polls", "has_withdrawn", "overdue", "is_lagging")
