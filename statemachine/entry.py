@@ -5,6 +5,7 @@ from typing import NamedTuple
 
 from konik.api.pb.task_requests_pb2 import PollTaskResponse
 from konik.api.pb.task_run_pb2 import TaskRun
+from konik.api.programs.class_names import ClassNames
 from konik.statemachine import limits, signatures
 from konik.statemachine.rejection import Code, RefusalCause, Rejection
 
@@ -29,6 +30,9 @@ class Delivery(NamedTuple):
     call_permits: int = 0
     """How many permits the call has, if the attempt can ask for them again."""
     states_retries: bool = False
+    class_names: ClassNames | None = None
+    backoff_ms: int = 0
+    """See `ScheduledTask.backoff_ms`."""
     excluded: bytes = b""
     """The `SharedPoll.excluded` of the ticket. The node that holds the stream fills it in."""
 
@@ -62,12 +66,14 @@ class Delivery(NamedTuple):
             task.retries_left = max(0, task_run.total_attempts - self.attempt_number - 1)
             task.has_retries = task_run.total_attempts - task_run.uncounted_attempts > 1
             task.is_supervised = bool(task_run.attempts[-1].worker)
-            if task_run.non_retryable:
+            if task_run.non_retryable or task_run.retry_on:
                 task.non_retryable.extend(task_run.non_retryable)
-            if task_run.retry_on:
                 task.retry_on.extend(task_run.retry_on)
+                if self.class_names is not None:
+                    task.named_classes.CopyFrom(self.class_names.excerpt((*task.non_retryable, *task.retry_on)))
             if task_run.expiry_ms:
-                task.has_expired = task_run.attempts[-1].start_time.ToMilliseconds() >= task_run.expiry_ms
+                task.expires_in_ms = task_run.expiry_ms - task_run.attempts[-1].start_time.ToMilliseconds()
+                task.has_expired, task.backoff_ms = task.expires_in_ms <= 0, self.backoff_ms
         return answer.SerializeToString()
 
 

@@ -193,7 +193,7 @@ RAISED_OBJECTS: Final = Change(3)
 ERRNO_ARGUMENTS: Final = Change(3)
 """The `args` of a task's OSError are its error number and message."""
 CLASS_ORIGINS: Final = Change(3)
-"""Exception classes with one name are told apart by their paths. See `programs/class_names.py`."""
+"""Exception classes with one name are told apart by their paths. See `api/programs/class_names.py`."""
 SHARED_CONSTANTS: Final = Change(3)
 """The expression `shared` gives one object for the whole run."""
 DECIMAL_CONTEXTS: Final = Change(3)

@@ -3,4 +3,5 @@
 `tree` has the nodes, `walker` visits and rewrites them, and `serialization` converts them from and to their JSON.
 `exchanges` finds the types of what a workflow takes and gives. `json_schema` and `workflow_schemas` describe them, with
 their `notes`. `openapi` and `components` make one document of those schemas and the `http_routes`.
+`class_names` tells exception classes with one name apart, and `retried_classes` says which of them are retried.
 """

@@ -140,7 +140,7 @@ async def run(
 
     The coroutine suspends only for an `async def` function, so for a plain function it can run in a thread.
     """
-    cancellation, stage = cancellation or Cancellation(), FUNCTION
+    cancellation, stage, started_at = cancellation or Cancellation(), FUNCTION, time.monotonic()
     context = TaskContext(
         scheduled,
         checkpoints,
@@ -187,8 +187,9 @@ async def run(
                         if isinstance(outcome := await call(), BaseException):
                             raise outcome
         except BaseException as error:
+            elapsed_s = time.monotonic() - started_at
             outcome = await _failure(
-                task, scheduled, context, cancellation, stage, stand_ins.original(error), converted
+                task, scheduled, context, cancellation, stage, stand_ins.original(error), converted, elapsed_s
             )
         if text := reports.storable(context.log_output, LOG_CHARACTERS_MAX):
             outcome.log_output.CopyFrom(
@@ -243,6 +244,7 @@ async def _failure(
     stage: Stage,
     error: BaseException,
     converted: Callable[[Callable[[], ReportTaskRun]], Awaitable[ReportTaskRun]],
+    elapsed_s: float,
 ) -> ReportTaskRun:
     """Returns the report for an attempt that raised `error`, which may be any BaseException."""
     __tracebackhide__ = True  # Sentry can attach the stack to a log record, and this frame has the real error.
@@ -256,9 +258,14 @@ async def _failure(
             return reports.failure(stage, CANCELLED)
         is_hidden = _is_secret(task, context, error)
         if isinstance(error, RetryAfter) and stage is FUNCTION:
-            text = sealed_errors.public_text(error) if is_hidden else error
-            log.info("%s (%s) has backed off: %s", task.name, context.idempotency_key, text)
-            return reports.raised(error, is_sealed=is_hidden)
+            report = reports.raised(error, is_sealed=is_hidden)
+            if context.is_cancelled or not failure_log.is_final(scheduled, report, elapsed_s):
+                text = sealed_errors.public_text(error) if is_hidden else error
+                log.info("%s (%s) has backed off: %s", task.name, context.idempotency_key, text)
+            else:
+                shown = stand_ins.stand_in(error) if is_hidden else error
+                failure_log.write(task.name, scheduled, "has backed off beyond its expiry", shown, "", is_final=True)
+            return report
         if isinstance(error, TaskException):
             try:
                 report = await converted(partial(reports.raised, error, is_sealed=is_hidden))
@@ -288,7 +295,8 @@ async def _failure(
             error = stand_ins.stand_in(error)
             error.add_note(f"The text is sealed. With the key, `konik show {context.wf_run_id}` prints it.")
             explanation = "".join(traceback.format_exception(error))
-        is_final = failure_log.is_final(scheduled, report) and (cancellation.is_ended or not context.is_cancelled)
+        is_needed = cancellation.is_ended or not context.is_cancelled
+        is_final = is_needed and failure_log.is_final(scheduled, report, elapsed_s)
         failure_log.write(task.name, scheduled, "failed", error, explanation, is_final=is_final)
         return report
     except BaseException:  # Formatting an exception calls its own methods, which may raise anything.

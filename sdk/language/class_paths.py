@@ -1,4 +1,4 @@
-"""The paths that tell exception classes with one name apart. `statemachine/programs/class_names.py` compares them."""
+"""The paths that tell exception classes with one name apart. `api/programs/class_names.py` compares them."""
 
 import sys
 from collections.abc import Iterator

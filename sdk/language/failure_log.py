@@ -2,22 +2,42 @@
 
 from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_TIMEOUT
 from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
+from konik.api.programs import retried_classes
+from konik.api.programs.class_names import ClassNames
 from konik.sdk.ids import task_run_id_text
 from konik.sdk.language import reports, stand_ins
 from konik.sdk.logs import TRACEBACK_CHARACTERS_MAX, logger
+from konik.sdk.names import TASK_PREFIX
 
 log = logger("konik.sdk.worker.attempts")  # Applications find the failures of their tasks under the worker's logger.
 
+TRANSIT_MS = 250
+"""The time allowed for an attempt's delivery and its report. If that is too much, a job can log a further ERROR."""
 
-def is_final(scheduled: ScheduledTask, failure: ReportTaskRun) -> bool:
+
+def is_final(scheduled: ScheduledTask, failure: ReportTaskRun, elapsed_s: float) -> bool:
     """Returns whether no attempt follows this report. A cluster before 0.5.0 does not say how many retries are left."""
     if failure.status not in (TASK_FAILED, TASK_TIMEOUT):
         return True
-    if failure.HasField("retry_after") or not scheduled.HasField("retries_left"):
+    if failure.HasField("retry_after"):
+        return _expires_within(scheduled, 1000 * elapsed_s + failure.retry_after.delay_ms)
+    if not scheduled.HasField("retries_left"):
         return False
-    classes = {*failure.error.classes, *failure.error.origins.paths}
-    is_unlisted = bool(scheduled.retry_on and classes) and classes.isdisjoint(scheduled.retry_on)
-    return is_unlisted or not scheduled.retries_left or not classes.isdisjoint(scheduled.non_retryable)
+    if not scheduled.retries_left or _expires_within(scheduled, 1000 * elapsed_s + scheduled.backoff_ms):
+        return True
+    is_job = scheduled.source.wf_spec_id.name.startswith(TASK_PREFIX)
+    return retried_classes.is_excluded(scheduled, failure.error, _class_names(scheduled), is_job=is_job)
+
+
+def _expires_within(scheduled: ScheduledTask, duration_ms: float) -> bool:
+    return scheduled.HasField("expires_in_ms") and scheduled.expires_in_ms <= duration_ms + TRANSIT_MS
+
+
+def _class_names(scheduled: ScheduledTask) -> ClassNames | None:
+    if not scheduled.HasField("named_classes"):
+        return None
+    named = scheduled.named_classes
+    return ClassNames(dict(zip(named.names, named.paths, strict=True)), named.namesakes)
 
 
 def write(task: str, scheduled: ScheduledTask, verb: str, error: BaseException, text: str, *, is_final: bool) -> str:

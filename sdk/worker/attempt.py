@@ -120,7 +120,7 @@ class Attempt:
             error.add_note(note := f"Traceback (most recent call last):\n{stack.rstrip()}")
             text += f"\n{note}"
         is_needed = not self._was_cancelled and self._cause is not _Cause.REFUSAL
-        is_final = is_needed and failure_log.is_final(self.call.scheduled, report)
+        is_final = is_needed and failure_log.is_final(self.call.scheduled, report, self.call.lease.elapsed_s)
         return failure_log.write(self.call.task.name, self.call.scheduled, verb, error, text, is_final=is_final)
 
     def _report(self, report: ReportTaskRun) -> None:

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs import exchanges, tree
+from konik.api.programs.class_names import ClassNames
 from konik.api.programs.notes import DeclaredTask, Notes
 from konik.api.programs.serialization import dump, parse_block
 from konik.api.programs.walker import find, rewrite
@@ -27,7 +28,6 @@ from konik.statemachine.plan.restart_arguments import RestartArguments
 from konik.statemachine.plan.structure import WorkflowStructure
 from konik.statemachine.plan.usages import Usages
 from konik.statemachine.plan.value_flows import ValueFlows
-from konik.statemachine.programs.class_names import ClassNames
 from konik.statemachine.programs.codec.screens import InputScreens
 from konik.statemachine.programs.documents import ELEMENTS_MAX, elements
 from konik.statemachine.programs.errors import InvalidProgram

@@ -14,7 +14,6 @@ line below is a layer, which imports only the lines under it.
     storage/                      the heap: values as stored cells
     codec/                        values to and from VariableValues, and the forms of those that stay text
     values/ strings/              the values themselves; string handling that is the same on every Python version
-    class_names.py                tells exception classes with one name apart
     documents.py                  checks the JSON that programs arrive in
     meter.py language.py          fuel and limits; the language version
     errors.py                     exceptions inside programs

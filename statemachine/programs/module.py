@@ -3,14 +3,15 @@
 Linking checks everything about the JSON, which a tenant wrote. Its time is linear in the length of the text.
 """
 
+from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass
 from itertools import takewhile
-from typing import Any, cast
+from typing import Any, Final, cast
 
+from konik.api.programs.class_names import ClassNames, bare
 from konik.statemachine import version
 from konik.statemachine.programs import language
-from konik.statemachine.programs.class_names import ClassNames, bare
 from konik.statemachine.programs.codec import Codec, WireType
 from konik.statemachine.programs.documents import expect, expect_name, expect_names, parse
 from konik.statemachine.programs.errors import InvalidProgram
@@ -22,6 +23,8 @@ from konik.statemachine.programs.runtime import Code, Definitions, Function, Run
 from konik.statemachine.programs.values.classes import ExceptionClass, RecordClass, link_classes
 from konik.statemachine.programs.values.decimals import link_context
 from konik.statemachine.programs.values.zones import link_zones
+
+_NAMESAKES_MAX: Final = 32
 
 
 @dataclass(slots=True, frozen=True)
@@ -53,7 +56,7 @@ class Module:
         codec = Codec(classes, _call_default_factory)
         entries = expect(dict, document.get("functions", {}), "the functions")
         variables = expect(dict, document.get("variables", {}), "the variables")
-        self.class_names = ClassNames(document.get("exceptions", {})) if version.CLASS_ORIGINS.is_in(stated) else None
+        self.class_names = _class_names(document) if version.CLASS_ORIGINS.is_in(stated) else None
         """None in a language version that compares exception classes by name alone."""
         has_context = "decimal" in document and version.DECIMAL_CONTEXTS.is_in(stated)
         has_zones = "zones" in document and version.ZONE_RULES.is_in(stated)
@@ -142,3 +145,13 @@ def _declare(function_id: str, entry: Any) -> Function:
 def link_module(text: str, active: int = version.KNOWN) -> Module:
     """`active` is the version of the state machine. A stored module needs none, because it has passed that check."""
     return Module(parse(text), active)
+
+
+def _class_names(module: dict[str, Any]) -> ClassNames:
+    document = expect(dict, module.get("exceptions", {}), "the exceptions")
+    given = expect(dict, document.get("paths", {}), "the paths of exceptions")
+    paths = {expect_name(name): expect_name(path, "a path") for name, path in given.items()}
+    others = expect_names(document.get("others", []), "the other exceptions")
+    if any(count > _NAMESAKES_MAX for count in Counter(map(bare, paths)).values()):
+        raise InvalidProgram(f"more than {_NAMESAKES_MAX} exception classes have one name")
+    return ClassNames(paths, others)

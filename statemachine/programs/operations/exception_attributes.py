@@ -8,9 +8,9 @@ import math
 from typing import Final
 
 from konik.api.pb.node_run_pb2 import Failure
+from konik.api.programs.class_names import bare
 from konik.statemachine import limits
 from konik.statemachine.programs import documents
-from konik.statemachine.programs.class_names import bare
 from konik.statemachine.programs.errors import Error, InvalidProgram, raised, unsupported
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded

@@ -5,8 +5,8 @@ from decimal import Decimal
 from types import NoneType
 from typing import Final
 
+from konik.api.programs.class_names import bare
 from konik.statemachine import version
-from konik.statemachine.programs.class_names import bare
 from konik.statemachine.programs.errors import Error, raised, type_error, unsupported
 from konik.statemachine.programs.objects import Value, loaded
 from konik.statemachine.programs.operations.exception_arguments import known_arguments

@@ -16,8 +16,6 @@ An attempt of a paused thread is PENDING too, until the thread resumes (`holds.p
 permits of its limits (`permits/`). It holds them while it is SCHEDULED or RUNNING.
 """
 
-from collections.abc import Iterable
-from hashlib import blake2b
 from typing import Final
 
 from google.protobuf.timestamp_pb2 import Timestamp
@@ -31,19 +29,14 @@ from konik.api.pb.enums_pb2 import (
     TASK_TIMEOUT,
     TaskStatus,
 )
-from konik.api.pb.expressions_pb2 import ExponentialBackoffRetryPolicy
 from konik.api.pb.internal_pb2 import Timer
-from konik.api.pb.task_run_pb2 import LHTaskError, TaskRun
 from konik.statemachine import limits, meta, version
 from konik.statemachine.entry import Cancellation
 from konik.statemachine.metrics import counters
-from konik.statemachine.names import is_task_name
-from konik.statemachine.runs import failures, wf_runs
-from konik.statemachine.runs.tasks import block_claims, holds, queue, task_runs
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.tasks import block_claims, holds, queue, retry_policy, task_runs
 from konik.statemachine.runs.tasks.task_runs import FINAL, OPEN, RETRIED, Task
-from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
-from konik.statemachine.storage.tables import wf_spec_key
 from konik.statemachine.timing import timers
 
 _ERROR: Final = ("taskattempt_running_to_error", "taskrun_created_to_error")
@@ -117,22 +110,9 @@ def end_postponed(task: Task) -> None:
 
 
 def _may_retry(task: Task) -> bool:
-    task_run = task.task_run
     if not task.has_retry_left:
         return False
-    if not task_run.non_retryable and not task_run.retry_on:
-        return True
-    error, plan = task.attempt.error, task.context.plan(wf_spec_key(task.context.tenant, task_run.source.wf_spec_id))
-    classes = error.classes if plan is None else failures.reported_classes(plan, error.classes, error.origins)
-    return not is_non_retryable(task_run, classes, error)
-
-
-def is_non_retryable(task_run: TaskRun, classes: Iterable[str], error: LHTaskError) -> bool:
-    """A standalone task has no table of exception classes, so it lists them by their paths."""
-    paths = error.origins.paths if is_task_name(task_run.source.wf_spec_id.name) else ()
-    names = {*classes, *paths}
-    is_unlisted = bool(task_run.retry_on and error.classes) and names.isdisjoint(task_run.retry_on)
-    return is_unlisted or not names.isdisjoint(task_run.non_retryable)
+    return not retry_policy.excludes(task.task_run, task.attempt.error, retry_policy.class_names(task))
 
 
 def _count(task: Task, change: str, since: Timestamp) -> None:
@@ -234,7 +214,9 @@ def skip_backoff(task: Task) -> None:
 
 
 def _waited_ms(task: Task) -> int:
-    return task.attempt.delay_ms if task.attempt.HasField("delay_ms") else backoff_ms(task, task.number - 1)
+    return (
+        task.attempt.delay_ms if task.attempt.HasField("delay_ms") else retry_policy.backoff_ms(task, task.number - 1)
+    )
 
 
 def stop_backoff(task: Task) -> None:
@@ -259,7 +241,7 @@ def _schedule_retry(task: Task) -> None:
         task.add_attempt()
         schedule_unless_held(task, first=is_lost)
         return
-    delay_ms = backoff_ms(task, task.number)
+    delay_ms = retry_policy.backoff_ms(task, task.number)
     task.add_attempt()
     start_backoff(task, delay_ms)
 
@@ -271,32 +253,3 @@ def start_backoff(task: Task, delay_ms: int) -> None:
         set_timestamp(task.attempt.due_time, min(due_ms, limits.TIME_MS_MAX))
     timer = Timer(task_retry=task.task_run.id, subject_created_ms=milliseconds(task.task_run.scheduled_at))
     timers.start(task.context, due_ms, task.key, timer)
-
-
-def backoff_ms(task: Task, failed: int) -> int:
-    """Returns the delay after attempt number `failed`.
-
-    Jitter only has to spread the retries of different tasks, so it is a hash of the attempt's identity.
-    """
-    policy = task.task_run.exponential_backoff
-    delay = _exponential_ms(policy, failed - task.task_run.uncounted_attempts)
-    if not policy.jitter:
-        return delay
-    identity = task.key + keys.long(milliseconds(task.task_run.scheduled_at)) + keys.number(failed)
-    drawn = int.from_bytes(blake2b(identity, digest_size=4).digest(), "big")
-    # `drawn` is a 32-bit fraction. Jitter only shortens the delay, so the policy's maximum still holds.
-    return delay - (int(delay * policy.jitter) * drawn >> 32)
-
-
-def _exponential_ms(policy: ExponentialBackoffRetryPolicy, failed: int) -> int:
-    """Returns base × multiplier^failed, up to the policy's maximum.
-
-    The power is computed by repeated squaring, because `**` uses the C library and may differ between machines.
-    """
-    delay, factor, left = float(policy.base_interval_ms), float(policy.multiplier), failed
-    while left and delay < policy.max_delay_ms:
-        if left & 1:
-            delay *= factor
-        factor *= factor
-        left >>= 1
-    return int(min(delay, policy.max_delay_ms))

@@ -7,7 +7,7 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.statemachine import limits
 from konik.statemachine.plan.task_options import POLICY
 from konik.statemachine.runs.permits import claims
-from konik.statemachine.runs.tasks import attempts, holds, queue, queue_pauses
+from konik.statemachine.runs.tasks import attempts, holds, queue, queue_pauses, retry_policy
 from konik.statemachine.runs.tasks.task_runs import ROUTE, Task, copy_fields
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import TASK_RUNS
@@ -24,7 +24,7 @@ def is_unseen(task: Task) -> bool:
 def retry_ms(task: Task) -> int | None:
     """Returns when the backoff of a pending retry ends or has ended, or None if there is no such retry."""
     start_ms = _start_of_backoff(task)
-    return None if start_ms is None else start_ms + attempts.backoff_ms(task, task.number - 1)
+    return None if start_ms is None else start_ms + retry_policy.backoff_ms(task, task.number - 1)
 
 
 def apply(task: Task, wanted: TaskRun) -> None:
@@ -63,10 +63,10 @@ def _differ(one: TaskRun, other: TaskRun, names: tuple[str, ...]) -> bool:
 def _set_policy(task: Task, wanted: TaskRun) -> bool:
     """A retry that has been decided on is still made, after the new backoff. Returns whether that ends its wait."""
     task_run, start_ms = task.task_run, _start_of_backoff(task)
-    old_ms = 0 if start_ms is None else attempts.backoff_ms(task, task.number - 1)
+    old_ms = 0 if start_ms is None else retry_policy.backoff_ms(task, task.number - 1)
     copy_fields(wanted, task_run, POLICY)
     task_run.total_attempts = min(task_run.uncounted_attempts + wanted.total_attempts, limits.TASK_ATTEMPTS_MAX)
-    if start_ms is not None and (new_ms := attempts.backoff_ms(task, task.number - 1)) != old_ms:
+    if start_ms is not None and (new_ms := retry_policy.backoff_ms(task, task.number - 1)) != old_ms:
         if (left_ms := start_ms + new_ms - task.context.now_ms) > 0:
             _withdraw(task)
             attempts.start_backoff(task, left_ms)
@@ -81,7 +81,7 @@ def _start_of_backoff(task: Task) -> int | None:
     task_run, attempt = task.task_run, task.attempt
     if task.number <= task_run.uncounted_attempts or attempt.HasField("delay_ms"):
         return None
-    backoff_ms = attempts.backoff_ms(task, task.number - 1)
+    backoff_ms = retry_policy.backoff_ms(task, task.number - 1)
     if attempt.HasField("due_time"):
         return milliseconds(attempt.due_time) - backoff_ms
     previous = task_run.attempts[-2]

@@ -15,7 +15,7 @@ from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.api.pb.task_run_pb2 import LateFailure, LHTaskError, PostponedEnd
 from konik.statemachine import limits, signatures, version
 from konik.statemachine.rejection import invalid
-from konik.statemachine.runs.tasks import attempts, blocks, history, queue
+from konik.statemachine.runs.tasks import attempts, blocks, history, queue, retry_policy
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.storage.encoding import set_timestamp
 
@@ -53,7 +53,7 @@ def is_counted(task: Task, attempt: int, error: LHTaskError) -> bool:
         return False
     if _is_known(task, error):
         return True
-    if attempts.is_non_retryable(task_run, error.classes, error):
+    if retry_policy.excludes(task_run, error, None):
         return False  # It ends the whole call, as a result does.
     return attempt >= 0 or task_run.status != TASK_RUNNING
 

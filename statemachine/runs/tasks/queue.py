@@ -39,7 +39,16 @@ from konik.statemachine import messages, signatures, version
 from konik.statemachine.context import Context
 from konik.statemachine.entry import Delivery, Process, ProcessLost, QueueChanged
 from konik.statemachine.metrics import counters
-from konik.statemachine.runs.tasks import holds, plain_workers, presence, queue_pauses, revisions, task_runs, task_sets
+from konik.statemachine.runs.tasks import (
+    holds,
+    plain_workers,
+    presence,
+    queue_pauses,
+    retry_policy,
+    revisions,
+    task_runs,
+    task_sets,
+)
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.runs.tasks.task_sets import DIGEST_BYTES, POSITION, queue_name, queue_prefix
 from konik.statemachine.storage import keys
@@ -379,7 +388,9 @@ def _delivery(task: Task, process: tuple[str, bytes], stream: int, number: int) 
     secret, active = signatures.secret(txn), version.active(txn)
     signs_attempt = version.ATTEMPT_TOKENS.is_in(active)
     permits = len(task.task_run.permits) if version.TASK_PERMITS.is_in(active) else 0
-    details = secret, signs_attempt, permits, version.SHARED_POLLS.is_in(active)
+    backoff_ms = retry_policy.backoff_ms(task, task.number) if task.task_run.expiry_ms else 0
+    retries = version.SHARED_POLLS.is_in(active), retry_policy.class_names(task), backoff_ms
+    details = secret, signs_attempt, permits, *retries
     return Delivery(node, nonce, stream, number, task.number, task.task_run, task.key, *details)
 
 

@@ -9,19 +9,17 @@ is a class of Python or Konik.
 """
 
 from collections import defaultdict
-from collections.abc import Iterable
-from typing import Any, Final
+from collections.abc import Iterable, Mapping
+from typing import Final
 
+from konik.api.pb.task_requests_pb2 import NamedClasses
 from konik.api.pb.values_pb2 import ClassOrigins
-from konik.statemachine.programs.documents import expect, expect_name, expect_names
-from konik.statemachine.programs.errors import InvalidProgram
 
 STANDARD: Final = "std."
 """Starts the paths of Python's and Konik's own classes."""
 
 ROOTS: Final = ("Exception", "BaseException")
 
-_NAMESAKES_MAX: Final = 32
 _ENGINE_NAMES: Final = frozenset(
     "Aborted DeadlineReached Failure LimitExceeded TaskException TaskFailed Terminated".split()
 )
@@ -36,16 +34,19 @@ def bare(name: str) -> str:
 class ClassNames:
     """The exception classes that one module names."""
 
-    def __init__(self, document: Any) -> None:
+    def __init__(self, paths: Mapping[str, str], others: Iterable[str]) -> None:
         """`paths` has the path for each name. `others` are namesakes that the module's child workflows name."""
-        paths = expect(dict, expect(dict, document, "the exceptions").get("paths", {}), "the paths of exceptions")
-        self._paths = {expect_name(name): expect_name(path, "a path") for name, path in paths.items()}
-        self._seen = {*self._paths.values(), *expect_names(document.get("others", []), "the other exceptions")}
+        self._paths, self._seen = paths, {*paths.values(), *others}
         self._names = defaultdict[str, list[str]](list)
         for name in self._paths:
             self._names[bare(name)].append(name)
-        if any(len(each) > _NAMESAKES_MAX for each in self._names.values()):
-            raise InvalidProgram(f"more than {_NAMESAKES_MAX} exception classes have one name")
+
+    def excerpt(self, names: Iterable[str]) -> NamedClasses:
+        """Returns the part of the table that decides whether a class is translated into one of these names."""
+        wanted = set(map(bare, names))
+        paths = {name: path for name, path in self._paths.items() if bare(name) in wanted}
+        namesakes = sorted(path for path in self._seen if bare(path) in wanted)
+        return NamedClasses(names=list(paths), paths=list(paths.values()), namesakes=namesakes)
 
     def translate(self, classes: Iterable[str], origins: ClassOrigins) -> tuple[str, ...]:
         """Returns the module's names for the classes of a failure from outside."""
