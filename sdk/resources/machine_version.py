@@ -88,6 +88,12 @@ FORM_OPTIONS: Final = 6
 DECLARED_RESULTS: Final = 6
 """The first version of the state machine that checks the results of declared tasks."""
 
+MATCHED_TIMES: Final = 6
+"""The first version of the state machine that has `match_times`."""
+
+KILLS: Final = 6
+"""The first version of the state machine whose terminations can kill running attempts."""
+
 USUAL_LANGUAGE: Final = 5
 """The language version of code that needs no later one. Those only add features, so a deploy has no reason to move."""
 

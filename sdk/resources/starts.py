@@ -25,7 +25,7 @@ from konik.sdk.ids import id_text, new_run_id
 from konik.sdk.language.interceptors import checked_headers, enter_start
 from konik.sdk.names import is_a_name
 from konik.sdk.resources import owners, repetitions
-from konik.sdk.resources.machine_version import HEADERS, JOB_OPTIONS, STARTS, require_version
+from konik.sdk.resources.machine_version import HEADERS, JOB_OPTIONS, MATCHED_TIMES, STARTS, require_version
 from konik.sdk.resources.runs import Run, TypedWorkflow
 from konik.sdk.values import losses
 from konik.sdk.values.codec.times import require_aware
@@ -70,7 +70,12 @@ def start_options(
 
 
 def job_options(
-    task: str, *, expires: timedelta | datetime | None = None, unless_waiting: str | None = None, **common: Any
+    task: str,
+    *,
+    expires: timedelta | datetime | None = None,
+    unless_waiting: str | None = None,
+    match_times: bool = False,
+    **common: Any,
 ) -> RunWfRequest:
     """Like `start_options`, for one start of a task. Raises WorkflowError."""
     options = start_options(**common)
@@ -78,6 +83,9 @@ def job_options(
         _set_expiry(options, expires, common.get("delay"))
     if unless_waiting is not None:
         _set_twin_key(options, task, unless_waiting)
+        options.match_times = match_times
+    elif match_times:
+        raise WorkflowError("match_times compares the jobs that share a key; give that key as unless_waiting=")
     return options
 
 
@@ -130,6 +138,8 @@ def _milliseconds(duration: timedelta) -> int:
 
 async def require_timing(client: "ApiClient", request: RunWfRequest) -> None:
     """Raises WorkflowError if the cluster would drop an option that says when the run may start."""
+    if request.match_times:
+        await require_version(client, "match_times=", needed=MATCHED_TIMES)
     if request.unless_waiting or request.HasField("expires_ms"):
         await require_version(client, "expires= or unless_waiting=", needed=JOB_OPTIONS)
     if request.delay_ms or request.HasField("delay_from"):

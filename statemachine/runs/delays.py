@@ -26,13 +26,18 @@ def schedule(context: Context, request: RunWfRequest, wf_run: WfRun) -> None:
     """Delays a new run, unless the request's time has passed. Raises INVALID_ARGUMENT."""
     if not request.delay_ms and not request.HasField("delay_from"):
         return
-    due_ms = request.delay_ms + (milliseconds(request.delay_from) if request.HasField("delay_from") else context.now_ms)
+    due_ms = requested_ms(context, request)
     if due_ms > limits.TIME_MS_MAX:
         raise invalid("the delay of the start ends after the year 9999")
     if due_ms > context.now_ms:
         wf_run.is_delayed = True
         set_timestamp(wf_run.delayed_until, due_ms)
         _start_timer(context, wf_run.id, due_ms)
+
+
+def requested_ms(context: Context, request: RunWfRequest) -> int:
+    """Returns when the request's run is due, which may be in the past."""
+    return request.delay_ms + (milliseconds(request.delay_from) if request.HasField("delay_from") else context.now_ms)
 
 
 def holds(run: Run) -> bool:

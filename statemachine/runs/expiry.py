@@ -30,10 +30,15 @@ def schedule(context: Context, request: RunWfRequest, wf_run: WfRun) -> None:
     """Gives a new run the request's expiry. Raises INVALID_ARGUMENT."""
     if not is_task_name(request.wf_spec_name):
         raise invalid("only a standalone task can expire; give a workflow a deadline")
-    from_ms = milliseconds(request.expires_from) if request.HasField("expires_from") else context.now_ms
-    due_ms = min(max(from_ms + request.expires_ms, context.now_ms), limits.TIME_MS_MAX)
+    due_ms = requested_ms(context, request)
     set_timestamp(wf_run.expires_at, due_ms)
     timers.start(context, due_ms, keys.wf_run(context.tenant, wf_run.id) + _TIMER, Timer(wf_run_expiry=wf_run.id))
+
+
+def requested_ms(context: Context, request: RunWfRequest) -> int:
+    """Returns when the run of a request with `expires_ms` expires."""
+    from_ms = milliseconds(request.expires_from) if request.HasField("expires_from") else context.now_ms
+    return min(max(from_ms + request.expires_ms, context.now_ms), limits.TIME_MS_MAX)
 
 
 def _expire(context: Context, id: WfRunId) -> None:

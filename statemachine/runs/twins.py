@@ -11,7 +11,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine.context import Context
 from konik.statemachine.names import is_task_name
 from konik.statemachine.rejection import invalid
-from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs import delays, expiry, wf_runs
 from konik.statemachine.runs.tasks import task_runs
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
@@ -25,9 +25,21 @@ def waiting(context: Context, request: RunWfRequest) -> WfRun | None:
     run = None if latest is None else wf_runs.find(context, WfRunId(id=latest.decode()))
     if run is None or run.plan.name != request.wf_spec_name or _is_ending(run):
         return None
+    if request.match_times and not _serves(context, run.wf_run, request):
+        return None
     task = task_runs.of_standalone(run)
     is_waiting = task is None or (not task.number and task.task_run.status in (TASK_PENDING, TASK_SCHEDULED))
     return run.wf_run if is_waiting else None
+
+
+def _serves(context: Context, twin: WfRun, request: RunWfRequest) -> bool:
+    """Returns whether the twin is due when the request's run would be, and expires no earlier."""
+    now_ms = context.now_ms
+    if max(milliseconds(twin.delayed_until), now_ms) != max(delays.requested_ms(context, request), now_ms):
+        return False
+    if not twin.HasField("expires_at"):
+        return True
+    return request.HasField("expires_ms") and expiry.requested_ms(context, request) <= milliseconds(twin.expires_at)
 
 
 def _is_ending(run: wf_runs.Run) -> bool:

@@ -16,6 +16,7 @@ NOT_IN_WORKFLOWS = {
     "WorkflowFunction.register WorkflowFunction.request WorkflowFunction.start WorkflowFunction.options(if_exists) "
     "TaskStart.every task(retention) "
     "WorkflowFunction.options(headers) Task.options(headers) Task.options(expires) Task.options(unless_waiting) "
+    "Task.options(match_times) "
     "WorkflowFunction.options(delay) Task.every Task.options(id) Task.options(if_exists) Task.options(delay) "
     "TaskStart( RepeatedTask(",
     "it chooses how a deploy works, and is not compiled": "workflow(from_now_on)",
