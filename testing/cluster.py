@@ -466,9 +466,9 @@ class Cluster:
         """
         self._do(self._remote(run).abort(reason))
 
-    def terminate(self, run: AnyRun, reason: str = "") -> None:
+    def terminate(self, run: AnyRun, reason: str = "", *, kill: bool = False) -> None:
         """Ends the run and its awaited child workflows at once. No `finally` block and no compensation runs."""
-        self._do(self._remote(run).terminate(reason))
+        self._do(self._remote(run).terminate(reason, kill=kill))
 
     def pause(self, run: AnyRun) -> None:
         """Starts no further step in the run or its awaited child workflows until `resume`."""

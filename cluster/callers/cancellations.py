@@ -50,7 +50,7 @@ class Cancellations:
             task_run = self._task_run(tenant, attempt.task_run_id)
             if task_run.task_def_id.name in subscriber.task_defs:
                 if task_run.cancelled or any(each.is_superseded for each in task_run.attempts[-1:]):
-                    subscriber.on_cancelled(attempt)
+                    subscriber.on_cancelled(_notice(task_run, attempt.attempt_number))
         worker, key = (tenant, worker_id), object()
         self._streams.setdefault(worker, {})[key] = subscriber
 
@@ -71,10 +71,15 @@ class Cancellations:
                 if task_run.task_def_id.name not in each.task_defs:
                     continue
                 if not isinstance(cancellation, Overdue):
-                    each.on_cancelled(HeldAttempt(task_run_id=id, attempt_number=cancellation.attempt_number))
+                    each.on_cancelled(_notice(task_run, cancellation.attempt_number))
                 elif attempt.worker == each.worker:
-                    each.on_overdue(HeldAttempt(task_run_id=id, attempt_number=cancellation.attempt_number))
+                    each.on_overdue(_notice(task_run, cancellation.attempt_number))
 
     def _task_run(self, tenant: str, id: TaskRunId) -> TaskRun:
         """Returns the TaskRun, or an empty message if it does not exist."""
         return TASK_RUNS.parse(self._state.get(task_run_key(tenant, id)) or b"")
+
+
+def _notice(task_run: TaskRun, number: int) -> HeldAttempt:
+    is_killed = any(each.is_killed for each in task_run.attempts[-1:])
+    return HeldAttempt(task_run_id=task_run.id, attempt_number=number, is_killed=is_killed)

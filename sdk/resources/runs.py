@@ -38,7 +38,7 @@ from konik.sdk.resources.long_polls import (
     send_request,
     stream,
 )
-from konik.sdk.resources.machine_version import REPAIRS, require_version
+from konik.sdk.resources.machine_version import KILLS, REPAIRS, require_version
 from konik.sdk.resources.migration_reports import MigrationReport
 from konik.sdk.resources.repairs import Step
 from konik.sdk.resources.stream_readers import ADDRESS_LIFETIME, OnReset, StreamReader, signed_address
@@ -343,10 +343,17 @@ class Run(Generic[R]):
         await self._check()
         await self._client.call("AbortWfRun", AbortWfRunRequest(wf_run_id=self._id, reason=reason), Empty)
 
-    async def terminate(self, reason: str = "") -> None:
-        """Ends the run and its awaited child workflows at once. No `finally` block and no compensation runs."""
+    async def terminate(self, reason: str = "", *, kill: bool = False) -> None:
+        """Ends the run and its awaited child workflows at once. No `finally` block and no compensation runs.
+
+        Running tasks are told to stop. With `kill`, their workers stop them as at a timeout, unless they run in
+        threads. That also works after an earlier termination.
+        """
         await self._check()
-        await self._client.call("TerminateWfRun", TerminateWfRunRequest(wf_run_id=self._id, reason=reason), Empty)
+        if kill:
+            await require_version(self._client, "killing a run's tasks", needed=KILLS)
+        request = TerminateWfRunRequest(wf_run_id=self._id, reason=reason, kill=kill)
+        await self._client.call("TerminateWfRun", request, Empty)
 
     async def pause(self) -> None:
         """Starts no further step in the run or its awaited child workflows until `resume()`.

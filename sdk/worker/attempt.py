@@ -11,6 +11,7 @@ from enum import Enum, auto
 from konik.api.pb.enums_pb2 import TASK_FAILED
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.sdk.errors import WorkerError
+from konik.sdk.ids import task_run_id_text
 from konik.sdk.language import attempts, failure_log
 from konik.sdk.worker.executors import Call, Crashed, Execution
 
@@ -27,6 +28,7 @@ class _Cause(Enum):
     REFUSAL = auto()
     """The cluster has refused a heartbeat, because the attempt is over."""
     SHUTDOWN = auto()
+    KILL = auto()
 
 
 class Attempt:
@@ -48,6 +50,19 @@ class Attempt:
         self._abandonment: asyncio.TimerHandle | None = None
         call.lease.guard(self._on_lease_end)
         execution.ended.add_done_callback(self._on_end)
+
+    def cancel(self, *, kill: bool) -> None:
+        """A thread cannot be killed. It is not abandoned either, because it must keep its permits while it runs."""
+        self.call.cancellation.request()
+        if not kill or self._cause is not None:
+            return
+        if self.execution.stop_s:
+            self._stop(_Cause.KILL, "its run was terminated", 0)
+        else:
+            failure_log.log.warning(
+                "%s (%s) cannot be killed, because it runs in a thread; start the worker with `--processes`",
+                *(self.call.task.name, task_run_id_text(self.call.scheduled.task_run_id)),
+            )
 
     def shut_down(self, why: str) -> None:
         """Ends the attempt because its worker exits."""

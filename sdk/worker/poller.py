@@ -139,10 +139,10 @@ class Poller(ABC):
 
     def on_response(self, answer: WorkResponse, stream: WorkStream) -> None:
         if answer.cancelled:
-            named = set(map(_name, answer.cancelled))
-            for call in (attempt.call for runner in self._runners for attempt in runner.running):
-                if _name(call.scheduled) in named:
-                    call.cancellation.request()
+            notices = {_name(each): each for each in answer.cancelled}
+            for attempt in (each for runner in self._runners for each in runner.running):
+                if (notice := notices.get(_name(attempt.call.scheduled))) is not None:
+                    attempt.cancel(kill=notice.is_killed)
         if answer.overdue:
             self._disown(answer.overdue, stream)
         if answer.tasks or answer.has_withdrawn or answer.HasField("is_lagging"):

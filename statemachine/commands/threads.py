@@ -10,7 +10,7 @@ from konik.statemachine import version
 from konik.statemachine.context import Context
 from konik.statemachine.registry import StoredAnswer, command
 from konik.statemachine.rejection import failed_precondition, invalid
-from konik.statemachine.runs import failures, wf_runs
+from konik.statemachine.runs import termination, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.incidents import compensations, holds
 from konik.statemachine.runs.tasks import supervision
@@ -57,7 +57,7 @@ def abort_wf_run(context: Context, request: AbortWfRunRequest) -> Empty:
 def terminate_wf_run(context: Context, request: TerminateWfRunRequest) -> Empty:
     """Ends the run without its `finally` blocks and compensations. Raises NOT_FOUND."""
     run = wf_runs.require(context, request.wf_run_id)
-    engine_of(run.plan).terminate(run, failures.terminated(request.reason))
+    termination.terminate(run, request)
     return Empty()
 
 

@@ -2,7 +2,9 @@
 
 from itertools import islice
 
-from konik.api.pb.node_run_pb2 import Failure
+from konik.api.pb.enums_pb2 import COMPLETED
+from konik.api.pb.ids_pb2 import NodeRunId
+from konik.api.pb.node_run_pb2 import Failure, NodeRun
 from konik.api.pb.runs_pb2 import TerminateWfRunRequest
 from konik.statemachine import limits, messages
 from konik.statemachine.context import Context
@@ -11,10 +13,18 @@ from konik.statemachine.runs import deletion, failures, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.nodes.user_task import USER_TASK_NODE
-from konik.statemachine.runs.tasks import attempts, task_runs
+from konik.statemachine.runs.tasks import attempts, holds, task_runs
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import NODE_RUNS
+from konik.statemachine.storage.tables import NODE_RUNS, node_run_key
+from konik.statemachine.timing import batches
+from konik.statemachine.values import work
+
+
+def terminate(run: Run, request: TerminateWfRunRequest) -> None:
+    engine_of(run.plan).terminate(run, failures.terminated(request.reason))
+    if request.kill:
+        run.context.send(_on_kill, NodeRunId(wf_run_id=run.wf_run.id))  # That first NodeRun is the entrypoint.
 
 
 def stop_work(at: At, failure: Failure) -> None:
@@ -35,7 +45,35 @@ def stop_work(at: At, failure: Failure) -> None:
 def _on_parent_terminated(context: Context, request: TerminateWfRunRequest) -> None:
     run = wf_runs.find(context, request.wf_run_id)
     if run is not None:
-        engine_of(run.plan).terminate(run, failures.terminated(request.reason))
+        terminate(run, request)
+
+
+@batches.on("KillAttempts", NodeRunId)
+def _on_kill(context: Context, after: NodeRunId) -> None:
+    """Visits one portion of a terminated run's NodeRuns. Its threads may have ended long ago."""
+    run = wf_runs.find(context, after.wf_run_id)
+    if run is None or not holds.is_terminated(run):
+        return
+    begin, end = node_run_key(context.tenant, after) + b"\0", keys.after(run.prefix + keys.PART_NODE_RUN)
+    for count, (_, raw) in enumerate(list(islice(context.scan(begin, end), limits.HELD_PER_TRANSACTION_MAX)), 1):
+        context.spend(work.PER_OBJECT + len(raw) // work.STORED_BYTES_PER_UNIT)
+        if (node_run := NODE_RUNS.parse(raw)).status != COMPLETED:
+            _kill_work(run, node_run)
+        if count == limits.HELD_PER_TRANSACTION_MAX or context.has_spent_slice():
+            batches.send(context, _on_kill, node_run.id)
+            return
+
+
+def _kill_work(run: Run, node_run: NodeRun) -> None:
+    context, failure = run.context, run.wf_run.failure
+    if node_run.task.HasField("task_run_id") and (task := task_runs.find(context, node_run.task.task_run_id)):
+        attempts.kill(task)
+    elif node_run.wait_for_child_wf.HasField("child_wf_run_id"):
+        # A child continues if the run had stopped waiting for it before the termination.
+        is_cut_off = any(each.failure_name == failure.failure_name for each in node_run.failures)
+        if is_cut_off or node_run.status not in TERMINAL:
+            child = node_run.wait_for_child_wf.child_wf_run_id
+            context.send(_on_parent_terminated, TerminateWfRunRequest(wf_run_id=child, reason=failure.text, kill=True))
 
 
 def replace(run: Run) -> None:

@@ -28,6 +28,7 @@ from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError, NotFound
 from konik.sdk.ids import wf_run_id
 from konik.sdk.resources import job_states
+from konik.sdk.resources.machine_version import KILLS, require_version
 from konik.sdk.resources.runs import Run
 
 Id = Annotated[str, typer.Argument(metavar="RUN", help="The run's id.")]
@@ -44,19 +45,37 @@ def abort(run: Id, reason: Reason = "", server: Server = None, certificates: Cer
     _end(run, "AbortWfRun", AbortWfRunRequest(wf_run_id=wf_run_id(run), reason=reason), server, certificates)
 
 
-def terminate(run: Id, reason: Reason = "", server: Server = None, certificates: Certificates = None) -> None:
+def terminate(
+    run: Id,
+    reason: Reason = "",
+    kill: Annotated[bool, typer.Option("--kill", help="Stop its running tasks as at their timeout.")] = False,
+    server: Server = None,
+    certificates: Certificates = None,
+) -> None:
     """End a run at once, without its `finally` blocks and compensations.
 
-    The child workflows that it waits for end too.
+    The child workflows that it waits for end too. Running tasks are only told to stop. `--kill` ends those in child
+    processes, also after an earlier termination. A thread cannot be killed.
     """
-    _end(run, "TerminateWfRun", TerminateWfRunRequest(wf_run_id=wf_run_id(run), reason=reason), server, certificates)
+    _end(
+        run,
+        "TerminateWfRun",
+        TerminateWfRunRequest(wf_run_id=wf_run_id(run), reason=reason, kill=kill),
+        server,
+        certificates,
+        kill=kill,
+    )
 
 
-def _end(id: str, method: str, request: Message, server: Server, certificates: Certificates) -> None:
+def _end(
+    id: str, method: str, request: Message, server: Server, certificates: Certificates, *, kill: bool = False
+) -> None:
     async def end(client: Client) -> None:
-        status = (await existing(client, id)).status
-        if status in (COMPLETED, ERROR, EXCEPTION):
-            typer.echo(f"{id} has already finished with {LHStatus.Name(status)}; nothing was changed", err=True)
+        run = await existing(client, id)
+        if kill:
+            await require_version(client, "--kill", needed=KILLS)
+        if run.status in (COMPLETED, ERROR, EXCEPTION) and not (kill and run.failure.failure_name == "terminated"):
+            typer.echo(f"{id} has already finished with {LHStatus.Name(run.status)}; nothing was changed", err=True)
         else:
             await client.call(method, request, Empty)
 

@@ -186,6 +186,15 @@ def cancel(task: Task) -> None:
         task.drop()
 
 
+def kill(task: Task) -> None:
+    """Like `cancel`, but the worker stops a running attempt as at its timeout."""
+    cancel(task)
+    if task.task_run.status == TASK_RUNNING:
+        task.attempt.is_killed = True
+        task.save()
+        ask_to_stop(task)
+
+
 def ask_to_stop(task: Task) -> None:
     """Tells the worker of the running attempt that its result is not needed."""
     context, id = task.context, task.task_run.id.SerializeToString(deterministic=True)

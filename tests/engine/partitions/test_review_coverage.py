@@ -30,7 +30,7 @@ TREATMENTS = {
         DropTaskRun ExternalEventArrived GoOnDeletingWfRun GoOnForwardingCorrelatedEvent MoveThreadRun MoveWfRun
         ReleaseHeldAttempts RetryFailedCompensation ReviewBlocks ReviewIncidentOfTaskRun ReviewIncidentOfWfRun
         ReviewStalledWfRun SkipBackoffOfTaskRun StartSuccessorOfWfRun TakeTurn TerminateChildWfRun UnclaimInterrupt
-        ReviewEndedThreads SwitchAtFirstWait ExpireWfRun
+        ReviewEndedThreads SwitchAtFirstWait ExpireWfRun KillAttempts
         VariableChanged WakeClaimDependents WakeThreads WithdrawQueuedAttempts""",
     "It stays in one log, which keeps or loses both ends together.": """
         ActOnCallOfQueue ListEarlierCall ListEarlierCalls RematchTickets ReviewPausedCall ReviewPausedCalls
