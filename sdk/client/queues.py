@@ -100,7 +100,13 @@ def _queue(task: str, found: QueueSummary) -> Queue:
 
 async def pause(client: ApiClient, wanted: QueueSelection, *, resume: bool = False) -> None:
     await require_version(client, "pausing a queue", needed=CALL_STATES)
-    await client.call("PauseQueues", PauseQueuesRequest(queues=wanted, resume=resume), QueuePauses)
+    left = await client.call("PauseQueues", PauseQueuesRequest(queues=wanted, resume=resume), QueuePauses)
+    # The cluster ends narrower pauses, and refuses to leave a wider one. A whole task and a whole queue only overlap.
+    for each in left.paused if resume else ():
+        if not wanted.queue and not each.task:
+            log.warning("The queue %s is still paused, also for %s. Resume that queue too.", each.queue, wanted.task)
+        elif not wanted.task and not each.queue:
+            log.warning("The task %s is still paused, also in %s. Resume that task too.", each.task, wanted.queue)
 
 
 async def abort(
