@@ -45,8 +45,8 @@ from konik.sdk.transport.interfaces import MetadataClient
 from konik.sdk.transport.statuses import CODES, from_status
 
 STARTS_MAX: Final = 500
-BYTES_MAX: Final = 1 << 20
-"""The limits of one batch. A larger start is sent alone."""
+BYTES_MAX: Final = 1_000_000
+"""The limits of one batch. With its framing, it fits nginx's default limit of 1 MiB. A larger start is sent alone."""
 
 FIRST_STARTS_MAX: Final = 64
 """Batches double from this size. Each start that a quota refuses lengthens the retry delays of the tenant's callers."""

@@ -18,8 +18,8 @@ from konik.sdk.transport.failover import ELSEWHERE, FailedTry, Metadata, Success
 from konik.sdk.transport.statuses import CODES, client_closed
 
 CALLERS_MAX: Final = 100
-REQUEST_BYTES_MAX: Final = 16 << 10
-"""A larger request is sent alone, so that it does not delay small ones."""
+REQUEST_BYTES_MAX: Final = 10_000
+"""A larger request is sent alone, so that it does not delay small ones, and a shared call stays below 1 MiB."""
 
 UNDELAYED_MAX: Final = 8
 GATHER_S: Final = 0.002
