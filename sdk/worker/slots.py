@@ -82,7 +82,7 @@ class Slots:
     def block(self, limit: SlotLimit, slots: int) -> None:
         limit.blocked, self._masks = slots, None
 
-    def set_ready(self, limit: SlotLimit, children: int) -> None:
+    def set_ready(self, limit: SlotLimit, children: int | None) -> None:
         limit.ready, self._masks = children, None
 
     def _compute(self) -> tuple[int, int]:

@@ -86,6 +86,9 @@ class Worker:
     `max_attempts_per_child` attempts, or when an attempt leaves it with more than `max_memory_per_child` bytes of
     resident memory. The children import the program, so start the worker below `if __name__ == "__main__":`.
 
+    Pass `preload=False`, so that each child imports the program by itself. By default the children are forked after one
+    import. That saves memory, but they get copies of its random generators, and skip its `atexit` handlers.
+
     A thread cannot be stopped at its timeout, so the retry waits for it, for up to three further timeouts. With
     `abandon_at_timeout` the retry does not wait, and runs beside the thread.
 
@@ -127,11 +130,12 @@ class Worker:
         interceptors: Iterable[Interceptor] = (),
         until_empty: bool = False,
         processes: int | None = None,
+        preload: bool = True,
         max_attempts_per_child: int | None = None,
         max_memory_per_child: int | None = None,
         abandon_at_timeout: bool = False,
     ) -> None:
-        of_processes = ProcessOptions(processes, max_attempts_per_child, max_memory_per_child)
+        of_processes = ProcessOptions(processes, max_attempts_per_child, max_memory_per_child, preload)
         concurrency = max(CONCURRENCY, processes or 0) if concurrency is None else concurrency
         tasks = _checked(
             client, tasks, concurrency if concurrency_in_all is None else min(concurrency, concurrency_in_all)
@@ -198,14 +202,17 @@ class Worker:
         return runner
 
     def _on_children_ready(self, children: int) -> None:
+        assert self._pool is not None
         self._parts.slots.set_ready(self._children, children)
+        for runner in self._runners[: len(self._tasks)]:
+            self._parts.slots.set_ready(runner.limit, 0 if runner.task.name in self._pool.incompatible else None)
         self._poll()
 
     async def _start_children(self, find: Callable[[], Served] | None = None) -> None:
         """A child calls `find` for its tasks and interceptors. Raises WorkerError if the first child cannot start."""
         if self._pool is not None and not self._pool.is_opened:
             plain = [task for task in self._tasks if not task.is_async]
-            await self._pool.open(find or References(Served(plain, self._interceptors)), tenant_of(self._client))
+            await self._pool.open(plain, find or References(Served(plain, self._interceptors)), tenant_of(self._client))
 
     def _poll(self, reporting: WorkStream | None = None) -> None:
         if self._pool is not None:
@@ -326,6 +333,8 @@ class Worker:
             return f"abandoned functions block the slots of {', '.join(crippled)}"
         if self._pool is not None and not self._children.ready:
             return "no child process is ready"
+        if self._pool is not None and self._pool.incompatible:
+            return f"a child process has incompatible code for {', '.join(sorted(self._pool.incompatible))}"
         return "" if self._pollers and all(poller.nodes for poller in self._pollers) else "no node can give it work"
 
     def polled(self) -> dict[str, list[str]]:

@@ -19,9 +19,9 @@ SUFFIX = ".txt"
 
 NEXT = """{folder} has a workflow and its tests. In that folder:
 
-  pytest                               # tests it, without a server
-  konik dev                            # a cluster on this machine; leave it running
-  {worker:<36} # a worker, in another terminal
+  pytest                                            # tests it, without a server
+  konik dev                                         # a cluster on this machine; leave it running
+  {worker:<49} # a worker, in another terminal
   konik start welcome name=Ada --wait"""
 
 
@@ -40,7 +40,7 @@ def new(folder: Annotated[Path, typer.Argument(help="The project's folder, which
     for template in TEMPLATES.iterdir():
         text = Template(template.read_text(encoding="utf-8")).substitute(values)
         (folder / template.name.removesuffix(SUFFIX)).write_text(text, encoding="utf-8")
-    worker = "konik worker workflows" + (" --processes 2" if hasattr(os, "fork") else "")
+    worker = "konik worker workflows" + (" --processes 2 --no-preload" if hasattr(os, "fork") else "")
     typer.echo(NEXT.format(folder=folder, worker=worker))
 
 

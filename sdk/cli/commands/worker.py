@@ -3,6 +3,7 @@
 import asyncio
 import os
 import re
+import sys
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -71,6 +72,10 @@ def worker(
     processes: Annotated[
         int | None, typer.Option(min=1, help="Run plain functions in this many child processes, instead of threads.")
     ] = None,
+    preload: Annotated[
+        bool,
+        typer.Option(help="Fork the children after one import. With --no-preload, which is safer, each one imports."),
+    ] = True,
     max_attempts_per_child: Annotated[
         int | None, typer.Option(min=1, help="Replace a child process after this many attempts.")
     ] = None,
@@ -127,10 +132,15 @@ def worker(
     SIGTERM ends it too. In a Django project, it loads the settings that DJANGO_SETTINGS_MODULE or manage.py names,
     manages the tasks' database connections, and also runs the tasks of Django's tasks framework.
     """
-    if processes is None and (max_attempts_per_child or max_memory_per_child):
-        raise UsageError("--max-attempts-per-child and --max-memory-per-child need --processes")
+    if processes is None and (max_attempts_per_child or max_memory_per_child or not preload):
+        raise UsageError("--no-preload, --max-attempts-per-child and --max-memory-per-child need --processes")
+    if sys.platform == "linux" and os.getpid() == 1:
+        from konik.sdk.worker.processes import init_process
+
+        init_process.continue_in_child()
     of_worker = {
         "processes": processes,
+        "preload": preload,
         "max_attempts_per_child": max_attempts_per_child,
         "max_memory_per_child": max_memory_per_child,
         "abandon_at_timeout": abandon_at_timeout,

@@ -14,6 +14,8 @@ from konik.sdk.language.interceptors import Interceptor
 from konik.sdk.language.tasks import Task
 from konik.sdk.values.settings import _configured  # pyright: ignore[reportPrivateUsage]
 from konik.sdk.worker.processes.log_handlers import LogSettings
+from konik.sdk.worker.processes.rotating_logs import RotatingLogs
+from konik.sdk.worker.processes.signatures import Signatures
 
 
 class Served(NamedTuple):
@@ -65,9 +67,20 @@ class Settings(NamedTuple):
     """What the worker sends to its template, for every child."""
 
     application: Application
+    signatures: Signatures
     logs: LogSettings
+    rotating_logs: RotatingLogs
     tenant: str
     measures_memory: bool
+
+
+class Setup(NamedTuple):
+    """What a child tells its worker when it is ready."""
+
+    telemetry: set[str]
+    incompatible: dict[str, str]
+    """The tasks whose calls it must not get, each with the reason."""
+    rotated_files: set[str]
 
 
 class References:

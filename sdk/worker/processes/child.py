@@ -20,7 +20,7 @@ from konik.sdk.language import attempts
 from konik.sdk.language.interceptors import enter_process
 from konik.sdk.logs import logger
 from konik.sdk.worker.processes import stop_signals, system, telemetry
-from konik.sdk.worker.processes.application import Served, Settings
+from konik.sdk.worker.processes.application import Served, Settings, Setup
 from konik.sdk.worker.processes.messages import received
 from konik.sdk.worker.processes.proxies import AttemptProxy, Parent
 
@@ -47,15 +47,19 @@ def main(settings: Settings, served: Served | None, attempts_fd: int, answers_fd
         try:
             served = served or settings.application.load()
             settings.logs.apply(partial(parent.send, "log"))
+            settings.rotating_logs.forward = partial(parent.send, "log line")
             _seed()
             enter_process(resources, served.interceptors)
+            settings.signatures.compare(served.tasks)
+            settings.signatures.require_any()
         except BaseException as error:
             return parent.send("failed", explanation(error))
         stop_signals.ignore()  # The application may have set handlers.
         runner = _Runner(parent, served, settings)
         signal.signal(system.INTERRUPT, runner.on_interrupt)
         faulthandler.register(system.INTERRUPT, stack_fd, all_threads=False, chain=True)
-        parent.send("ready", os.getpid(), telemetry.active())
+        setup = Setup(telemetry.active(), settings.signatures.problems, settings.rotating_logs.others())
+        parent.send("ready", os.getpid(), setup)
         with suppress(AttemptStopped):  # It can also arrive just outside the function.
             for message in received(source):
                 runner.run(*message)

@@ -16,13 +16,16 @@ from itertools import takewhile
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.sdk.errors import WorkerError
 from konik.sdk.language import tasks
+from konik.sdk.logs import logger
 from konik.sdk.worker.executors import STOP_GRACE_S, Call, Crashed
-from konik.sdk.worker.processes import system
-from konik.sdk.worker.processes.application import Settings
+from konik.sdk.worker.processes import rotating_logs, system
+from konik.sdk.worker.processes.application import Settings, Setup
 from konik.sdk.worker.processes.messages import Link, Message
 from konik.sdk.worker.processes.relay import OVER, Relay
 
 assert sys.platform != "win32"
+
+log = logger(__name__)
 
 _TEMPLATE = "import sys; sys.path[:] = sys.argv[1:]; from konik.sdk.worker.processes.template import main; main()"
 _STACK_BYTES_MAX = 64 << 10
@@ -65,7 +68,7 @@ class Child:
         """Where it has crashed or was interrupted, once it has ended."""
         self.problem = ""
         """Why it has ended, if it had no attempt and was not asked to."""
-        self.telemetry = set[str]()
+        self.setup = Setup(set(), {}, set())
         self._execution: InChild | None = None
         self._deadline: asyncio.TimerHandle | None = None
         with ExitStack() as opened:
@@ -81,6 +84,7 @@ class Child:
 
     def start(self, call: Call) -> InChild:
         assert self.state is State.IDLE, "a child runs one attempt at a time"
+        assert call.task.name not in self.setup.incompatible, "a child would misread the call's arguments"
         self.state, self.attempts, self._execution = State.BUSY, self.attempts + 1, InChild(call, self)
         call.cancellation.on_request = partial(self._answers.send, "cancel", self.attempts, None)
         self._link.send(self.attempts, call.task.name, call.scheduled.SerializeToString())
@@ -95,10 +99,19 @@ class Child:
     def retire(self) -> None:
         """Asks it to close its resources and exit, and kills it if that takes too long."""
         if self._deadline is None and self.state is not State.GONE:
-            self._deadline = asyncio.get_running_loop().call_later(STOP_GRACE_S, self.kill)
+            self._deadline = asyncio.get_running_loop().call_later(STOP_GRACE_S, self._on_deadline)
             self._link.finish()
             if self.state is not State.BUSY:
                 self.state = State.LEAVING
+
+    def _on_deadline(self) -> None:
+        if self.attempts and self._execution is None:
+            log.warning(
+                "a child process is killed, because its around_process, threads and atexit handlers have not ended "
+                "within %g s",
+                STOP_GRACE_S,
+            )
+        self.kill()
 
     def kill(self) -> None:
         if self.pid:
@@ -143,8 +156,10 @@ class Child:
                 with suppress(Exception):  # An application's handler must not hold up the messages after this one.
                     if logging.getLogger(record.name).filter(record):
                         self._handlers[handler].handle(record)
-            case "ready", pid, telemetry if self.state is State.STARTING:  # It can overtake the template's answer.
-                self.state, self.pid, self.telemetry = State.IDLE, pid, telemetry
+            case "log line", int(handler), line:
+                rotating_logs.write(self._handlers[handler], line)
+            case "ready", pid, setup if self.state is State.STARTING:  # It can overtake the template's answer.
+                self.state, self.pid, self.setup = State.IDLE, pid, setup
                 self._on_change(self)
             case "failed", problem:
                 self.problem = problem

@@ -21,7 +21,7 @@ class _Logger(NamedTuple):
 
 
 class LogSettings:
-    """The worker's loggers in a form that can be pickled. `handlers` are those of `all_handlers`."""
+    """The worker's loggers in a form that can be pickled. `handlers` include those of `all_handlers`."""
 
     def __init__(self, handlers: list[logging.Handler]) -> None:
         self._handlers = [(_description(each), each.level) for each in handlers]

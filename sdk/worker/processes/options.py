@@ -13,9 +13,13 @@ class ProcessOptions:
     processes: int | None
     max_attempts_per_child: int | None
     max_memory_per_child: int | None
+    preload: bool
 
     def __post_init__(self) -> None:
-        for name, value in asdict(self).items():
+        numbers = asdict(self)
+        if not numbers.pop("preload") and self.processes is None:
+            raise WorkerError("preload=False needs processes: Worker(client, tasks, processes=4, preload=False)")
+        for name, value in numbers.items():
             if value is not None and (type(value) is not int or value < 1):
                 raise WorkerError(f"{name} is {value!r}; it must be a whole number of at least 1")
             if value is not None and self.processes is None:

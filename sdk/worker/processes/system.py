@@ -4,6 +4,7 @@ import os
 import signal
 import sys
 from collections import defaultdict
+from collections.abc import Iterator
 from contextlib import suppress
 
 assert sys.platform != "win32"
@@ -11,7 +12,7 @@ assert sys.platform != "win32"
 INTERRUPT = signal.SIGUSR1
 """Makes a child raise an exception in its task."""
 
-_PR_SET_PDEATHSIG = 1
+_PR_SET_PDEATHSIG, _PR_SET_CHILD_SUBREAPER = 1, 36
 
 
 def kill_tree(pid: int) -> None:
@@ -39,11 +40,32 @@ def kill_descendants(pid: int) -> None:
 
 def die_with_parent(is_enabled: bool = True) -> None:
     """Has Linux kill this process when its parent ends."""
+    _prctl(_PR_SET_PDEATHSIG, signal.SIGKILL if is_enabled else 0)
+
+
+def adopt_orphans() -> None:
+    """Has Linux give this process its orphaned descendants, which PID 1 would otherwise get."""
+    _prctl(_PR_SET_CHILD_SUBREAPER, 1)
+
+
+def _prctl(option: int, value: int) -> None:
     if sys.platform == "linux":
         with suppress(ImportError):  # Python can be built without it.
             import ctypes
 
-            ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, ctypes.c_ulong(signal.SIGKILL if is_enabled else 0))
+            ctypes.CDLL(None).prctl(option, ctypes.c_ulong(value))
+
+
+def reap() -> Iterator[tuple[int, int]]:
+    """Yields the id and the exit code of every child that has ended, whichever code has started it."""
+    with suppress(ChildProcessError):
+        while (ended := os.waitpid(-1, os.WNOHANG))[0]:
+            yield ended[0], os.waitstatus_to_exitcode(ended[1])
+
+
+def thread_count() -> int:
+    """The threads of this process, including those of native libraries. It is 1 on a system without /proc."""
+    return len(os.listdir("/proc/self/task")) if os.path.isdir("/proc/self/task") else 1
 
 
 def resident_bytes() -> int:

@@ -1,4 +1,4 @@
-"""The template process: imports the application once, forks the children, and reports how each has ended.
+"""The template process: preloads the application if it may, forks the children, and reports how each has ended.
 
 It runs no task, so it is always able to kill the children when the worker's socket closes.
 """
@@ -31,13 +31,17 @@ def main() -> None:
     with open(os.devnull) as nothing:
         os.dup2(nothing.fileno(), 0)
     settings, preloads = next(received(worker), None) or sys.exit()
+    if os.getppid() == 1:  # The worker cannot tell orphans from its program's own subprocesses.
+        system.adopt_orphans()
+    settings.rotating_logs.install()
     if preloads:
-        descriptors = system.open_descriptors()
+        descriptors, threads = system.open_descriptors(), system.thread_count()
         try:
             served = settings.application.load()
+            settings.signatures.compare(served.tasks)
         except BaseException as error:
             return worker.sendall(encoded("failed", child.explanation(error)))
-        if obstacle := _obstacle_to_forks(descriptors):
+        if obstacle := _obstacle_to_forks(descriptors, threads):
             return worker.sendall(encoded("unforkable", obstacle))
     stop_signals.ignore()  # The application may have set handlers.
     system.die_with_parent(False)
@@ -52,7 +56,7 @@ def main() -> None:
         child.main(settings, served, *given)
 
 
-def _obstacle_to_forks(descriptors: set[int]) -> str | None:
+def _obstacle_to_forks(descriptors: set[int], threads: int) -> str | None:
     """A child would lack the import's threads, and would share its connections and positions in files."""
     gc.collect()
     if (channels := sys.modules.get("konik.sdk.transport.pool")) and channels._PROCESS.has_used_grpc:
@@ -61,7 +65,19 @@ def _obstacle_to_forks(descriptors: set[int]) -> str | None:
         return f"starts the thread {threading.enumerate()[-1].name}"
     if system.open_descriptors() - descriptors - log_descriptors():
         return "leaves a connection or a file open"
+    if system.thread_count() > threads and _threads_after_fork() > threads:
+        return "starts a native thread"
     return None
+
+
+def _threads_after_fork() -> int:
+    """A library that supports forks, such as NumPy's OpenBLAS, stops its threads before each one."""
+    with suppress(OSError):
+        if (pid := os.fork()) == 0:
+            os._exit(0)
+        os.kill(pid, signal.SIGKILL)  # It may hang in a library's fork handler.
+        os.waitpid(pid, 0)
+    return system.thread_count()
 
 
 def _fork_on_request(worker: socket.socket) -> list[int] | None:
@@ -108,9 +124,8 @@ def _fork_on_request(worker: socket.socket) -> list[int] | None:
 
 
 def _reap(children: set[int], worker: socket.socket) -> None:
-    for pid in list(children):
-        has_ended, status = os.waitpid(pid, os.WNOHANG)
-        if has_ended:
+    for pid, code in system.reap():
+        if pid in children:
             children.remove(pid)
             system.kill_tree(pid)
-            worker.sendall(encoded("exited", pid, os.waitstatus_to_exitcode(status)))
+            worker.sendall(encoded("exited", pid, code))
