@@ -105,10 +105,16 @@ class LeaderClock:
         monotonic: Callable[[], float],
         wall: Callable[[], float],
         is_confirmed: Callable[[], bool] = lambda: True,
+        *,
+        follows_jumps: bool = False,
     ) -> None:
-        """Until `is_confirmed()`, `wall` may be too early. This clock then catches up in one step, as at its start."""
+        """Until `is_confirmed()`, `wall` may be too early. This clock then catches up in one step, as at its start.
+
+        With `follows_jumps`, it always does.
+        """
         self._monotonic, self._wall, self._is_confirmed = monotonic, wall, is_confirmed
         self._is_provisional = not is_confirmed()
+        self._follows_jumps = follows_jumps
         self._read_at = monotonic()
         self._seconds = max(last_entry_ms / 1000, wall())
         self._floor_ms = last_entry_ms
@@ -120,7 +126,7 @@ class LeaderClock:
         assert elapsed >= 0, f"the monotonic clock went back by {-elapsed} s"
         self._read_at = read_at
         self._seconds += elapsed
-        if self._is_provisional and self._is_confirmed():
+        if (self._is_provisional or self._follows_jumps) and self._is_confirmed():
             self._seconds, self._is_provisional = max(self._seconds, self._wall()), False
         slew = self.SLEW_MAX * elapsed
         self._seconds += min(slew, max(-slew, self._wall() - self._seconds))

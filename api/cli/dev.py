@@ -249,6 +249,7 @@ def _toml(members: dict[str, dict[str, str]], name: str, directory: Path, partit
         f"data_dir = {json.dumps(str(directory / name), ensure_ascii=False)}",
         f"http = {json.dumps(members[name]['http'])}",
         f"partitions = {partitions}",
+        "follow_clock_jumps = true",
         "",
     ]
     for id, member in members.items():

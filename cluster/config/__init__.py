@@ -296,6 +296,11 @@ class Config(BaseSettings):
         description="generate run ids that are random from their first digit; by default they begin with the time, "
         "which makes the store write less. Set it on all nodes",
     )
+    follow_clock_jumps: Flag = Field(
+        False,
+        description="when the clocks jump ahead, as after a laptop's sleep, move the cluster time at once instead of "
+        "gradually; that cannot be undone if they are wrong. `konik dev` sets it",
+    )
     straight_path: Flag = Field(
         True,
         description="apply common commands by a faster path with the same results; turn it off on one node to have the "

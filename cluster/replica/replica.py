@@ -126,6 +126,7 @@ class Replica:
             fail_at_thread_limit=config.fail_at_thread_limit,
             random_run_ids=config.random_run_ids,
             cluster_name=config.cluster_id,
+            follow_clock_jumps=config.follow_clock_jumps,
             straight_path=config.straight_path,
             memory=self._memory,
             shares=TenantShares(config.tenant_query_share, config.tenant_short_streams_per_s),

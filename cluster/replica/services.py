@@ -78,6 +78,7 @@ class Services:
         shares: TenantShares = DEFAULT_SHARES,
         fail_at_thread_limit: bool = False,
         random_run_ids: bool = False,
+        follow_clock_jumps: bool = False,
         straight_path: bool = True,
         random_bytes: Callable[[int], bytes] = secrets.token_bytes,
         cluster_name: str = "",
@@ -91,7 +92,7 @@ class Services:
         * `on_accepted(accepted)` is called with each caller's command that succeeded, for the audit trail.
         * `offered_version` is the machine version in this replica's Hello, by default the latest of `release`.
         * `expected_nodes` is the size of a new cluster. Its first command waits until a majority of them has joined.
-        * `straight_path` is passed to `Machine`.
+        * `straight_path` is passed to `Machine`, and `follow_clock_jumps` to `LeaderClock`.
 
         The other parameters are those of `CallerServices` and `MaintenanceServices`.
 
@@ -100,6 +101,7 @@ class Services:
         self._state, self._clock, self.scheduler = state, clock, scheduler
         self._after_accepted, self._after_entry, self._fatal = on_accepted, after_entry, fatal
         self._on_membership, self._expected_nodes = on_membership, expected_nodes
+        self._follow_clock_jumps = follow_clock_jumps
         self._listed_since: int | None = None
         self.process = process
         self.memory = memory
@@ -302,7 +304,13 @@ class Services:
         if self._leads(term):
             clocks = self.maintenance.clock_offsets
             self.callers.proposer.lead(
-                LeaderClock(self.machine.time_ms, self._clock.monotonic, clocks.majority_wall, clocks.is_confirmed)
+                LeaderClock(
+                    self.machine.time_ms,
+                    self._clock.monotonic,
+                    clocks.majority_wall,
+                    clocks.is_confirmed,
+                    follows_jumps=self._follow_clock_jumps,
+                )
             )
             self.maintenance.time.lead()
             self.maintenance.duties.lead()

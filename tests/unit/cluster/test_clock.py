@@ -87,3 +87,11 @@ def test_work_on_a_loop_happens_soon_and_at_its_time_unless_cancelled() -> None:
         return happened
 
     assert sorted(asyncio.run(main())) == ["late", "soon"]
+
+
+def test_a_clock_that_follows_jumps_is_right_after_each_sleep_and_never_goes_back():
+    hands = Hands(0.0, 2000.0)
+    clock = LeaderClock(0, lambda: hands.monotonic, lambda: hands.wall, follows_jumps=True)
+    for wall, expected_ms in ((30_000, 30_000_000), (60_000, 60_000_000), (2000, 60_000_000)):
+        hands.wall = wall
+        assert clock.now_ms() == expected_ms
