@@ -1,13 +1,17 @@
 """Workers with child processes as real programs, with a real node."""
 
+import asyncio
+import importlib
 import signal
+import sys
 from pathlib import Path
 
 import psutil
 import pytest
 
+from konik.sdk import Client, Worker
 from tests.integrations.commands import Project
-from tests.polling import eventually
+from tests.polling import eventually, until
 from tests.unit.sdk.worker import child_tasks
 from tests.unit.sdk.worker.child_tasks import is_running, note, notes
 
@@ -43,6 +47,18 @@ async def main():
 
 if {guard}:
     asyncio.run(main())
+"""
+
+BANK = """
+from konik.sdk import task
+
+@task(retries=0)
+def transfer({}) -> str:
+    return source + " pays " + target
+
+@task(retries=0)
+def balance() -> int:
+    return 0
 """
 
 EDITED = """
@@ -139,3 +155,21 @@ def test_the_command_says_why_it_cannot_start(project):
     note("broken")
     output = project.run("konik worker jobs --processes 2 --interceptor jobs:Resources", 1)
     assert "OSError: no database" in output and "working on" not in output
+
+
+@pytest.mark.asyncio
+async def test_an_incompatibly_changed_task_waits_and_the_others_continue(project, konik_server, monkeypatch, caplog):
+    monkeypatch.syspath_prepend(project.folder)
+    monkeypatch.setattr(sys, "dont_write_bytecode", True)
+    project.write("pulled_bank.py", BANK.format("source: str, target: str"))
+    bank, options = importlib.import_module("pulled_bank"), {"processes": 1, "max_attempts_per_child": 1}
+    async with asyncio.timeout(60), Client(konik_server) as client:
+        async with Worker(client, [bank.transfer, bank.balance], preload=False, **options) as worker:
+            project.write("pulled_bank.py", BANK.format("target: str, source: str"))
+            await (await client.start(bank.balance)).result()
+            waiting = await client.start(bank.transfer, source="ada", target="bob")
+            await until(lambda: "transfer (the parameter 'target' has moved" in caplog.text)
+            assert not worker.is_ready and not worker.polled()["transfer"]
+            project.write("pulled_bank.py", BANK.format("source: str, target: str, note: str = ''"))
+            await (await client.start(bank.balance)).result()
+            assert await waiting.result() == "ada pays bob"
